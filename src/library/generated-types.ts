@@ -82,6 +82,10 @@ export interface ManifestVariables {
     readonly guest: string;
     /** default true */
     readonly readonly?: boolean | string;
+    /** for all shares of the node; default virtiofs, or else 9p */
+    readonly transport?: string;
+    /** lets the guest cache a virtiofs share for one second; default false */
+    readonly cache?: boolean | string;
     /** paths in the directory that steps read, for the cache */
     readonly inputs?: OneOrMany<string>;
   }>;
@@ -399,6 +403,7 @@ export type ReasonCode =
   | 'merge_conflict_marker'
   | 'misplaced_variable'
   | 'missing_field'
+  | 'mixed_share_transports'
   | 'name_held'
   | 'name_server_unusable'
   | 'nesting_too_deep'
@@ -485,6 +490,7 @@ export type ReasonCode =
   | 'share_readonly_unsupported'
   | 'share_server_left'
   | 'share_source'
+  | 'share_transport_unavailable'
   | 'share_uid_differs'
   | 'size_granularity'
   | 'snapshot_damaged'

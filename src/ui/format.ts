@@ -64,8 +64,9 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
   });
 }
 
-export function describeShare({ host, guest, readonly }: ShareSpec): string {
-  return `shares ${host} at ${guest}, ${readonly ? 'read-only' : 'writable'}`;
+export function describeShare({ host, guest, readonly, transport, cache }: ShareSpec): string {
+  const options = [readonly ? 'read-only' : 'writable', transport, cache && 'cached'];
+  return `shares ${host} at ${guest}, ${options.filter((option) => option !== undefined).join(', ')}`;
 }
 
 const sgrCodes = { bold: 1, faint: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const;

@@ -1,7 +1,20 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { checkout } from './checkout.ts';
+import { imageCache } from './mini-image.ts';
 import type { Lab } from './open-lab.ts';
 
 /** A text replacement in a recipe file under `lib`. */
@@ -36,23 +49,55 @@ export const raidTools: readonly RecipeChange[] = [
   { file: 'root.sh', from: "root_modules='", to: "root_modules='raid1 " },
 ];
 
-/** Builds the mini image from a modified recipe and imports it into the lab's own cache. Takes about a minute. */
+interface ChangedMini {
+  readonly name: string;
+  readonly changes: readonly RecipeChange[];
+}
+
+const originalRecipe = join(checkout, 'qemu', 'images', 'mini');
+
+function recipeVersion(changes: readonly RecipeChange[]): string {
+  const hash = createHash('sha256').update(JSON.stringify(changes));
+  for (const file of readdirSync(originalRecipe, { recursive: true, encoding: 'utf8' }).sort()) {
+    const path = join(originalRecipe, file);
+    if (statSync(path).isFile()) hash.update(file).update(readFileSync(path));
+  }
+  return hash.digest('hex').slice(0, 12);
+}
+
+/** Returns the path of a mini image from a modified recipe. Building a missing or outdated image takes about a minute. */
+function changedMiniImage(changes: readonly RecipeChange[]): string {
+  const image = join(dirname(imageCache), 'stock', `mini-${recipeVersion(changes)}.qcow2`);
+  if (existsSync(image)) return image;
+  mkdirSync(dirname(image), { recursive: true });
+  const recipe = mkdtempSync(join(tmpdir(), 'paddock-recipe-'));
+  try {
+    cpSync(originalRecipe, recipe, { recursive: true });
+    for (const { file, from, to } of changes) {
+      const path = join(recipe, 'lib', file);
+      const text = readFileSync(path, 'utf8');
+      if (!text.includes(from)) throw new Error(`${file} of the recipe has no ${from}`);
+      writeFileSync(path, text.replace(from, to));
+    }
+    // Shares the package cache of the original recipe. Each package is verified again against the signed lists.
+    const packages = join(imageCache, 'recipes', 'mini');
+    const script = '[ -e "$2" ] || { sh "$1/build.sh" "$2.new" "$3" && mv "$2.new" "$2"; }';
+    const args = [`${image}.lock`, 'sh', '-c', script, 'sh', recipe, image, packages];
+    execFileSync('flock', args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 10 * 60_000 });
+  } finally {
+    rmSync(recipe, { recursive: true, force: true });
+  }
+  return image;
+}
+
+/** Imports a modified mini image as `local-NAME` into the lab's own cache, and returns the environment that selects it. */
 export async function buildChangedMini(
   lab: Lab,
-  { name, changes }: { readonly name: string; readonly changes: readonly RecipeChange[] },
+  { name, changes }: ChangedMini,
 ): Promise<{ readonly PADDOCK_CACHE: string }> {
-  const recipe = join(lab.folder, `recipe-${name}`);
-  cpSync(join(checkout, 'qemu', 'images', 'mini'), recipe, { recursive: true });
-  for (const { file, from, to } of changes) {
-    const path = join(recipe, 'lib', file);
-    const text = readFileSync(path, 'utf8');
-    if (!text.includes(from)) throw new Error(`${file} of the recipe has no ${from}`);
-    writeFileSync(path, text.replace(from, to));
-  }
+  // An ordinary user may be unable to read the checkout.
   const image = join(lab.folder, `${name}.qcow2`);
-  // Shares the package cache of the original recipe. Each package is verified again against the signed lists.
-  const words = [join(recipe, 'build.sh'), image, join(lab.cache, 'recipes', 'mini')];
-  execFileSync('sh', words, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 10 * 60_000 });
+  writeFileSync(image, readFileSync(changedMiniImage(changes)), { mode: 0o644 });
   const env = { PADDOCK_CACHE: join(lab.folder, 'cache') };
   const args = ['image', 'import', image, '--name', name, '--boot', 'both'];
   const imported = await lab.run(args, { env, timeoutMs: 10 * 60_000 });

@@ -176,6 +176,7 @@ interface ManifestValueFailures {
   duplicate_disk: ValueLocation & { readonly id: string; readonly other: string };
   disk_too_small: ValueLocation & Suggestion & { readonly fs: string };
   duplicate_share: ValueLocation & { readonly other: string };
+  mixed_share_transports: ValueLocation & { readonly virtiofs: string; readonly nineP: string };
   covering_share: ValueLocation & { readonly disk: string };
   too_many_disks: ValueLocation & { readonly limit: number };
   too_many_shares: ValueLocation & { readonly limit: number };
@@ -597,6 +598,13 @@ const manifestValueTexts = {
   duplicate_share: {
     ...valueError((f) => `${f.other} is already mounted at this path`),
     explanation: 'The mount point of a share is already in use on the node. Choose another.',
+  },
+  mixed_share_transports: {
+    ...valueError(
+      (f) =>
+        `${f.virtiofs} selects virtiofs and ${f.nineP} selects 9p, but all shares of a node use the same transport. Remove one of the two keys`,
+    ),
+    explanation: 'All shares of a node use the same transport. Select only one.',
   },
   covering_share: {
     ...valueError((f) => `the share would hide the data disk ${f.disk}. Mount it beside or inside the disk`),

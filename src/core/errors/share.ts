@@ -9,6 +9,8 @@ export interface ShareFailures {
   /** `guest` is the mount point of a read-only share. */
   share_readonly_unsupported: { readonly server: string; readonly guest: string };
   share_needs_9p: { readonly image: string };
+  /** `lacking` names the kernel or the QEMU that does not support the transport. */
+  share_transport_unavailable: { readonly node: NodeName; readonly transport: string; readonly lacking: string };
   /** `uid` is the login user's. `isDefault` means that the manifest does not set it. */
   share_uid_differs: {
     readonly node: NodeName;
@@ -79,6 +81,15 @@ export const shareTexts = {
     message: (f) => `the kernel of ${f.image} has no virtiofs, so its shares need a QEMU with 9p`,
     explanation:
       'Linux has virtiofs only from version 5.4, so Paddock uses 9p for an older image. If QEMU has no 9p, use a newer image.',
+    commands: ['doctor'],
+  },
+  share_transport_unavailable: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `node ${f.node}: vm_shares sets transport: ${f.transport}, which ${f.lacking} does not support. Remove transport, so that Paddock chooses it`,
+    explanation:
+      'QEMU or the guest kernel lacks the transport that a share selects. Remove the key, or use another image or QEMU.',
     commands: ['doctor'],
   },
   share_uid_differs: {

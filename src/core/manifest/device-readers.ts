@@ -1,7 +1,7 @@
 // Readers for a node's disks, shares and forwarded ports. Each returns undefined after reporting an error.
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
-import { rootSerial, seedSerial } from '../spec/devices.ts';
+import { rootSerial, seedSerial, shareTransports } from '../spec/devices.ts';
 import { isRawDisk } from '../spec/disks.ts';
 import {
   automaticPort,
@@ -235,12 +235,19 @@ export function readShares(node: YamlNode, context: ReadContext): readonly Decla
     },
   });
   if (shares === undefined || shares.length > sharesLimit) return undefined;
+  const [virtiofs, nineP] = shareTransports.map((each) => shares.find(({ transport }) => transport === each)?.guest);
+  if (virtiofs !== undefined && nineP !== undefined) {
+    context.report(failure('mixed_share_transports', { ...locateValue(node, context), virtiofs, nineP }));
+    return undefined;
+  }
   return shares.toSorted((left, right) => (left.guest < right.guest ? -1 : 1));
 }
 
+const transportSynonyms = { 'virtio-fs': 'virtiofs', 'virtio-9p': '9p', '9pfs': '9p', virtfs: '9p' } as const;
+
 function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefined {
   const fields = readFields(node, context, {
-    fields: ['host', 'guest', 'readonly', 'inputs'],
+    fields: ['host', 'guest', 'readonly', 'transport', 'cache', 'inputs'],
     required: ['host', 'guest'],
     example: shareExample,
   });
@@ -249,12 +256,25 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
   const guest = readMountPoint(fields.guest, childContext(context, '.guest'), '/src');
   const readonly =
     fields.readonly === undefined ? true : readBoolean(fields.readonly, childContext(context, '.readonly'));
+  const transport =
+    fields.transport === undefined
+      ? null
+      : readChoice(fields.transport, childContext(context, '.transport'), shareTransports, transportSynonyms);
+  const cache = fields.cache === undefined ? false : readBoolean(fields.cache, childContext(context, '.cache'));
   const inputs =
     fields.inputs === undefined
       ? null
       : readList(fields.inputs, childContext(context, '.inputs'), { example: '[scripts, app.conf]', item: readInput });
   if (host === undefined || guest === undefined || readonly === undefined || inputs === undefined) return undefined;
-  return { host, guest, readonly, ...(inputs !== null && { inputs }) };
+  if (transport === undefined || cache === undefined) return undefined;
+  return {
+    host,
+    guest,
+    readonly,
+    ...(transport !== null && { transport }),
+    ...(cache && { cache }),
+    ...(inputs !== null && { inputs }),
+  };
 }
 
 function readInput(node: YamlNode, context: ReadContext): string | undefined {

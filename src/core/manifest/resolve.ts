@@ -126,7 +126,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       name: named.name,
       address,
       ...fields,
-      shares: shares.map(({ host, guest, readonly }) => ({ host, guest, readonly })),
+      shares: shares.map(({ inputs: _inputs, ...share }) => share),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
       userDataSha256: null,

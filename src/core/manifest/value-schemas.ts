@@ -1,5 +1,6 @@
 // Schemas of variable values, for the editor JSON Schema. They mirror what the value readers accept.
 import * as z from 'zod';
+import { shareTransports } from '../spec/devices.ts';
 import { sizePattern } from '../spec/units.ts';
 import { modePattern, ownerPattern } from './step-options.ts';
 import { diskNamePattern, forwardPattern, portRangePattern } from './device-readers.ts';
@@ -44,6 +45,8 @@ const share = z.strictObject({
   host: z.string().min(1).describe('host directory: absolute, relative to the manifest, or ~/...'),
   guest: path.describe('mount point in the guest'),
   readonly: boolean.describe('default true').optional(),
+  transport: choice(shareTransports).describe('for all shares of the node; default virtiofs, or else 9p').optional(),
+  cache: boolean.describe('lets the guest cache a virtiofs share for one second; default false').optional(),
   inputs: oneOrMany(z.string().min(1)).describe('paths in the directory that steps read, for the cache').optional(),
 });
 

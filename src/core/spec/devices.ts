@@ -2,7 +2,8 @@
 import type { Sha256, Uuid } from '../base/primitives.ts';
 import type { NicSpec } from './nics.ts';
 
-export type ShareTransport = 'virtiofs' | '9p';
+export const shareTransports = ['virtiofs', '9p'] as const;
+export type ShareTransport = (typeof shareTransports)[number];
 
 const firstPort = 20_000;
 const lastPort = 60_000;

@@ -5,7 +5,7 @@ import type { Failure } from '../errors/result.ts';
 import { type NodeRecord } from '../state/model.ts';
 import { type ProcessIdentity, processIdentitySchema } from '../state/process-identity.ts';
 import type { ShareTransport } from './devices.ts';
-import { loginUid, type ShareSpec } from './spec.ts';
+import { loginUid, type NodeSpec, type ShareSpec } from './spec.ts';
 import type { VmSockets } from './vm.ts';
 
 /** Launch options for a share server. */
@@ -151,6 +151,11 @@ export function shareSocket({ monitor }: Pick<VmSockets, 'monitor'>, index: numb
 /** Returns the mount tag. Shares are numbered from the `firstShareTag` of their instance. */
 export function shareTag(index: number): string {
   return `paddock-share-${index}`;
+}
+
+/** The transport that the manifest selects for all shares of a node, or null if it leaves the choice to Paddock. */
+export function requestedShareTransport({ shares }: Pick<NodeSpec, 'shares'>): ShareTransport | null {
+  return shares.find(({ transport }) => transport !== undefined)?.transport ?? null;
 }
 
 /** Defaults to virtiofs if no transport was recorded. */

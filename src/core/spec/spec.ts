@@ -3,6 +3,7 @@ import stringify from 'fast-json-stable-stringify';
 import * as z from 'zod';
 import type { Sha256, SpecHash } from '../base/primitives.ts';
 import { flag, type Infer, nodeName, nonNegativeInt, positiveInt, text } from '../base/schema.ts';
+import { shareTransports } from './devices.ts';
 import { nicLayoutShape } from './nics.ts';
 
 /** A data disk. */
@@ -23,7 +24,15 @@ export const diskSpecSchema = z.strictObject({
 
 /** A host directory mounted in the guest. */
 export type ShareSpec = Infer<typeof shareSpecSchema>;
-const shareSpecSchema = z.strictObject({ host: text, guest: text, readonly: flag });
+const shareSpecSchema = z.strictObject({
+  host: text,
+  guest: text,
+  readonly: flag,
+  /** Applies to all shares of the node. Absent if Paddock chooses. */
+  transport: z.enum(shareTransports).exactOptional(),
+  /** Lets the guest cache a virtiofs share for one second. */
+  cache: z.literal(true).exactOptional(),
+});
 
 /**
  * A node after inheritance, defaults and normalization. Every field is stored and hashed, so a new field must be

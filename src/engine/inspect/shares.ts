@@ -3,11 +3,13 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { lacksShareTransport } from '../../core/image/catalog.ts';
 import { shortImageName } from '../../core/image/selector.ts';
+import type { ShareTransport } from '../../core/spec/devices.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
   loginIds,
   recordedServer,
+  requestedShareTransport,
   type ShareServer,
   sourceOutput,
   recordedShareTransport,
@@ -21,16 +23,28 @@ import type { EnginePorts } from '../runtime/ports.ts';
 
 type SelectedTransport =
   | { readonly kind: 'virtiofs'; readonly server: ShareServer }
-  /** The failures explain why virtiofs is unavailable. */
+  /** The failures explain why virtiofs is unavailable. There are none if the manifest selects 9p. */
   | { readonly kind: '9p'; readonly virtiofsFailures: readonly Failure[] };
 
-/** Prefers virtiofs and falls back to 9p. If neither is available, returns the virtiofs failure. */
+/**
+ * Uses the transport that the manifest selects. Otherwise prefers virtiofs and falls back to 9p, and returns the virtiofs
+ * failure if neither is available.
+ */
 export function selectShareTransport(
   found: Result<ShareServer>,
   features: Pick<HostFeatures, 'nineP'> | null,
   { spec, record }: Pick<SharingNode, 'spec' | 'record'>,
 ): Result<SelectedTransport> {
-  const has9p = features?.nineP === true;
+  const requested = requestedShareTransport(spec);
+  const has9p = features?.nineP === true && requested !== 'virtiofs';
+  if (requested !== null && lacksShareTransport(spec.image, requested))
+    return fail(kernelLacksTransport(spec, requested));
+  if (requested === '9p') {
+    if (has9p) return ok({ kind: '9p', virtiofsFailures: [] });
+    return fail(
+      failure('share_transport_unavailable', { node: spec.name, transport: requested, lacking: 'this QEMU' }),
+    );
+  }
   const usable = lacksShareTransport(spec.image, 'virtiofs')
     ? fail(failure('share_needs_9p', { image: shortImageName(spec.image) }))
     : found;
@@ -42,6 +56,11 @@ export function selectShareTransport(
   if (writesWith9p && needsHostIds(server.value) && mapping.kind === 'none')
     return ok({ kind: '9p', virtiofsFailures: mapping.failures });
   return ok({ kind: 'virtiofs', server: server.value });
+}
+
+export function kernelLacksTransport({ name, image }: SharingNode['spec'], transport: ShareTransport): Failure {
+  const lacking = `the kernel of ${shortImageName(image)}`;
+  return failure('share_transport_unavailable', { node: name, transport, lacking });
 }
 
 function requireReadOnly(server: ShareServer, { shares }: SharingNode['spec']): Result<ShareServer> {

@@ -6,7 +6,7 @@ import { canTakeHostIds, expectedUid, hasWritableShare, needsHostIds } from '../
 import type { ShareServer } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import { selectShareTransport } from '../inspect/shares.ts';
+import { kernelLacksTransport, selectShareTransport } from '../inspect/shares.ts';
 import type { PlanCheckPorts, PreflightRequest } from './findings.ts';
 
 interface TransportFindings {
@@ -36,11 +36,17 @@ export async function checkShareTransport(
     if (transport.value.kind === 'virtiofs') continue;
     const { virtiofsFailures: causes } = transport.value;
     if (await lacks9p(ports, spec, request)) {
+      if (causes.length === 0) return [kernelLacksTransport(spec, '9p')];
       const texts = causes.map((each) => describeFailure(each));
       const problem = texts.map(({ message }) => message).join('; ');
       const next = texts.flatMap((text) => text.next);
       failures.push(failure('share_no_way', { node: spec.name, image: spec.image, problem, next }));
-    } else if (unmapped === null && record === null && request.login.uid !== 'host' && hasWritableShare(spec)) {
+    } else if (
+      unmapped === null &&
+      record === null &&
+      typeof request.login.uid === 'number' &&
+      hasWritableShare(spec)
+    ) {
       warnings = [warning('share_needs_host_uid', { causes })];
     }
   }

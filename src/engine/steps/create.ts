@@ -10,6 +10,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
+import { selectShareTransport } from '../inspect/shares.ts';
 import { firmwareMissing } from '../inspect/firmware.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { getLab, type Effect, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
@@ -113,13 +114,20 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
 
 /** The login user takes the host user's IDs if it could not write to a share otherwise. */
 async function newLoginIds(
-  { ports: { hypervisor, resources } }: NodeContext,
+  { host, ports: { hypervisor, resources } }: NodeContext,
   { spec, labSettings: { envelope } }: NodeRecord,
 ): Promise<Pick<GuestSeed['login'], 'uid' | 'gid'>> {
   const server = mayTakeHostIds(envelope, spec) ? await hypervisor.shareServer() : null;
   if (server?.ok === true && needsHostIds(server.value) && canTakeHostIds(envelope, spec, server.value.user))
     return server.value.user;
-  return { uid: loginUid(envelope, resources.uid()) };
+  const transport = server && selectShareTransport(server, host?.features ?? null, { spec, record: null });
+  const takesUid = transport?.ok === true && transport.value.kind === '9p' && envelope.uid === undefined;
+  return {
+    uid: loginUid(
+      takesUid && !spec.disks.some(({ persistent }) => persistent) ? { ...envelope, uid: 'host' } : envelope,
+      resources.uid(),
+    ),
+  };
 }
 
 async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {
