@@ -14,8 +14,9 @@ defaults:
 jobs:
   package:
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 30
+    timeout-minutes: 60
     strategy:
+      fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     steps:
@@ -24,7 +25,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: lts/*
+          # The packages include this Node.js. Later versions need libatomic, which a Linux host may lack.
+          node-version: 24
           check-latest: true
           package-manager-cache: false
       - if: runner.os == 'Linux'
@@ -38,6 +40,12 @@ jobs:
           test "v$(bin/paddock --version)" = "$GITHUB_REF_NAME"
           bin/paddock init --image u24
           bin/paddock plan
+      # GitHub's Mac runners have no HVF.
+      - if: runner.os == 'macOS'
+        name: Boot a lab from the archive
+        run: |
+          brew install qemu
+          scripts/check-package.sh "$RUNNER_TEMP/bin/paddock" d13
       - if: matrix.runner == 'ubuntu-24.04'
         name: Install the .deb, and add the npm package
         run: |

@@ -1,7 +1,7 @@
 // Decides whether a Node.js can be packaged, and finds its license.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PackagingError } from './tools.mjs';
+import { PackagingError, runTool } from './tools.mjs';
 
 /** Relative to the installation prefix. */
 const licenseFiles = [
@@ -12,14 +12,24 @@ const licenseFiles = [
   'share/licenses/nodejs/LICENSE',
 ];
 
-const remedy = 'run this script with an official build of Node.js';
+/** For each platform, the command that lists a program's libraries, and the libraries that every host has. */
+const linkage = {
+  linux: {
+    command: ['ldd'],
+    // Node.js 25 and later also need libatomic, which a minimal installation lacks.
+    allowed: [/^lib(c|dl|m|pthread|rt|gcc_s|stdc\+\+)\.so\.\d+$/u, /^linux-vdso\./u, /(^|\/)ld-linux-/u],
+  },
+  darwin: { command: ['otool', '-L'], allowed: [/^\/usr\/lib\//u, /^\/System\/Library\/Frameworks\//u] },
+};
+
+const remedy = 'run this script with an official build of Node.js 24';
 
 /** Takes `process`, and returns the paths of its executable and its license. */
-export function findRuntime({ execPath, config, platform, arch }) {
+export function findRuntime({ execPath, platform, arch }) {
   if (!['linux', 'darwin'].includes(platform) || !['x64', 'arm64'].includes(arch)) {
     throw new PackagingError(`cannot package for ${platform} ${arch}; use Linux or macOS on x64 or arm64`);
   }
-  const libraries = sharedLibraries(config.variables);
+  const libraries = unportableLibraries(execPath, linkage[platform]);
   if (libraries.length > 0) {
     throw new PackagingError(
       `${execPath} needs shared libraries that other hosts lack (${libraries.join(', ')}); ${remedy}`,
@@ -33,15 +43,12 @@ export function findRuntime({ execPath, config, platform, arch }) {
   return { executable: execPath, license };
 }
 
-function sharedLibraries(variables) {
-  const libraries = [];
-  for (const [name, value] of Object.entries(variables)) {
-    if (String(value) !== 'true') continue;
-    if (name === 'node_shared') libraries.push('libnode');
-    else if (name.startsWith('node_shared_')) libraries.push(name.slice('node_shared_'.length));
-  }
-  if (variables.icu_gyp_path?.endsWith('icu-system.gyp')) libraries.push('ICU');
-  return libraries;
+function unportableLibraries(executable, { command, allowed }) {
+  // ldd would also list the libraries that this shell preloads.
+  const listing = runTool([...command, executable], { env: { ...process.env, LD_PRELOAD: '' } });
+  const libraries = listing.match(/(?<=^\t)\S+/gmu);
+  if (libraries === null) throw new PackagingError(`${command[0]} lists no libraries for ${executable}; ${remedy}`);
+  return libraries.filter((library) => !allowed.some((pattern) => pattern.test(library)));
 }
 
 /** In a shared prefix such as /usr/local, LICENSE may belong to another program. */

@@ -53,6 +53,13 @@ test('the scheduled workflow boots every image family', () => {
   expect(image).toEqual(imageFamilies.map(({ name }) => name));
 });
 
+test('the release workflow packages a Node.js version that the verify workflow tests', () => {
+  const { steps } = parse(read('.github/workflows/release.yml')).jobs.package;
+  const version = steps.find(({ uses }) => uses?.startsWith('actions/setup-node@')).with['node-version'];
+  const { matrix } = parse(read('.github/workflows/verify.yml')).jobs.verify.strategy;
+  expect(matrix.node.map(String)).toContain(String(version));
+});
+
 test('the release workflow publishes checksums, and a formula with the URL of its own repository', async () => {
   const workspace = temporaryDirectory('paddock-runner-');
   const release = join(workspace, 'release');

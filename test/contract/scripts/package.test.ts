@@ -2,7 +2,7 @@
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { debRelations } from '../../../scripts/package/deb.mjs';
 import { rpmRelations } from '../../../scripts/package/rpm.mjs';
 import { findRuntime } from '../../../scripts/package/runtime.mjs';
@@ -46,25 +46,60 @@ describe('the launcher', () => {
 });
 
 describe('the runtime', () => {
-  function nodeWith(variables: object, licenses: Record<string, string>) {
+  /** A Node.js installation whose executable is another program of this host. */
+  function nodeWith(licenses: Record<string, string>, program = '/bin/true') {
     const prefix = temporaryDirectory('paddock-node-');
     for (const [file, text] of Object.entries(licenses)) writeFile(join(prefix, file), text);
-    return { execPath: join(prefix, 'bin/node'), config: { variables }, platform: 'linux', arch: 'x64' };
+    mkdirSync(join(prefix, 'bin'));
+    symlinkSync(program, join(prefix, 'bin/node'));
+    return { execPath: join(prefix, 'bin/node'), platform: 'linux', arch: 'x64' };
   }
   const license = 'Node.js is licensed for use as follows:';
 
   test("comes with its own license, not another program's", () => {
-    const node = nodeWith({ node_shared: false }, { LICENSE: 'GPL', 'share/doc/nodejs/LICENSE': license });
+    const node = nodeWith({ LICENSE: 'GPL', 'share/doc/nodejs/LICENSE': license });
     expect(findRuntime(node).license).toMatch(/share\/doc\/nodejs\/LICENSE$/u);
-    expect(() => findRuntime(nodeWith({}, { LICENSE: 'GPL' }))).toThrow('the license of');
+    expect(() => findRuntime(nodeWith({ LICENSE: 'GPL' }))).toThrow('the license of');
+  });
+
+  test('is refused if it links a library outside the list', () => {
+    expect(() => findRuntime(nodeWith({ LICENSE: license }, '/usr/bin/qemu-img'))).toThrow('libglib-2.0.so.0');
   });
 
   test.for([
-    { library: 'libnode', variables: { node_shared: true } },
-    { library: 'openssl', variables: { node_shared_openssl: true } },
-    { library: 'ICU', variables: { icu_gyp_path: 'tools/icu/icu-system.gyp' } },
-  ])('is refused with a shared $library', ({ library, variables }) => {
-    expect(() => findRuntime(nodeWith(variables, { LICENSE: license }))).toThrow(`(${library})`);
+    {
+      platform: 'linux',
+      tool: 'ldd',
+      usual: [
+        'linux-vdso.so.1 (0x1000)',
+        ...['libdl.so.2', 'libstdc++.so.6', 'libm.so.6', 'libgcc_s.so.1', 'libpthread.so.0', 'libc.so.6'].map(
+          (name) => `${name} => /lib/${name} (0x1000)`,
+        ),
+        '/lib/ld-linux-aarch64.so.1 (0x1000)',
+      ],
+      extra: 'libatomic.so.1',
+    },
+    {
+      platform: 'darwin',
+      tool: 'otool',
+      usual: [
+        '/System/Library/Frameworks/Security.framework/Versions/A/Security (compatibility version 1.0.0)',
+        '/usr/lib/libc++.1.dylib (compatibility version 1.0.0)',
+      ],
+      extra: '/opt/homebrew/opt/libuv/lib/libuv.1.dylib',
+    },
+  ])('may need the system libraries of $platform, but not $extra', ({ platform, tool, usual, extra }) => {
+    const tools = temporaryDirectory('paddock-tools-');
+    vi.stubEnv('PATH', `${tools}:${process.env['PATH']}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const node = { ...nodeWith({ LICENSE: license }), platform };
+    const findWith = (lines: string[]) => {
+      writeFile(join(tools, tool), `#!/bin/sh\necho '${['node:', ...lines].join('\n\t')}'\n`, 0o755);
+      return findRuntime(node);
+    };
+    expect(findWith(usual).executable).toBe(node.execPath);
+    expect(() => findWith([...usual, extra])).toThrow(`(${extra})`);
+    expect(() => findWith([])).toThrow('lists no libraries');
   });
 });
 

@@ -105,7 +105,7 @@ test('a Node.js with shared libraries is not packaged', async () => {
   const shared = join(prepareCondaPackage('nodejs', '24'), 'node');
   const { exitCode, stderr } = await execa(shared, args, { reject: false });
   expect(exitCode).toBe(1);
-  expect(stderr).toMatch(/^error: .* needs shared libraries .*libnode.*ICU.*$/u);
+  expect(stderr).toMatch(/^error: .* needs shared libraries .*libnode.*libicu.*$/u);
   expect(existsSync(output)).toBe(false);
 });
 
