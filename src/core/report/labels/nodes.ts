@@ -14,7 +14,8 @@ const planActions: LabelSet<PlanAction> = {
   labels: {
     create: 'The node does not exist yet. To create it, run paddock up.',
     start: 'The node matches the manifest, but is not running. To start it, run paddock up.',
-    update: 'A setting such as vm_ports has changed. To apply it without a restart, run paddock up.',
+    update:
+      'Steps or guest setup are pending, or a setting such as vm_ports has changed. Run paddock up, which needs no restart.',
     reload: 'The change needs a restart, but erases no disk. Run the paddock reload that the plan suggests.',
     resize: 'The CPUs or memory have changed, or a disk has grown. Run paddock resize NODE, which keeps all data.',
     recreate:
