@@ -12,7 +12,14 @@ import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import { hasWritableShare } from '../core/spec/share-access.ts';
-import { cacheNotices, lockNotices, sandboxNotices, type SharingNode } from '../core/spec/share-semantics.ts';
+import type { ShareTransport } from '../core/spec/devices.ts';
+import {
+  cacheNotices,
+  ignoredCacheNotices,
+  lockNotices,
+  sandboxNotices,
+  type SharingNode,
+} from '../core/spec/share-semantics.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { MissingImage } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
@@ -156,12 +163,15 @@ async function shareLimitNotices(
     }));
   if (nodes.length === 0) return [];
   const server = await hypervisor.shareServer();
-  if (!server.ok) return lockNotices(nodes);
-  const served = nodes.filter((node) => {
-    const transport = selectShareTransport(server, { nineP: true }, node);
-    return transport.ok && transport.value.kind === 'virtiofs';
-  });
-  return [...sandboxNotices(served, server.value), ...lockNotices(nodes), ...cacheNotices(served, server.value)];
+  const using = (kind: ShareTransport): readonly SharingNode[] =>
+    nodes.filter((node) => {
+      const transport = selectShareTransport(server, { nineP: true }, node);
+      return transport.ok && transport.value.kind === kind;
+    });
+  const notices = [...lockNotices(nodes), ...ignoredCacheNotices(using('9p'))];
+  if (!server.ok) return notices;
+  const served = using('virtiofs');
+  return [...sandboxNotices(served, server.value), ...notices, ...cacheNotices(served, server.value)];
 }
 
 /** Reads the state, and fails if the history shows that it is an outdated copy. */

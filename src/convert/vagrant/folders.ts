@@ -33,7 +33,7 @@ const optionRules: readonly Rule[] = [
 ];
 
 const shareCost =
-  'became a share, so its nodes need QEMU 10 and virtiofsd 1.13 for the cache, suspend and memory snapshots. To cache steps, list the files that they read in the inputs of the share. A lab on a server needs a directory there. Delete the share if the lab does not use it, or use a copy step if the guest only reads it';
+  'became a share, so its nodes need QEMU 10 and virtiofsd 1.13, or else 9p, for the cache, suspend and memory snapshots. To select 9p, set transport: 9p on the share, and node_admin_uid: host. To cache steps, list the files that they read in the inputs of the share. A lab on a server needs a directory there. Delete the share if the lab does not use it, or use a copy step if the guest only reads it';
 
 export function readFolders(context: MachineContext, user: string, image: string | null): readonly Folder[] {
   const { machine, project, report } = context;

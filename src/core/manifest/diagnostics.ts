@@ -91,6 +91,7 @@ export type NoticeReason =
   | 'misplaced_host'
   | 'misplaced_variable'
   | 'share_cached'
+  | 'share_cache_ignored'
   | 'share_locks_local'
   | 'share_no_sandbox'
   | 'similar_variable'

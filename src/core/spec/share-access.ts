@@ -1,5 +1,7 @@
-// The limits of a virtiofsd that an ordinary user runs without ID mapping, such as version 1.10 without a user namespace.
+// The limits of shares without ID mapping: 9p, and a virtiofsd such as version 1.10 without a user namespace.
+import type { Result } from '../errors/result.ts';
 import type { NodeRecord } from '../state/model.ts';
+import type { ShareTransport } from './devices.ts';
 import { firstOrdinaryIds, type LoginIds, loginIds, type ShareServer } from './shares.ts';
 import { type Envelope, loginUid, type NodeSpec } from './spec.ts';
 
@@ -25,21 +27,40 @@ export function lacksHostIds(record: NodeRecord, host: LoginIds): boolean {
 
 type LoginSettings = Pick<Envelope, 'user' | 'uid'>;
 
-/** Whether the share server can affect the IDs of a new node. A lab with `node_admin_uid: host` may add shares later. */
+/** Whether shares can affect the IDs of a new node. A lab with `node_admin_uid: host` may add shares later. */
 export function mayTakeHostIds({ uid }: LoginSettings, spec: Pick<NodeSpec, 'shares'>): boolean {
   return uid === 'host' || hasWritableShare(spec);
 }
 
 /** The uid that a new node gets from its manifest alone. */
-export function expectedUid(settings: LoginSettings, host: LoginIds): number {
+export function expectedUid(settings: LoginSettings, host: WriterIds): number {
   return loginUid(settings, host.uid) ?? firstOrdinaryIds.uid;
+}
+
+/** The IDs with which a guest user can write to the host user's files. Without `gid`, any group will do. */
+export interface WriterIds {
+  readonly uid: number;
+  readonly gid?: number;
+}
+
+/** Returns the IDs that the login user needs to write to a share, or null if the transport maps its IDs. */
+export function writerIds(
+  transport: ShareTransport,
+  server: Result<ShareServer>,
+  hostUid: number | null,
+): WriterIds | null {
+  // This also applies to a node with 9p, so that it can change to this server later.
+  if (server.ok && needsHostIds(server.value)) return server.value.user;
+  return transport === '9p' && hostUid !== null ? { uid: hostUid } : null;
 }
 
 /**
  * Whether the login user of a new node can have the host user's IDs. A default uid gives way, unless the node has a
  * persistent disk, whose files would lose their owner.
  */
-export function canTakeHostIds(settings: LoginSettings, { disks }: Pick<NodeSpec, 'disks'>, host: LoginIds): boolean {
+export function canTakeHostIds(settings: LoginSettings, { disks }: Pick<NodeSpec, 'disks'>, host: WriterIds): boolean {
+  // The login user must not become a second root.
+  if (host.uid === 0) return false;
   if (expectedUid(settings, host) === host.uid) return true;
   return settings.uid === undefined && !disks.some(({ persistent }) => persistent);
 }

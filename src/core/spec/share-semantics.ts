@@ -63,12 +63,27 @@ export function lockNotices(nodes: readonly SharingNode[]): readonly Notice[] {
 /** Notes the nodes that keep their cache, because this server could not disable it without breaking shared mmap. */
 export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer): readonly Notice[] {
   if (server.kind === 'c') return [];
-  const cached = nodes.filter(({ spec, record }) => !(server.supportsUncachedMmap && canMapUncached(spec, record)));
+  const cached = nodes.filter(
+    ({ spec, record }) => !cachesAllShares(spec) && !(server.supportsUncachedMmap && canMapUncached(spec, record)),
+  );
   const [first] = cached;
   if (first === undefined) return [];
   const remedy = server.supportsUncachedMmap ? 'an image with Linux 6.6 or newer' : 'a newer virtiofsd';
   const message = `for one second after a host edit, ${listNames(cached)} can read a shared file at its old length. To prevent that, use ${remedy}`;
   return [{ level: 'note', reason: 'share_cached', at: first.at, message }];
+}
+
+export function cachesAllShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
+  return shares.every(({ cache }) => cache === true);
+}
+
+/** Warns about the nodes with 9p that ask for a cache. The caches of 9p never expire, so they would hide host edits. */
+export function ignoredCacheNotices(nodesWith9p: readonly SharingNode[]): readonly Notice[] {
+  const asking = nodesWith9p.filter(({ spec }) => spec.shares.some(({ cache }) => cache === true));
+  const [first] = asking;
+  if (first === undefined) return [];
+  const message = `cache: true has no effect on the shares of ${listNames(asking)}, which use 9p. Only virtiofs has a cache that expires`;
+  return [{ level: 'warning', reason: 'share_cache_ignored', at: first.at, message }];
 }
 
 /** Warns if the server of these nodes' shares runs without its sandbox. */

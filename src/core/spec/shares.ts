@@ -18,6 +18,8 @@ export interface ShareProcess {
   readonly login: LoginIds | null;
   /** Bypasses the guest's cache. Applies only to a server with `supportsUncachedMmap`. */
   readonly uncached: boolean;
+  /** The manifest lets the guest cache for one second. Overrides `uncached`, and applies to every server. */
+  readonly cache?: boolean;
   readonly socket: string;
   readonly logFile: string;
 }

@@ -8,12 +8,22 @@ interface OnShare extends OnNode {
   readonly guest: string;
 }
 
+/** How a login user without the host user's uid gets write access to a 9p share. */
+export type UidRemedy = 'permissions' | 'recreate' | 'manifest';
+
 export const shareWarningTexts = {
   /** `causes` say why virtiofs is unavailable. */
-  share_needs_host_uid: (f: Caused) =>
-    `shares will use 9p, which maps no user IDs. To let the login user write to your files, set node_admin_uid: host before you create the lab. virtiofs cannot be used (${describeCauses(f)})`,
+  share_needs_host_uid: (f: Caused & { nodes: readonly string[]; remedy: UidRemedy }, run: CommandFormatter) => {
+    const remedies: Record<UidRemedy, string> = {
+      permissions: 'Make the directory writable for that user, or run Paddock as an ordinary user',
+      recreate: `Make the directory writable for that user, or give it your uid with ${run(['recreate', ...f.nodes])}, which erases the root disk`,
+      manifest: 'Set node_admin_uid: host before you create the lab',
+    };
+    const fallback = f.causes.length === 0 ? '' : `. virtiofs cannot be used (${describeCauses(f)})`;
+    return `9p maps no user IDs, so the login user of ${f.nodes.join(', ')} may be unable to write to your files. ${remedies[f.remedy]}${fallback}`;
+  },
   share_takes_host_uid: (f: { nodes: readonly string[]; uid: number; hostUid: number }) =>
-    `virtiofsd cannot map IDs on this host, so the login user of ${f.nodes.join(', ')} gets your uid (${f.hostUid}) instead of ${f.uid}, to write to its shares. To give it to all nodes, set node_admin_uid: host`,
+    `the login user of ${f.nodes.join(', ')} gets your uid (${f.hostUid}) instead of ${f.uid}, to write to shares that map no user IDs. To give it to all nodes, set node_admin_uid: host`,
   share_ids_differ: (f: OnNode & { login: LoginIds; host: LoginIds }) =>
     `shares: the login user cannot create files, because it has the IDs ${f.login.uid}:${f.login.gid}, and virtiofsd cannot map them to yours (${f.host.uid}:${f.host.gid}) on this host. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab`,
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>

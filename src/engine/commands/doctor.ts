@@ -52,8 +52,7 @@ const hostChecks: readonly HostCheck[] = [
   toolCheck('debian recipe', 'debian'),
   {
     name: 'shares',
-    needs:
-      'a virtiofsd with a sandbox and ID mapping, for vm_shares. The 9p fallback needs a guest kernel with 9p, and node_admin_uid: host to write',
+    needs: 'a virtiofsd with a sandbox and ID mapping, for vm_shares. The 9p fallback needs a guest kernel with 9p',
     required: false,
     run: checkShares,
   },

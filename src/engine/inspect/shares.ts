@@ -5,7 +5,7 @@ import { lacksShareTransport } from '../../core/image/catalog.ts';
 import { shortImageName } from '../../core/image/selector.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
-import { canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
+import { cachesAllShares, canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
   loginIds,
   recordedServer,
@@ -21,7 +21,7 @@ import type { HostFeatures } from '../../ports/backend.ts';
 import { shareSockets } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
-type SelectedTransport =
+export type SelectedTransport =
   | { readonly kind: 'virtiofs'; readonly server: ShareServer }
   /** The failures explain why virtiofs is unavailable. There are none if the manifest selects 9p. */
   | { readonly kind: '9p'; readonly virtiofsFailures: readonly Failure[] };
@@ -94,7 +94,7 @@ export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
 export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
   const { uncached = null } = record.shareServers?.outputs ?? {};
   const { kernel = null } = record.guestSetup.outputs;
-  if (record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
+  if (cachesAllShares(record.spec) || recordedShareTransport(record) === '9p') return [];
   if (uncached === null || kernel === null || uncached === canMapUncached(record.spec, record)) return [];
   return [warning(uncached ? 'share_mmap_unavailable' : 'share_cache_unneeded', { node: record.name, kernel })];
 }

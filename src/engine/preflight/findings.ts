@@ -60,7 +60,7 @@ export interface PlanCheckPorts extends Pick<EnginePorts, 'layout' | 'identifier
   readonly events: Pick<EnginePorts['events'], 'emit'>;
   readonly images: Pick<EnginePorts['images'], 'availability' | 'resolve'>;
   readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing' | 'probeShare'>;
-  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace'>;
+  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace' | 'uid'>;
   readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated' | 'shareServer'> & {
     readonly features: (arch: PreflightRequest['arch']) => Promise<Result<{ readonly nineP: boolean }>>;
   };

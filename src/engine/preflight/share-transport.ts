@@ -2,16 +2,28 @@
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { failure, type Failure } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
-import { canTakeHostIds, expectedUid, hasWritableShare, needsHostIds } from '../../core/spec/share-access.ts';
-import type { ShareServer } from '../../core/spec/shares.ts';
+import {
+  canTakeHostIds,
+  expectedUid,
+  hasWritableShare,
+  type WriterIds,
+  writerIds,
+} from '../../core/spec/share-access.ts';
+import { loginIds, recordedShareTransport } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import { kernelLacksTransport, selectShareTransport } from '../inspect/shares.ts';
+import type { UidRemedy } from '../../core/warnings/shares.ts';
+import { kernelLacksTransport, type SelectedTransport, selectShareTransport } from '../inspect/shares.ts';
 import type { PlanCheckPorts, PreflightRequest } from './findings.ts';
 
-interface TransportFindings {
-  readonly failures: readonly Failure[];
-  readonly warnings: readonly Warning[];
+/** A node whose login user needs the host user's IDs to write to a share. */
+interface Writer {
+  readonly spec: NodeSpec;
+  /** Null for a new node. */
+  readonly record: NodeRecord | null;
+  readonly ids: WriterIds;
+  readonly transport: SelectedTransport;
 }
 
 /** Rejects nodes whose shares could not be mounted, or not be written to by the login user. */
@@ -25,33 +37,32 @@ export async function checkShareTransport(
   ].filter(({ spec }) => spec.shares.length > 0);
   const features = await ports.hypervisor.features(request.arch);
   const server = await ports.hypervisor.shareServer();
-  const unmapped = server.ok && needsHostIds(server.value) ? server.value : null;
-  const ids = unmapped === null ? { failures: [], warnings: [] } : checkHostIds(unmapped, request);
-  const failures = [...ids.failures];
-  let { warnings }: TransportFindings = ids;
+  const failures: Failure[] = [];
+  const writers: Writer[] = [];
   for (const node of nodes) {
-    const { spec, record } = node;
+    const { spec } = node;
     const transport = selectShareTransport(server, features.ok ? features.value : null, node);
     if (!transport.ok) return transport.failures;
-    if (transport.value.kind === 'virtiofs') continue;
-    const { virtiofsFailures: causes } = transport.value;
-    if (await lacks9p(ports, spec, request)) {
-      if (causes.length === 0) return [kernelLacksTransport(spec, '9p')];
-      const texts = causes.map((each) => describeFailure(each));
-      const problem = texts.map(({ message }) => message).join('; ');
-      const next = texts.flatMap((text) => text.next);
-      failures.push(failure('share_no_way', { node: spec.name, image: spec.image, problem, next }));
-    } else if (
-      unmapped === null &&
-      record === null &&
-      typeof request.login.uid === 'number' &&
-      hasWritableShare(spec)
-    ) {
-      warnings = [warning('share_needs_host_uid', { causes })];
+    if (transport.value.kind === '9p' && (await lacks9p(ports, spec, request))) {
+      failures.push(missing9pFailure(spec, transport.value.virtiofsFailures));
+      continue;
     }
+    const ids = writerIds(transport.value.kind, server, ports.resources.uid());
+    if (ids !== null && hasWritableShare(spec)) writers.push({ ...node, ids, transport: transport.value });
   }
-  for (const each of warnings) ports.events.emit({ kind: 'warning', node: null, warning: each });
+  const refusal = findUidRefusal(writers, request);
+  if (refusal !== null) return [refusal, ...failures];
+  for (const each of [...takenUidWarnings(writers, request), ...keptUidWarnings(writers, request)])
+    ports.events.emit({ kind: 'warning', node: null, warning: each });
   return failures;
+}
+
+function missing9pFailure(spec: NodeSpec, virtiofsFailures: readonly Failure[]): Failure {
+  if (virtiofsFailures.length === 0) return kernelLacksTransport(spec, '9p');
+  const texts = virtiofsFailures.map((each) => describeFailure(each));
+  const problem = texts.map(({ message }) => message).join('; ');
+  const next = texts.flatMap((text) => text.next);
+  return failure('share_no_way', { node: spec.name, image: spec.image, problem, next });
 }
 
 /** Support in imported images is unknown until guest setup. */
@@ -64,15 +75,34 @@ async function lacks9p({ images }: PlanCheckPorts, spec: NodeSpec, { arch }: Pre
 }
 
 /** One edit fixes all nodes, so only the first is reported. */
-function checkHostIds({ executable, user }: ShareServer, { login, creates }: PreflightRequest): TransportFindings {
-  const writers = creates.filter(hasWritableShare);
-  const uids = { uid: expectedUid(login, user), hostUid: user.uid };
-  if (writers.length === 0 || uids.uid === uids.hostUid) return { failures: [], warnings: [] };
-  const refused = writers.find((spec) => !canTakeHostIds(login, spec, user));
-  if (refused === undefined) {
-    const nodes = writers.map(({ name }) => name);
-    return { failures: [], warnings: [warning('share_takes_host_uid', { nodes, ...uids })] };
+function findUidRefusal(writers: readonly Writer[], { login }: PreflightRequest): Failure | null {
+  for (const { spec, record, ids, transport } of writers) {
+    if (record !== null || transport.kind === '9p' || canTakeHostIds(login, spec, ids)) continue;
+    const uids = { uid: expectedUid(login, ids), hostUid: ids.uid, isDefault: login.uid === undefined };
+    return failure('share_uid_differs', { node: spec.name, server: transport.server.executable, ...uids });
   }
-  const fields = { node: refused.name, server: executable, ...uids, isDefault: login.uid === undefined };
-  return { failures: [failure('share_uid_differs', fields)], warnings: [] };
+  return null;
+}
+
+function takenUidWarnings(writers: readonly Writer[], { login }: PreflightRequest): readonly Warning[] {
+  const takers = writers.filter(({ spec, record, ids }) => record === null && canTakeHostIds(login, spec, ids));
+  const ids = takers[0]?.ids;
+  if (ids === undefined || expectedUid(login, ids) === ids.uid) return [];
+  const nodes = takers.map(({ spec }) => spec.name);
+  return [warning('share_takes_host_uid', { nodes, uid: expectedUid(login, ids), hostUid: ids.uid })];
+}
+
+/** Warns about nodes that begin to use 9p with another uid. They can still write to a directory that is open to everyone. */
+function keptUidWarnings(writers: readonly Writer[], { login }: PreflightRequest): readonly Warning[] {
+  const warnings = new Map<UidRemedy, Extract<Warning, { reason: 'share_needs_host_uid' }>>();
+  for (const { spec, record, ids, transport } of writers) {
+    if (transport.kind !== '9p') continue;
+    const canTake = canTakeHostIds(login, spec, ids);
+    if (record === null ? canTake : recordedShareTransport(record) === '9p' || loginIds(record).uid === ids.uid)
+      continue;
+    const remedy = ids.uid === 0 ? 'permissions' : canTake ? 'recreate' : 'manifest';
+    const nodes = [...(warnings.get(remedy)?.nodes ?? []), spec.name];
+    warnings.set(remedy, { reason: 'share_needs_host_uid', nodes, remedy, causes: transport.virtiofsFailures });
+  }
+  return [...warnings.values()];
 }

@@ -3,7 +3,7 @@ import { failure, type Failure } from '../../core/errors/result.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
 import type { ProvisionStep } from '../../core/provision/model.ts';
-import { recordedShareTransport } from '../../core/spec/shares.ts';
+import { recordedShareTransport, requestedShareTransport } from '../../core/spec/shares.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -32,7 +32,8 @@ export function findUnmountedShares(
   if (unserved.length > 0) return unserved;
   const { stages } = desiredSetup(record, { state, lab: appliedLab(state), sha256: ports.identifiers.sha256 });
   // Doctor says why virtiofs is unavailable, and a restart changes to it once it works.
-  const next = recordedShareTransport(record) === '9p' ? [['doctor'], restart] : [];
+  const isFallback = recordedShareTransport(record) === '9p' && requestedShareTransport(record.spec) === null;
+  const next = isFallback ? [['doctor'], restart] : [];
   return missingMounts(stages.shares.lines, info).map((guest) =>
     failure('share_not_mounted', { ...blocked, guest, problem: setupProblem(record, guest), next }),
   );

@@ -4,7 +4,7 @@ import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/clou
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
 import { systemLines } from '../../core/guest/system-files.ts';
-import { canTakeHostIds, mayTakeHostIds, needsHostIds } from '../../core/spec/share-access.ts';
+import { canTakeHostIds, mayTakeHostIds, writerIds } from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
@@ -117,17 +117,13 @@ async function newLoginIds(
   { host, ports: { hypervisor, resources } }: NodeContext,
   { spec, labSettings: { envelope } }: NodeRecord,
 ): Promise<Pick<GuestSeed['login'], 'uid' | 'gid'>> {
-  const server = mayTakeHostIds(envelope, spec) ? await hypervisor.shareServer() : null;
-  if (server?.ok === true && needsHostIds(server.value) && canTakeHostIds(envelope, spec, server.value.user))
-    return server.value.user;
-  const transport = server && selectShareTransport(server, host?.features ?? null, { spec, record: null });
-  const takesUid = transport?.ok === true && transport.value.kind === '9p' && envelope.uid === undefined;
-  return {
-    uid: loginUid(
-      takesUid && !spec.disks.some(({ persistent }) => persistent) ? { ...envelope, uid: 'host' } : envelope,
-      resources.uid(),
-    ),
-  };
+  if (mayTakeHostIds(envelope, spec)) {
+    const server = await hypervisor.shareServer();
+    const transport = selectShareTransport(server, host?.features ?? null, { spec, record: null });
+    const ids = writerIds(transport.ok ? transport.value.kind : 'virtiofs', server, resources.uid());
+    if (ids !== null && canTakeHostIds(envelope, spec, ids)) return ids;
+  }
+  return { uid: loginUid(envelope, resources.uid()) };
 }
 
 async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {

@@ -86,6 +86,7 @@ async function startShareServers(
       source: share.host,
       readonly: share.readonly,
       uncached: uncached === true,
+      cache: share.cache === true,
       socket: sockets[index] ?? '',
       logFile: layout.absolute(labPaths.qemuLog(folder)),
     });

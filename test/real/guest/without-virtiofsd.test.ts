@@ -55,27 +55,23 @@ withRealQemu(() => {
   });
 
   test.runIf(isFull)(
-    'an ordinary user writes through 9p with node_admin_uid: host',
+    'an ordinary user writes through 9p with the uid of the host',
     async () => {
       const sharing = oneNode
         .replace('local-mini', 'local-whole')
         .replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src, readonly: false }]');
       const user = openLab({ manifest: sharing, ordinaryUser: true });
       onTestFinished(() => user.close());
-      const builder = openLab({ manifest: '' });
-      onTestFinished(() => builder.close());
-      const built = await buildChangedMini(builder, { name: 'whole', changes: fullKernel });
-      execFileSync('cp', ['-r', `${built['PADDOCK_CACHE']}/images`, user.cache]);
+      const env = await buildChangedMini(user, { name: 'whole', changes: fullKernel });
       mkdirSync(join(user.folder, 'src'), { mode: 0o755 });
-      execFileSync('chown', ['-R', String(user.uid), user.cache, join(user.folder, 'src')]);
+      execFileSync('chown', ['-R', String(user.uid), join(user.folder, 'src')]);
       writeFileSync(join(user.folder, 'unshare'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-      const restricted = { under: ['env', `PATH=${user.folder}:/usr/bin:/bin`], timeoutMs: 5 * minute };
-      expect((await user.run(['plan'], restricted)).stdout).toContain('node_admin_uid: host');
-
-      writeFileSync(user.manifest, sharing.replace('nodename: meta', 'nodename: meta, node_admin_uid: host'));
+      const restricted = { under: ['env', `PATH=${user.folder}:/usr/bin:/bin`], timeoutMs: 5 * minute, env };
+      expect((await user.json('plan', restricted)).notices).toContainEqual(
+        expect.objectContaining({ reason: 'share_takes_host_uid' }),
+      );
       const up = await user.run(['up'], restricted);
       expect(up.exit, up.stderr).toBe(0);
-      expect(up.stderr).not.toContain('node_admin_uid');
       const script = 'cd /src; echo "id -u" >a; mv a b; chmod +x b; ./b; grep -c " 9p " /proc/mounts';
       expect((await user.run(['exec', 'meta', '--', 'sh', '-ec', script])).stdout).toBe(`${user.uid}\n1\n`);
       expect(statSync(join(user.folder, 'src', 'b')).uid).toBe(user.uid);

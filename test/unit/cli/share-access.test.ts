@@ -7,14 +7,16 @@ const current = { asRoot: false, user: { uid: 501, gid: 20 }, sandbox: { kind: '
 const older = { ...current, mapping: denied, supportsReadonly: false };
 const writable = 'vm_shares: [{ host: /srv, guest: /src, readonly: false }]';
 const readOnly = 'vm_shares: [{ host: /srv, guest: /src }]';
+const writableWith = (keys: string) => writable.replace(' }', `, ${keys} }`);
+const nineP = writableWith('transport: 9p');
 const persistent = 'vm_disks: [{ path: /data, size: 1GiB, persistent: true }]';
 
 /** The model's host user has uid 501. A null server is not installed. */
-async function sharingLab(server, variables: readonly string[], { nineP = true } = {}) {
+async function sharingLab(server, variables: readonly string[], { nineP = true, image = 'local-mini' } = {}) {
   const cli = modelCli();
   cli.host.files.set('/srv', 'folder');
   const node = ['nodename: meta', ...variables].join(', ');
-  cli.manifests.set('paddock.yml', `all: { vars: { vm_image: local-mini }, hosts: { 10.10.10.10: { ${node} } } }`);
+  cli.manifests.set('paddock.yml', `all: { vars: { vm_image: ${image} }, hosts: { 10.10.10.10: { ${node} } } }`);
   const { hypervisor } = cli.ports;
   const [{ value: base }, { value: features }] = [await hypervisor.shareServer(), await hypervisor.features('amd64')];
   const missing = fail(failure('tool_missing', { tool: 'virtiofsd', packages: 'virtiofsd' }));
@@ -34,6 +36,23 @@ it.each([
   ['a read-only mode', current, readOnly, ['share_no_sandbox'], 'virtiofs'],
   ['no translation', older, writable, ['share_takes_host_uid', 'share_no_sandbox'], 'virtiofs'],
   ['no read-only mode', older, readOnly, [], '9p'],
+  ['9p selected', current, nineP, ['share_takes_host_uid'], '9p'],
+  [
+    '9p selected on one share',
+    current,
+    readOnly.replace(']', ', { host: /srv, guest: /z, transport: Virtio-9P }]'),
+    [],
+    '9p',
+  ],
+  ['virtiofs selected', current, writableWith('transport: virtiofs, cache: yes'), ['share_no_sandbox'], 'virtiofs'],
+  [
+    'a cache on 9p',
+    current,
+    writableWith('transport: 9p, cache: true'),
+    ['share_takes_host_uid', 'share_cache_ignored'],
+    '9p',
+  ],
+  ['a cache on the fallback', null, writableWith('cache: true'), ['share_takes_host_uid', 'share_cache_ignored'], '9p'],
 ])('a server with %s', async (_, server, shares, notices, transport) => {
   const lab = await sharingLab(server, [shares]);
   expect(await lab.notices()).toEqual(notices);
@@ -54,6 +73,10 @@ it.each([
   [older, ['node_admin_uid: host'], [501, 20]],
   [{ ...older, user: { uid: 1000, gid: 100 } }, [writable, 'node_admin_uid: 1000'], [1000, 100]],
   [older, [readOnly], [88, undefined]],
+  [current, [nineP], [501, undefined]],
+  [older, [nineP], [501, 20]],
+  [null, [writable], [501, undefined]],
+  [null, [readOnly], [88, undefined]],
   [older, [], [88, undefined]],
   [current, [writable], [88, undefined]],
   [current, [writable, 'node_admin_uid: host'], [501, undefined]],
@@ -82,6 +105,55 @@ it.each([
   lab.install(server);
   expect(await lab.run('restart')).toMatchObject({ exit: 0 });
   expect(lab.transport()).toBe(transport);
+});
+
+it.each([
+  [current, nineP, { nineP: false }, 3, 'share_transport_unavailable'],
+  [null, writableWith('transport: virtiofs'), {}, 3, 'tool_missing'],
+  [current, writableWith('transport: nfs'), {}, 2, 'bad_choice'],
+  [current, nineP.replace(']', ', { host: /opt, guest: /z, transport: virtiofs }]'), {}, 2, 'mixed_share_transports'],
+])('refuses a transport that cannot be used (%#)', async (server, shares, options, exit, reason) => {
+  const lab = await sharingLab(server, [shares], options);
+  const result = await lab.run('up');
+  expect(result).toMatchObject({ exit, answer: { reason } });
+  expect(lab.host.effects).toEqual([]);
+});
+
+it.each([
+  [current, ['node_admin_uid: 1000'], 501, 1000],
+  [older, ['node_admin_uid: 1000'], 501, 1000],
+  [current, [persistent], 501, 88],
+  [current, [], 0, 88],
+  [current, ['node_admin_uid: host'], 0, 88],
+])('warns if a new node with 9p keeps another uid (%#)', async (server, variables, hostUid, uid) => {
+  const lab = await sharingLab(server, [nineP, ...variables]);
+  lab.ports.resources.uid = () => hostUid;
+  expect(await lab.notices()).toEqual(['share_needs_host_uid']);
+  expect(await lab.run('up')).toMatchObject({ exit: 0 });
+  expect(lab.record().seed.outputs.loginUid).toBe(uid);
+});
+
+it.each([
+  ['el9', '9p'],
+  ['u18', 'virtiofs'],
+])('plan knows that the kernel of %s lacks %s', async (image, transport) => {
+  const lab = await sharingLab(current, [writableWith(`transport: ${transport}`)], { image });
+  expect((await lab.run('plan')).answer.blocked.map(({ reason }) => reason)).toContain('share_transport_unavailable');
+});
+
+it('an existing node changes to 9p with its disks and uid, and takes the host uid when it is recreated', async () => {
+  const lab = await sharingLab(current, [writable]);
+  await lab.run('up');
+  const { uuid } = lab.record();
+  const original = lab.manifests.get('paddock.yml');
+  lab.manifests.set('paddock.yml', original.replace(writable, writableWith('cache: false')));
+  expect(await lab.run('plan --exit-code')).toMatchObject({ exit: 0 });
+  lab.manifests.set('paddock.yml', original.replace(writable, nineP));
+  expect(await lab.notices()).toEqual(['share_needs_host_uid']);
+  expect(await lab.run('reload --shares')).toMatchObject({ exit: 0 });
+  expect([lab.transport(), lab.record().uuid, lab.record().seed.outputs.loginUid]).toEqual(['9p', uuid, 88]);
+  expect(await lab.run('recreate meta --yes')).toMatchObject({ exit: 0 });
+  expect(lab.record().seed.outputs.loginUid).toBe(501);
 });
 
 it('warns while the server cannot map the IDs of an existing node', async () => {

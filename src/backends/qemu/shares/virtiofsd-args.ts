@@ -73,11 +73,11 @@ function serverArgv(share: ShareProcess, listen: string, options: readonly strin
  * By default a guest trusts names and sizes for a second, so it can read new bytes at an old length. It also remembers
  * every file that it has seen, and each costs the server a descriptor. Disabling that cache solves both problems.
  */
-function cacheOptions({ server, uncached }: ShareProcess): readonly string[] {
+function cacheOptions({ server, uncached, cache = false }: ShareProcess): readonly string[] {
   // The page cache remains, and with it shared mmap. READDIRPLUS would fetch attributes that have already expired.
-  if (server.kind === 'c') return ['-o', 'timeout=0,no_readdirplus'];
+  if (server.kind === 'c') return ['-o', cache ? 'timeout=1' : 'timeout=0,no_readdirplus'];
   // The Rust server has no separate timeout.
-  if (uncached) return ['--cache=never', '--allow-mmap'];
+  if (uncached && !cache) return ['--cache=never', '--allow-mmap'];
   // File handles do not work in a user namespace.
   return server.supportsFileHandles && server.mapping.kind !== 'namespace' ? ['--inode-file-handles=prefer'] : [];
 }
