@@ -173,6 +173,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
     target: VmTarget,
     forwards: WantedForwards,
   ): Promise<Result<void>>;
+  /** Frees every host port of a VM, including the one for SSH. `forwardPorts` opens them again. Idempotent. */
+  closeForwards(permit: Running<ActionOf<'park_vm'>>, target: VmTarget): Promise<Result<void>>;
   /** The guest ports with a forwarded TCP connection whose handshake is unanswered. Empty unless the guest runs. */
   unansweredPorts(target: VmTarget): Promise<readonly number[]>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */

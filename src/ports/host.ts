@@ -238,7 +238,8 @@ export type PortProblem = 'taken' | HostFailures['port_unusable']['problem'];
 export interface HostResources {
   /** Free bytes for this user on the file system that holds the nearest existing parent of `path`, and its mount point. */
   diskSpace(path: string): Promise<Result<{ readonly freeBytes: number; readonly mountPoint: string }>>;
-  memory(): { readonly totalBytes: number; readonly availableBytes: number };
+  /** `belowLimitBytes` is the unused part of a memory limit, such as that of a container. */
+  memory(): { readonly totalBytes: number; readonly availableBytes: number; readonly belowLimitBytes?: number };
   cpus(): number;
   /** The CPU's model and flags and the kernel release, which decide the CPU features of an accelerated guest. */
   cpuIdentity(): string;

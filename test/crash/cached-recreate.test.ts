@@ -10,6 +10,8 @@ const manifestWith = (last: string) => withSteps(['name: slow, run: one', `name:
 const stateOf = ({ store }) => store.history.at(-1);
 const running = ({ host }) => [...host.vms].flatMap(([uuid, { state }]) => (state === 'running' ? uuid : [])).sort();
 const hasFile = ({ host }, { diskUuid }) => [...host.files.keys()].some((file) => file.includes(diskUuid));
+const asksForStop = (it) =>
+  stateOf(it).operation?.steps.some(({ action, state }) => action.kind === 'stop_vm' && state === 'running');
 
 /** As after any kill during a shutdown, a command may first ask for `stop`. */
 async function afterStopIfAsked({ ports }, command) {
@@ -56,6 +58,10 @@ test.each([
       });
       expectSettled(continued, label);
       const { nodes, retained } = stateOf(continued);
+      // Unless it was replaced, the guest without a persistent disk has kept its memory and regained its port.
+      const { uuid, process, sshPort } = stateOf(begun).nodes['db-1'];
+      if (nodes['db-1'].uuid === uuid && !asksForStop(killed))
+        expect(continued.host.vms.get(uuid), label).toMatchObject({ identity: process, ports: [sshPort] });
       const known = [...nodes.meta.disks, ...retained].some(({ diskUuid }) => diskUuid === disk.diskUuid);
       expect(known, label).toBe(hasFile(continued, disk));
       expect(known || mayBeDeleted, label).toBe(true);

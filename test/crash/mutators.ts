@@ -73,6 +73,7 @@ const changes = {
     importImage: true,
     stop: true,
     forwardPorts: true,
+    closeForwards: true,
     observe: false,
     inspectVm: false,
     listForwards: false,

@@ -161,7 +161,10 @@ function openDevices(host: ModelHost, { rootDisk, dataDisks, shares }: VmConfig)
 
 function vmMethods(
   host: ModelHost,
-): Pick<Hypervisor, 'launch' | 'discard' | 'cont' | 'forwardPorts' | 'listForwards' | 'routedSshPorts' | 'stop'> {
+): Pick<
+  Hypervisor,
+  'launch' | 'discard' | 'cont' | 'forwardPorts' | 'closeForwards' | 'listForwards' | 'routedSshPorts' | 'stop'
+> {
   return {
     launch: (_running, spec) => {
       const failures = recordEffect(host, `launch ${spec.name}`);
@@ -207,6 +210,11 @@ function vmMethods(
         vm.forwards = ports;
         vm.config = { ...vm.config, management: { ...vm.config.management, sshRoute } };
       }
+      return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
+    },
+    closeForwards: (_running, { name, uuid }) => {
+      const failures = recordEffect(host, `close forwards ${name}`);
+      if (failures === null) Object.assign(host.vms.get(uuid), { ports: [], forwards: [] });
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
     },
     routedSshPorts: ({ uuid }) => Promise.resolve(host.vms.get(uuid)?.config.management.sshRoute?.guestPorts ?? []),

@@ -7,7 +7,7 @@ import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import { setFaults } from './monitor/faults.ts';
 import type { QemuHost } from './files.ts';
 import { routedSshPorts } from '../relay/supervisor.ts';
-import { forwardPorts, listForwards, unansweredPorts } from './network/forwards.ts';
+import { closeForwards, forwardPorts, listForwards, unansweredPorts } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
@@ -71,6 +71,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     stop: (permit, target, options) => stopWithRelay(target, { ...permit, ...options }, host),
     forwardPorts: (permit, target, forwards) =>
       runIfLockHeld(permit, () => forwardPorts(target, forwards, permit, host)),
+    closeForwards: (permit, target) => runIfLockHeld(permit, () => closeForwards(target, permit, host)),
     observe: (target, options) => observeVm(target, { ...host, ...options }),
     inspectVm,
     watchConsole,

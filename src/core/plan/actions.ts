@@ -62,6 +62,7 @@ export const actionSchema = z.lazy(() =>
     action('stop_vm', { ...onNode, force: flag }),
     // Saves the VM's memory and ends QEMU.
     action('suspend_vm', onNode),
+    action('park_vm', onNode),
     // Ends a suspension and deletes the data that `suspend_vm` wrote.
     action('discard_memory', onNode),
     action('plug_cpus', { ...onNode, cpus: positiveInt }),

@@ -166,6 +166,14 @@ const table = {
     milestone: true,
     result: 'stopped',
   },
+  park_vm: {
+    resource: 'vm',
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'VM paused until its replacement runs',
+    label: 'pausing the old VM',
+    milestone: true,
+  },
   suspend_vm: {
     resource: 'vm',
     effect: 'change',

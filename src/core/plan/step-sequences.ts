@@ -229,6 +229,8 @@ interface ReplacementContext {
   readonly current: NodeRecord;
   readonly replacement: NodeRecord;
   readonly superseded: OtherInstances['superseded'];
+  /** The old VM stays paused until the new VM runs, instead of shutting down first. */
+  readonly parks: boolean;
   readonly vm: 'running' | 'not_running' | 'unknown';
 }
 
@@ -236,19 +238,23 @@ interface ReplacementContext {
  * Replaces the current instance. Files are created before the old VM stops, so that little can fail afterwards. The old
  * instance is deleted only once the new guest is ready.
  */
-export function replacementActions({ current, replacement, superseded, vm }: ReplacementContext): readonly Action[] {
+export function replacementActions(context: ReplacementContext): readonly Action[] {
+  const { current, replacement, superseded, vm, parks } = context;
   const creation = missingResourceActions(replacement, 'not_running');
   const startIndex = creation.findIndex((action) => action.kind === 'start_vm');
   const stop: Action = { kind: 'stop_vm', node: current.name, uuid: current.uuid, force: false };
+  const park: Action = { kind: 'park_vm', node: current.name, uuid: current.uuid };
   const isStopped = settledPower(current) === 'stopped' && vm === 'not_running';
+  const shutdown = [...(isStopped ? [] : [stop]), ...suspendCleanupActions(current)];
   // Reattached disks can grow only after the old VM releases them.
   const growth = reattachedDiskGrowth(replacement);
   return [
     ...creation.slice(0, startIndex),
-    ...(isStopped ? [] : [stop]),
-    ...suspendCleanupActions(current),
+    ...(parks ? [park] : shutdown),
     ...growth.images,
-    ...creation.slice(startIndex),
+    ...creation.slice(startIndex, startIndex + 1),
+    ...(parks ? [stop] : []),
+    ...creation.slice(startIndex + 1),
     ...growth.guest,
     ...superseded.flatMap((record) => removalActions(record, [current, replacement])),
     // This comes last, because the old record marks the recreate as unfinished.

@@ -6,7 +6,7 @@ import type { PortForward } from '../spec/spec.ts';
 import { type DiskLayout, withDisks } from '../state/disk-layout.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { withShares } from '../state/nodes.ts';
-import { settledPower } from '../state/power.ts';
+import { isParked, settledPower } from '../state/power.ts';
 import { stopDiscardsMemory } from '../state/suspension.ts';
 import {
   type Action,
@@ -50,6 +50,8 @@ interface NodeObservation {
   /** The QEMU process exists, though it may be paused. */
   readonly launched?: boolean;
   readonly others?: OtherInstances;
+  /** A recreate parks the running VM instead of shutting it down. */
+  readonly parks?: boolean;
   /** New port forwards for a running VM. Absent if unchanged. */
   readonly forwards?: readonly PortForward[];
   /** The disks after a `reload` that adds or detaches some, and the retained disks among them. */
@@ -193,13 +195,13 @@ function restartActions(
 
 /** If the replacement is already current, only its start and setup remain. */
 function recreateActions(observed: NodeObservation): readonly Action[] {
-  const { record: current, vm, others } = observed;
+  const { record: current, vm, others, parks = false } = observed;
   if (others === undefined || others.replacement === null) {
     return requireKnownPower(observed) === 'running'
       ? [...forwardActions(observed), ...pendingGuestActions(observed)]
       : startActions(current);
   }
-  return replacementActions({ current, vm, replacement: others.replacement, superseded: others.superseded });
+  return replacementActions({ current, vm, parks, replacement: others.replacement, superseded: others.superseded });
 }
 
 function forwardActions({ record, forwards }: NodeObservation): readonly Action[] {
@@ -224,8 +226,8 @@ function requireKnownPower({ vm, record }: NodeObservation): 'running' | 'not_ru
 }
 
 /**
- * Rolls back a recreate whose new VM never ran, and restarts the old VM if it was running. An empty result implies
- * nothing about the old instance.
+ * Rolls back a recreate whose new VM never ran, and restarts or continues the old VM if it was running. An empty result
+ * implies nothing about the old instance.
  */
 export function recreateRollbackActions(
   grant: Authorized<Extract<Grant, { kind: 'recreate' }>>,
@@ -237,7 +239,7 @@ export function recreateRollbackActions(
   if (current === undefined || replacement === null) return [];
   const restarts =
     before.vm === 'running' &&
-    (settledPower(current) ?? 'stopped') === 'stopped' &&
+    (isParked(current) || (settledPower(current) ?? 'stopped') === 'stopped') &&
     sharedAddress(state.nodes, current) === null;
   const start = restarts ? startActions(current) : [];
   const launchLength = start.findIndex(({ kind }) => kind === 'start_vm') + 1;

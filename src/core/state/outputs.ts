@@ -76,6 +76,8 @@ const vmOutputs = {
   pid: number,
   /** The guest was asked to shut down. */
   isShuttingDown: flag,
+  /** A recreate may have paused the VM and closed its host ports. */
+  isParked: flag,
   stoppedBy: z.enum(['already_gone', 'powerdown', 'quit', 'signal']),
   /** A suspend may have written data that has not been deleted. */
   suspendData: flag,

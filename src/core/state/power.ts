@@ -24,5 +24,10 @@ export function settledPower(record: Pick<NodeRecord, 'vm'>): Power | null {
  * corrects the state.
  */
 export function needsPowerReconciliation(record: NodeRecord): boolean {
-  return settledPower(record) === 'stopped' || record.vm.state === 'error';
+  return settledPower(record) === 'stopped' || record.vm.state === 'error' || isParked(record);
+}
+
+/** True from the moment that a recreate sets the VM aside for its replacement, until the next start or stop. */
+export function isParked({ vm }: Pick<NodeRecord, 'vm'>): boolean {
+  return vm.outputs.isParked === true;
 }

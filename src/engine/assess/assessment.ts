@@ -16,6 +16,7 @@ import { assessHost, type HostRequest, type Assessment } from './host.ts';
 import { type Probing, type NodeNeed, type Review, decideNeeds } from './needs.ts';
 import { allocateInstances, additionsOf } from './new-instances.ts';
 import { assessedReport } from './outcome.ts';
+import { chooseNodesToPark } from './parking.ts';
 import { type PhaseOptions, planPhases } from './phases.ts';
 
 export interface AssessmentRequest extends Probing, Pick<HostRequest, 'userData'> {
@@ -64,9 +65,10 @@ export async function executeAssessment(
   if (!instances.ok) return instances;
   // A resize applies only sizes. Peers, names and roles keep their applied values.
   const lab = plan === null || command.header.command === 'resize' ? null : plannedLab(plan, state);
+  const nodesToPark = await chooseNodesToPark(ports, assessment, instances.value);
   const operation: OperationPlan = {
     ...command,
-    ...planPhases(ports, { ...assessment, state }, instances.value, command),
+    ...planPhases(ports, { ...assessment, state, nodesToPark }, instances.value, command),
     header: { ...command.header, scope: needs.map(({ name }) => name) },
     inputs: { ...assessment.inputs, lab },
     additions: await additionsOf(ports, assessment, instances.value),

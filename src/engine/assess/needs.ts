@@ -298,16 +298,17 @@ async function decideConvergence(
   const keepsSuperseded = grant.kind === 'converge' && unresumable.has(record.uuid);
   const others = keepsSuperseded ? { ...node.others, superseded: [] } : node.others;
   const needs = (need: Need): Result<NodeNeed> => ok({ ...node, others, need });
-  const isRunning = node.vm === 'running';
-  const guest = isRunning ? await checkGuest(ports, record, { state, lab, probe: probes.get(record.uuid) }) : ok(null);
-  const isReady = guest.ok && guest.value === 'nothing';
+  const replaceAnew = ok<NodeNeed>({ ...node, others: abandonReplacement(others), need: 'replace' });
   if (grant.kind === 'recreate') {
     const mode = chooseRecreateMode(state, { desired, shared: plan, lost: unresumable, givenUp: givenUpDisks(grant) });
     if (mode === 'resume') return needs('replace');
-    // A guest that failed to come up is replaced instead of being waited for again.
-    if (mode === 'fresh' || (record.guestSetup.state === 'error' && !isReady))
-      return ok({ ...node, others: abandonReplacement(others), need: 'replace' });
+    if (mode === 'fresh') return replaceAnew;
   }
+  const isRunning = node.vm === 'running';
+  const guest = isRunning ? await checkGuest(ports, record, { state, lab, probe: probes.get(record.uuid) }) : ok(null);
+  const isReady = guest.ok && guest.value === 'nothing';
+  // A guest that failed to come up is replaced instead of being waited for again.
+  if (grant.kind === 'recreate' && record.guestSetup.state === 'error' && !isReady) return replaceAnew;
   if (!guest.ok) return guest;
   if (!isRunning) return needs('start');
   // A guest that became ready late still needs the setup step, which records that it is ready.

@@ -1,5 +1,5 @@
 // Turns the needs of the nodes into steps, and orders them in phases.
-import type { Uuid } from '../../core/base/primitives.ts';
+import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { mayComeFromTemplate } from '../../core/copy/cache-scope.ts';
 import type { Authorized, Action, ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { type StepKind, stepKinds } from '../../core/plan/step-kinds.ts';
@@ -32,7 +32,7 @@ export interface PhaseOptions {
   readonly rollback?: boolean;
 }
 
-type LockedAssessment = Assessment & { readonly state: LabState };
+type LockedAssessment = Assessment & { readonly state: LabState; readonly nodesToPark: ReadonlySet<NodeName> };
 
 /** The steps of one node, divided among the phases. */
 interface NodeSteps {
@@ -40,6 +40,7 @@ interface NodeSteps {
   readonly early: readonly NodeStep[];
   readonly takeAddress: readonly NodeStep[];
   readonly together: readonly NodeStep[];
+  readonly stopParked: readonly NodeStep[];
   readonly main: readonly NodeStep[];
 }
 
@@ -50,8 +51,9 @@ interface NodeSteps {
  * 2. If they all did, those nodes start. Only then does the state show a rollback which old addresses are free.
  * 3. Guests that continue from memory, or that are suspended, do so at one instant. The nodes from a template do so
  *    only if the files of all of them are complete.
- * 4. The main phase, with each node's reformats and rollback.
- * 5. The control node receives the host keys that changed. Lab-wide deletions run if every node succeeded.
+ * 4. The parked VMs whose replacements run are ended, even after an interrupt.
+ * 5. The main phase, with each node's reformats and rollback.
+ * 6. The control node receives the host keys that changed. Lab-wide deletions run if every node succeeded.
  */
 export function planPhases(
   ports: EnginePorts,
@@ -63,7 +65,8 @@ export function planPhases(
   const movesAddress = new Set(plan?.takenAddresses.flatMap(({ node, holder }) => [node, holder]));
   const nodes = needs.map((node) => {
     const added = allocateAddedDisks(ports, assessment.state, node);
-    const steps = createSteps(withoutLogins(nodeActions(node, instances.get(node.name), added), options));
+    const extras = { ...added, parks: assessment.nodesToPark.has(node.name) };
+    const steps = createSteps(withoutLogins(nodeActions(node, instances.get(node.name), extras), options));
     return divideSteps(node, steps, { movesAddress: movesAddress.has(node.name) });
   });
   const tasks = (phase: 'early' | 'takeAddress' | 'together'): readonly Task[] =>
@@ -78,6 +81,7 @@ export function planPhases(
       { tasks: tasks('early') },
       { tasks: takeAddress, needs: takeAddress.map(({ node }) => node) },
       { tasks: tasks('together'), together: true, needs: nodes.filter(isCopy).map(({ node }) => node.name) },
+      { tasks: nodes.flatMap(stopParkedTasks), despite: 'interrupt' },
       { tasks: nodes.map((node) => mainTask(ports, node, options)) },
       ...closing,
     ],
@@ -88,7 +92,7 @@ export function planPhases(
 function nodeActions(
   node: NodeNeed,
   newInstance: NodeRecord | undefined,
-  added: ReturnType<typeof allocateAddedDisks>,
+  extras: ReturnType<typeof allocateAddedDisks> & { readonly parks: boolean },
 ): readonly Authorized<Action>[] {
   const { need, others } = node;
   if (need === 'nothing') return [];
@@ -96,7 +100,7 @@ function nodeActions(
   if (record === undefined) throw new Error(`no instance was allocated for ${node.name}`);
   return stepActions(node.grant, {
     record,
-    ...added,
+    ...extras,
     vm: node.vm,
     launched: node.launched === 'own',
     guest: need === 'set_up' ? 'silent' : 'not_asked',
@@ -117,14 +121,16 @@ function divideSteps(
   { movesAddress }: { readonly movesAddress: boolean },
 ): NodeSteps {
   const lengthThrough = (kind: ActionKind): number => steps.findIndex(({ action }) => action.kind === kind) + 1;
-  const none = { node, early: [], takeAddress: [], together: [], main: [] };
+  const none = { node, early: [], takeAddress: [], together: [], stopParked: [], main: [] };
   const started = lengthThrough('start_vm');
+  const replaced = lengthThrough('park_vm') > 0 ? started + 1 : started;
   if (steps.some(attachesMemory) && !movesAddress)
     return {
       ...none,
       early: steps.slice(0, started - 1),
       together: steps.slice(started - 1, started),
-      main: steps.slice(started),
+      stopParked: steps.slice(started, replaced),
+      main: steps.slice(replaced),
     };
   if (movesAddress && started > 0)
     return {
@@ -152,8 +158,13 @@ function continuesFromMemory({ need, record, evidence }: NodeNeed): boolean {
   return record?.suspended === undefined ? need === 'start' && isPaused : need === 'start' || need === 'create';
 }
 
-function allSteps({ early, takeAddress, together, main }: NodeSteps): readonly NodeStep[] {
-  return [...early, ...takeAddress, ...together, ...main];
+function allSteps({ early, takeAddress, together, stopParked, main }: NodeSteps): readonly NodeStep[] {
+  return [...early, ...takeAddress, ...together, ...stopParked, ...main];
+}
+
+function stopParkedTasks({ node: { name, record }, stopParked }: NodeSteps): readonly Task[] {
+  const isReplaced = ({ nodes }: LabState): boolean => nodes[name]?.uuid !== record?.uuid;
+  return tasksOf(stopParked).map((task) => ({ ...task, when: isReplaced }));
 }
 
 function mainTask(ports: EnginePorts, steps: NodeSteps, options: PhaseOptions): Task {

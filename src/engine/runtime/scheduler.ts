@@ -30,6 +30,8 @@ export interface Phase {
 export interface Task {
   readonly node: NodeName;
   readonly steps: readonly NodeStep[];
+  /** Evaluated when the phase is due. If false, the task is omitted and its steps stay pending. */
+  readonly when?: (state: LabState) => boolean;
   /** Returns further steps for a node that has completed its steps. */
   readonly followUp?: (state: LabState) => Promise<readonly NodeStep[]>;
   /** Returns the steps that undo the work of a node that has stopped. An empty list keeps the partial result. */
@@ -95,7 +97,8 @@ class Scheduler {
   }
 
   async runPhase(phase: Phase): Promise<void> {
-    const { tasks, needs = [], despite } = phase;
+    const { needs = [], despite } = phase;
+    const tasks = phase.tasks.filter(({ when }) => when?.(this.#session.state) !== false);
     if (phase.when?.({ state: this.#session.state, runs: this.runs }) === false) return;
     if (phase.isAdded === true) {
       const added = await this.#session.commit((state) => addSteps(state, stepsOf(phase)));

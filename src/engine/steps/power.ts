@@ -1,16 +1,16 @@
-// Steps that start and stop a VM, and that update its port forwards.
+// Steps that start, park and stop a VM, and that update its port forwards.
 
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
-import { leavesNoData, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
+import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { activeFaults, hasLinkDown } from '../../core/state/network-faults.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { recordedPower } from '../../core/state/power.ts';
+import { isParked, recordedPower } from '../../core/state/power.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { formatForwards } from '../../core/state/queries.ts';
 import { withOutputs } from '../../core/state/resources.ts';
@@ -39,7 +39,13 @@ import { withVmWatchdog } from './guest-session.ts';
 import { settleForwards } from './host-ports.ts';
 import { launchOnFreePorts } from './launch.ts';
 import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
-import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
+import {
+  discardUnloadedVm,
+  flushGuest,
+  terminateSuspendedVm,
+  endSuspension,
+  requireLoadableMemory,
+} from './saved-vm.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
 import { selectAccelerator } from './vm-config.ts';
 import { vmFaults } from '../../core/plan/vm-faults.ts';
@@ -98,7 +104,7 @@ const startVm: Effect<'start_vm'> = async (context, permit, record) => {
   if (!connectsFirst) await connect();
   const at = context.ports.clock.now();
   return ok({
-    outputs: { power: 'running', isShuttingDown: null },
+    outputs: { power: 'running', isShuttingDown: null, isParked: null },
     change: (state) => promoteReplacement(updateInstance(permit, markCommitted(accelerator))(state), permit, at),
   });
 };
@@ -151,7 +157,8 @@ async function adopt(
 ): Promise<Result<StartedVm>> {
   const process = pid === null ? null : context.ports.processes.inspect(pid);
   if (process?.kind === 'present') {
-    const finished = paused ? await finishForwards(context, permit, recordUpdate) : ok({});
+    const mayLackForwards = paused || isParked(getNodeRecord(context));
+    const finished = mayLackForwards ? await finishForwards(context, permit, recordUpdate) : ok({});
     return finished.ok ? ok({ from: 'adopted', identity: process.identity, launchOutputs: finished.value }) : finished;
   }
   return fail(
@@ -164,7 +171,7 @@ async function adopt(
   );
 }
 
-/** A launch opens the forwards after QEMU has started, so an interrupted launch may have left them closed. */
+/** Opens the forwards of a parked VM, and those that an interrupted launch may have left closed. */
 async function finishForwards(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
@@ -173,7 +180,8 @@ async function finishForwards(
   const record = getNodeRecord(context);
   const { sshPort } = record;
   const hasRun = recordedPower(record) === 'running';
-  const isDue = (!hasRun && context.forwards.length > 0) || (await lacksSshRoute(context.ports, record));
+  const isDue =
+    isParked(record) || (!hasRun && context.forwards.length > 0) || (await lacksSshRoute(context.ports, record));
   if (!isDue || sshPort === null) return ok({});
   const { hypervisor, layout } = context.ports;
   const ports = await settleForwards(context, recordUpdate, 'running');
@@ -236,6 +244,20 @@ function markCommitted(accelerator: AcceleratorReport | undefined): (record: Nod
   });
 }
 
+/** Pauses the VM and frees its host ports for its replacement. `start_vm` reverses that. */
+const parkVm: Effect<'park_vm'> = async (context, permit, record) => {
+  const { hypervisor, layout } = context.ports;
+  const instance = getNodeRecord(context);
+  // These disks stay retained if the command ends between the start of the replacement and their deletion.
+  if (persistentDisks(instance).length > 0) await flushGuest(context.ports, instance, context.signal);
+  const marked = await record({ outputs: { isParked: true } });
+  if (!marked.ok) return marked;
+  const target = vmTarget(layout, instance);
+  const paused = await hypervisor.pause(permit, target);
+  const closed = paused.ok ? await hypervisor.closeForwards(permit, target) : paused;
+  return closed.ok ? ok({}) : closed;
+};
+
 /** Stops the VM, and completes only once its process is proven gone. The process identity stays in the state. */
 const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   const instance = getNodeRecord(context);
@@ -260,13 +282,8 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     state.operation === null || hasFaults || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(state.operation, instance);
-  const { command, steps = [] } = state.operation ?? {};
-  const retainsDisk = steps.some(({ action }) => action.kind === 'retain_data_disk' && action.node === context.name);
-  const discardsAllData =
-    (command === 'destroy' || command === 'purge') &&
-    !retainsDisk &&
-    leavesNoData(instance, { deletePersistent: true });
-  const skipsShutdown = discardsAllData || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
+  const skipsShutdown =
+    discardsAllData(state, instance) || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
   if (hasFaults && !skipsShutdown && !permit.force && (await removeVmFaults(context.ports, permit, instance)).ok) {
     const text = `${context.name}: its faults were removed, so that the guest can write the data that is kept`;
     context.ports.events.emit({ kind: 'note', text });
@@ -285,8 +302,19 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   // An explicit stop cancels the restart that an unfinished resize left pending.
   const { operation } = context.session.state;
   const cancelRestart = operation?.command === 'resize' ? {} : { startDue: false };
-  return ok({ outputs: { power: 'stopped', stoppedBy: stopped.value.how, isShuttingDown: null, ...cancelRestart } });
+  return ok({
+    outputs: { power: 'stopped', stoppedBy: stopped.value.how, isShuttingDown: null, isParked: null, ...cancelRestart },
+  });
 };
+
+/** True if nothing that the guest could write during a shutdown would be kept. */
+function discardsAllData({ nodes, operation }: LabState, instance: NodeRecord): boolean {
+  if (isParked(instance) && nodes[instance.name]?.uuid !== instance.uuid) return true;
+  const { command, steps = [] } = operation ?? {};
+  const retainsDisk = steps.some(({ action }) => action.kind === 'retain_data_disk' && action.node === instance.name);
+  const deletesNode = command === 'destroy' || command === 'purge';
+  return deletesNode && !retainsDisk && leavesNoData(instance, { deletePersistent: true });
+}
 
 /** Ends the SSH connection, the share servers and, after the last VM, the switch. The VM must be proven gone. */
 export async function releaseHostResources(
@@ -346,6 +374,7 @@ function withForwards(forwards: string): (record: NodeRecord) => NodeRecord {
 
 export const powerEffects = {
   start_vm: startVm,
+  park_vm: parkVm,
   stop_vm: stopVm,
   forward_ports: forwardPorts,
 };

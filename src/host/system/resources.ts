@@ -44,8 +44,13 @@ async function diskSpace(path: string): Promise<Result<{ readonly freeBytes: num
   }
 }
 
-function memory(): { readonly totalBytes: number; readonly availableBytes: number } {
-  return { totalBytes: totalmem(), availableBytes: system.availableMemoryBytes() ?? freemem() };
+function memory(): ReturnType<HostResources['memory']> {
+  const [totalBytes, limitBytes] = [totalmem(), process.constrainedMemory()];
+  return {
+    totalBytes,
+    availableBytes: system.availableMemoryBytes() ?? freemem(),
+    ...(limitBytes > 0 && limitBytes < totalBytes && { belowLimitBytes: process.availableMemory() }),
+  };
 }
 
 async function freeLoopbackPort(taken: readonly number[]): Promise<Result<number>> {

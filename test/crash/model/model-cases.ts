@@ -9,6 +9,7 @@ import { deleteSnapshot } from '../../../src/engine/commands/snapshots/snapshot.
 import { restoreSnapshot } from '../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../src/engine/commands/snapshots/save.ts';
 import { modelFeatures } from '../../fakes/model-hypervisor.ts';
+import { cachedRecreate, cachedUp } from '../../unit/engine/cached-lab.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../../unit/engine/copy.ts';
 import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../../unit/engine/lab.ts';
 
@@ -102,6 +103,11 @@ export const modelCases: readonly ModelCase[] = [
     name: 'recreate',
     before: (it) => bringUp(it, oneNode),
     run: (ports) => converge(ports, upRequest(oneNode, { command: 'recreate' })),
+  },
+  {
+    name: 'recreate from the cache',
+    before: (it) => cachedUp(it.ports, oneNode),
+    run: (ports) => cachedRecreate(ports, oneNode, { deletePersistent: true }),
   },
   {
     name: 'resize',

@@ -57,6 +57,20 @@ export function forwardPorts(
   });
 }
 
+/** Ends the relay first, because it would add its internal forwards again. */
+export function closeForwards(target: VmTarget, lock: LockCheck, host: QemuHost): Promise<Result<void>> {
+  return withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    const ended = await relayPorts(target, { forwards: [] }, lock, host);
+    const info = ended.ok ? await runHmpCommand(monitor, 'info usernet') : ended;
+    if (!info.ok) return info;
+    for (const forward of readForwards(info.value)) {
+      const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(forward)}`);
+      if (!removed.ok) return removed;
+    }
+    return ok(undefined);
+  });
+}
+
 /** Makes the VM's relay serve exactly these TCP forwards. */
 export function relayPorts(
   target: VmTarget,

@@ -178,7 +178,9 @@ function hasBuiltAll({ nodes }: OperationReport): boolean {
 /** Empty once the steps have begun. */
 function templateFaults({ failures }: OperationReport, copies: readonly NodeName[]): readonly Failure[] {
   if (failures.some(({ stage }) => stage === 'provision')) return [];
-  // The old instance is to blame for a failed stop.
-  const ofCopies = failures.filter(({ node, stage }) => node !== null && copies.includes(node) && stage !== 'stop_vm');
+  // The old instance is to blame for a failed stop or pause.
+  const ofCopies = failures.filter(
+    ({ node, stage }) => node !== null && copies.includes(node) && stage !== 'stop_vm' && stage !== 'park_vm',
+  );
   return ofCopies.map(({ failure }) => failure).filter(mayComeFromTemplate);
 }
