@@ -1,6 +1,6 @@
 #!/bin/sh
 # Usage: check-package.sh PADDOCK IMAGE
-# Boots a temporary lab with an installed Paddock under TCG, and tests its network, a writable share and a snapshot.
+# Boots a temporary lab with an installed Paddock under TCG, and tests its network, a writable 9p share and a snapshot.
 # The release workflow runs this script on macOS, so it must not rely on GNU tools.
 set -eu
 
@@ -57,7 +57,7 @@ all:
   hosts:
     10.10.10.10:
       nodename: main
-      vm_shares: [{ host: share, guest: /src, readonly: false }]
+      vm_shares: [{ host: share, guest: /src, readonly: false, transport: 9p }]
     10.10.10.11: { nodename: peer }
 MANIFEST
 

@@ -13,7 +13,9 @@ import { commitWorkingTree } from '../lab/source-repository.ts';
 const timeout = 5 * 60_000;
 const source = temporaryDirectory('paddock-source-');
 
-const [installation, ...readme] = codeBlocks('README.md');
+const [installation, ...examples] = codeBlocks('README.md');
+const conversion = examples.find(({ text }) => text.includes('init --from'));
+const readme = examples.filter((block) => block !== conversion);
 
 const installations = {
   'its own instructions': `cd ../source && ${installation.text}`,
@@ -30,7 +32,20 @@ test('the commands in the README work for an ordinary user', { tags: ['root'] },
   const { lab, output } = await follow(readme, installations['its own instructions']);
   expect(output.get('paddock exec w1 -- cat /etc/cluster.conf')).toBe('workers=10.10.10.11 10.10.10.12');
   expect(output.get('paddock --lab copy exec meta -- ping -c 1 w2')).toContain('from w2 (10.10.10.12)');
+  expect(output.get('paddock exec meta -- ping -c 1 -W 2 w1')).toContain('100% packet loss');
+  expect(output.get('paddock exec meta -- ping -c 1 w1')).toContain('from w1 (10.10.10.11)');
   expect(lab.vms()).toEqual([]);
+});
+
+test("the README's commands run the playbook of an existing inventory", { tags: ['root'] }, async () => {
+  const project = `cd ~/project && mkdir -p inventories/production
+    printf '[web]\\nweb1.example.com ansible_host=203.0.113.5 tier=front\\n' >inventories/production/hosts
+    echo '[{ hosts: web, gather_facts: false, tasks: [{ raw: "echo {{ tier }} >played" }] }]' >site.yml
+    paddock image pull u24`;
+  const check = { language: 'sh', text: 'paddock exec web -- cat played' };
+  const install = `${installations['its own instructions']}\n${project}`;
+  const { output } = await follow([conversion, check], install, { isolateNetwork: true });
+  expect(output.get(check.text)).toMatch(/front$/u);
 });
 
 test('an ordinary user can install from a Git URL', { tags: ['root'] }, async () => {
@@ -60,13 +75,13 @@ function codeBlocks(page) {
 
 /**
  * Installs Paddock with a shell command. Then saves each YAML block as the manifest and runs each shell line, which must
- * succeed. Returns stdout by command.
+ * succeed unless its comment says that it fails. Returns stdout by command. `isolateNetwork` applies after the installation.
  */
-async function follow(blocks, install) {
+async function follow(blocks, install, { isolateNetwork = false } = {}) {
   const mirror = await startMirror();
   onTestFinished(() => mirror.close());
   await mirror.publish('u24', { file: miniImageFile() });
-  const lab = openLab({ manifest: '', ordinaryUser: true });
+  const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
   onTestFinished(() => lab.close());
   const cwd = join(lab.folder, 'project');
   mkdirSync(cwd);
@@ -82,10 +97,9 @@ async function follow(blocks, install) {
     npm_config_prefix: join(lab.folder, 'prefix'),
     npm_config_registry: (await execa`npm config get registry`).stdout,
   };
-  const [enter, ...prefix] = lab.enterHost;
-  const shell = (line) =>
-    execa(enter, [...prefix, 'sh', '-ec', line], { cwd, env, extendEnv: false, stdin: 'ignore', timeout });
-  await shell(install);
+  const shell = ([enter, ...prefix], line, reject = true) =>
+    execa(enter, [...prefix, 'sh', '-ec', line], { cwd, env, extendEnv: false, stdin: 'ignore', timeout, reject });
+  await shell(lab.enterHost, install);
   const output = new Map();
   for (const { language, text } of blocks) {
     if (language === 'yaml') {
@@ -94,7 +108,9 @@ async function follow(blocks, install) {
       continue;
     }
     for (const line of text.trim().split('\n')) {
-      const { stdout } = await shell(line);
+      const fails = line.endsWith('# fails');
+      const { stdout, exitCode } = await shell([...lab.enterNetwork, ...lab.enterHost], line, !fails);
+      expect(exitCode, line).toBe(fails ? 1 : 0);
       output.set(line.replace(/\s+# .*/u, ''), stdout);
     }
   }
