@@ -11,20 +11,16 @@ const minute = 60_000;
 /** For suites that reach no registry. Node parses these certificates on every start, which doubles its start-up time. */
 const offline = { NODE_EXTRA_CA_CERTS: '' };
 
-/** The files of `wide` that keep about one core busy and tolerate load. Load sends a stock image to emergency mode. */
-const paired = [
-  'test/wide/debian/{cloud-init,guest,image-commit,molecule,reseed,settings}.test.ts',
-  'test/wide/commands/{archive,plan}.test.ts',
-  'test/wide/github-actions.test.ts',
-];
-
-/** By default, a suite is the directory of that name in `test/`. The last one runs first. */
+/**
+ * A suite is the directory of that name in `test/`. The last one runs first. The full tier of `verify` starts each long
+ * file on its own, by the weights in scripts/verify/weights.mjs.
+ */
 const suites = [
   // Each file may emulate a host, which needs a core to itself.
   { name: 'kvm', timeoutMs: 30 * minute, maxWorkers: 1 },
   // Large labs and full distributions: one file at a time.
-  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1, exclude: paired },
-  { name: 'wide-paired', timeoutMs: 10 * minute, maxWorkers: 2, include: paired },
+  { name: 'stock', timeoutMs: 10 * minute, maxWorkers: 1 },
+  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1 },
   { name: 'smoke', timeoutMs: 10 * minute, maxWorkers: 2 },
   { name: 'real', timeoutMs: 10 * minute, maxWorkers: 2 },
   { name: 'sequence', timeoutMs: 10 * minute },

@@ -1,12 +1,16 @@
 // Runs the static checks and the test suites, from a fresh clone. Continues after a failure and ends with one line of counts.
+import { setMaxListeners } from 'node:events';
+import { availableParallelism, constants } from 'node:os';
 import { join } from 'node:path';
 import { cache, root } from './lib/checkout.mjs';
 import { run } from './lib/run.mjs';
+import { elapsedSeconds, formatSeconds, saveDurations } from './verify/durations.mjs';
 import { parseOptions, selectSuites, usage, UsageError } from './verify/options.mjs';
+import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
 import { runStaticChecks } from './verify/static-checks.mjs';
-import { runSuite } from './verify/suite.mjs';
 import { openSystemPath } from './verify/system-path.mjs';
+import { runTests } from './verify/tests.mjs';
 
 const system = openSystemPath(process.env.PATH);
 process.once('exit', system.close);
@@ -14,26 +18,59 @@ const env = { ...process.env, PATH: system.path, PADDOCK_CACHE: cache, FORCE_COL
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const summary = [];
 const print = (line) => process.stdout.write(`${line}\n`);
-const secondsSince = (startedMs) => ((performance.now() - startedMs) / 1000).toFixed(1);
+const secondsSince = (startedMs) => (performance.now() - startedMs) / 1000;
+const interruption = new AbortController();
+const { signal } = interruption;
 
-/** Times a stage. `work` returns its counts, and notes for the summary. Returns true if the stage passed. */
-async function stage(name, work) {
-  const startedMs = performance.now();
-  const { notes = [], ...counts } = await work();
+/** Adds counts and notes to the summary, and returns the outcome. */
+function record(name, seconds, { notes = [], ...counts }) {
   for (const key of Object.keys(totals)) totals[key] += counts[key] ?? 0;
-  const outcome = counts.failed > 0 ? 'FAILED' : 'ok';
-  const title = `${name} (${secondsSince(startedMs)} s)`;
-  summary.push(`  ${outcome.padEnd(6)} ${title}`, ...notes.map((note) => `           ${note}`));
-  print(`--- ${outcome}: ${title}`);
+  let outcome = counts.left > 0 ? 'partial' : 'ok';
+  if (counts.failed > 0) outcome = 'FAILED';
+  summary.push(
+    `  ${outcome.padEnd(7)} ${name} (${formatSeconds(seconds)})`,
+    ...notes.map((note) => `            ${note}`),
+  );
+  return outcome;
+}
+
+/** Times a stage. `work` returns its counts. Returns true if the stage passed. */
+async function stage(name, work) {
+  if (signal.aborted) return false;
+  const startedMs = performance.now();
+  const counts = await work();
+  const seconds = secondsSince(startedMs);
+  const outcome = record(name, seconds, signal.aborted ? { left: 1 } : counts);
+  print(`--- ${outcome}: ${name} (${formatSeconds(seconds)})`);
   return outcome === 'ok';
 }
 
 async function setUp(suites) {
   print('\n=== setup');
-  const wanted = suites.some(({ needsDebian }) => needsDebian) ? '--full-tests' : '--tests';
+  const wanted = suites.some(({ needsFullSetup }) => needsFullSetup) ? '--full-tests' : '--tests';
   const options = { env, cwd: root, timeoutMs: 45 * 60_000, usesTerminal: true };
   const { status } = await run([join(root, 'scripts', 'setup.sh'), wanted], options);
   return status === 0 ? { passed: 1 } : { failed: 1 };
+}
+
+async function test(selected, context) {
+  print('\n=== tests');
+  // The full tier also needs the user's micromamba.
+  const envOf = ({ isFull }) => (isFull ? { ...env, PATH: `${env.PATH}:${process.env.PATH}` } : env);
+  const suites = await runTests(selected, { ...context, envOf, print, signal, cores: availableParallelism() });
+  for (const suite of suites) record(`tests: ${suite.name}`, elapsedSeconds(suite.results), suite);
+  for (const job of new Set(selected.filter(({ isFull }) => isFull).map(({ job }) => job))) {
+    const results = suites.filter((suite) => suite.job === job).flatMap((suite) => suite.results);
+    summary.push(`Job ${job}: ${formatSeconds(elapsedSeconds(results))}, files: ${results.length}`);
+  }
+  if (signal.aborted || totals.failed > 0) await removeAbandonedLabs();
+}
+
+/** VMs outlive a killed test. Vite loads the TypeScript of the test rig, and exists only after the setup. */
+async function removeAbandonedLabs() {
+  const { runnerImport } = await import('vite');
+  const { module } = await runnerImport(join(root, 'test', 'lab', 'abandoned-labs.ts'));
+  module.removeAbandonedLabs();
 }
 
 async function verify(options) {
@@ -42,29 +79,34 @@ async function verify(options) {
   const context = { checkout: root, revision: currentRevision(root), resume: options.resume, earlier };
   if (await stage('setup', () => setUp(suites))) {
     if (hasStaticChecks) await runStaticChecks(env, stage);
-    for (const suite of suites) {
-      print(`\n=== tests: ${suite.name}`);
-      // The full tier also needs the user's micromamba.
-      const PATH = suite.isFull ? `${env.PATH}:${process.env.PATH}` : env.PATH;
-      await stage(`tests: ${suite.name}`, () => runSuite(suite, { ...context, env: { ...env, PATH } }));
-    }
+    if (suites.length > 0) await test(suites, context);
   }
-  print(`\n${summary.join('\n')}\n\nTotal: ${secondsSince(0)} s. Results: .cache/verify/${context.revision}/`);
+  print(`\n${summary.join('\n')}\n`);
+  print(`This run: ${formatSeconds(secondsSince(0))}. Results: .cache/verify/${context.revision}/`);
   print(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
-  return totals.failed === 0 ? 0 : 1;
+  if (!signal.aborted) return totals.failed === 0 ? 0 : 1;
+  print('Interrupted. Add --resume to continue.');
+  return 128 + constants.signals[signal.reason];
 }
 
-for (const [signal, status] of Object.entries({ SIGINT: 130, SIGTERM: 143 })) {
-  // `run` must forward the signal first.
-  process.once(signal, () => {
-    print('\nInterrupted. Add --resume to continue.');
-    setImmediate(() => process.exit(status));
-  });
+function updateDurations(options) {
+  const { revision } = findEarlierRun(root, options.durationsFrom);
+  const directory = resultDirectory(root, revision, { ...env, PADDOCK_TEST_FULL: '1' });
+  const files = selectSuites(options).suites.flatMap((suite) => (suite.hasShortFiles ? [] : suite.files));
+  const count = saveDurations(files, openResults(directory));
+  if (count === 0) throw new UsageError(`${directory} has no durations; run the full tier first`);
+  print(`Saved the durations of ${count} of ${files.length} files.`);
 }
+
+// Each running task listens for both.
+setMaxListeners(0, process, signal);
+// npm forwards the signal of a terminal, so it can arrive twice.
+for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interruption.abort(name));
 
 try {
   const options = parseOptions(process.argv.slice(2));
   if (options.help) print(usage);
+  else if (options.durationsFrom !== undefined) updateDurations(options);
   else process.exitCode = await verify(options);
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;

@@ -15,7 +15,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4]
+        job: [main, platforms]
+        shard: [1, 2, 3]
     # The tests need Debian's packages, and root to create namespaces and mount file systems.
     container:
       image: node:20-bookworm
@@ -31,12 +32,13 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/run --full --shard "$SHARD"
+      - run: .ci/run --job "$JOB" --shard "$SHARD"
         env:
-          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
+          JOB: ${{ matrix.job }}
+          SHARD: ${{ matrix.shard }}/3
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:
-          name: full-${{ matrix.shard }}
+          name: full-${{ matrix.job }}-${{ matrix.shard }}
           path: .cache/verify/
           include-hidden-files: true

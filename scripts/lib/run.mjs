@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 
 /**
  * Runs a program and returns its exit status, and its stdout if `capture` is set. Kills its process group after
- * `timeoutMs`. `into` redirects all output to a file descriptor. A program that `usesTerminal` stays in this process
- * group, so that sudo can ask for a password.
+ * `timeoutMs`, or when `signal` aborts. `into` redirects all output to a file descriptor. A program that `usesTerminal`
+ * stays in this process group, so that sudo can ask for a password.
  */
 export function run(argv, options = {}) {
   const {
@@ -32,7 +32,9 @@ export function run(argv, options = {}) {
         // The process has already exited.
       }
     };
-    const timer = setTimeout(() => end('SIGKILL'), timeoutMs);
+    const kill = () => end('SIGKILL');
+    const timer = setTimeout(kill, timeoutMs);
+    options.signal?.addEventListener('abort', kill);
     const forward = (signal) => end(signal);
     process.once('SIGINT', forward).once('SIGTERM', forward);
     child.on('error', (error) => {
@@ -40,6 +42,7 @@ export function run(argv, options = {}) {
     });
     child.on('close', (status, signal) => {
       clearTimeout(timer);
+      options.signal?.removeEventListener('abort', kill);
       process.off('SIGINT', forward).off('SIGTERM', forward);
       resolve({ status: status ?? 128, signal, stdout });
     });

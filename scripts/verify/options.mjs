@@ -6,20 +6,25 @@ import { root } from '../lib/checkout.mjs';
 
 /** The directories of `test/`, cheapest first. */
 const allSuites = [
-  ...['unit', 'compat', 'contract', 'sequence', 'crash', 'smoke'].map((name) => ({ name })),
-  { name: 'real', isFullOnly: true, needsDebian: true },
-  { name: 'wide', isFullOnly: true, needsDebian: true },
-  { name: 'kvm', isFullOnly: true },
+  ...['unit', 'compat', 'contract'].map((name) => ({ name, job: 'main', hasShortFiles: true })),
+  ...['sequence', 'crash', 'smoke'].map((name) => ({ name, job: 'main' })),
+  ...['real', 'wide'].map((name) => ({ name, job: 'main', isFullOnly: true, needsFullSetup: true })),
+  { name: 'stock', job: 'platforms', isFullOnly: true, needsFullSetup: true },
+  { name: 'kvm', job: 'platforms', isFullOnly: true },
 ];
+const jobNames = [...new Set(allSuites.map(({ job }) => job))];
 const suiteNames = ['static', ...allSuites.map(({ name }) => name)];
 
 export const usage = `Usage: npm run verify -- [OPTION...] [PATH...]
 
   --full                Run the full tier: every suite, with every case
+  --job NAME            Run one job of the full tier: platforms (stock and kvm), or main (everything else)
   --suite NAME[,NAME]   Run only these: ${suiteNames.join(', ')}
   --shard K/N           Run part K of N of the selected files; part 1 has the static checks
   --resume              Skip the files that have passed with this commit and these uncommitted changes
   --resume-from COMMIT  Also skip the unchanged files that passed with an earlier commit
+  --save-durations COMMIT
+                        Run nothing, and update scripts/verify/durations.json from that commit's full tier
   PATH                  Run only these test files or directories`;
 
 export class UsageError extends Error {}
@@ -31,10 +36,17 @@ export function parseOptions(args) {
   if (unknown !== undefined) throw new UsageError(`unknown suite "${unknown}"; choose from ${suiteNames.join(', ')}`);
   const [index, count] = /^(\d+)\/(\d+)$/u.exec(values.shard)?.slice(1).map(Number) ?? [0, 0];
   if (index < 1 || index > count) throw new UsageError(`invalid shard "${values.shard}"; write 2/3 for part 2 of 3`);
-  const { full, help, 'resume-from': resumeFrom } = values;
+  const { job, help, 'resume-from': resumeFrom, 'save-durations': durationsFrom } = values;
+  if (job !== undefined && !jobNames.includes(job))
+    throw new UsageError(`unknown job "${job}"; choose from ${jobNames.join(', ')}`);
+  if (job !== undefined && suites.length + positionals.length > 0)
+    throw new UsageError('--job selects whole suites; to select suites or paths, use --full instead');
+  if (job === 'main') suites.push('static');
+  for (const suite of allSuites) if (suite.job === job) suites.push(suite.name);
+  const full = values.full || job !== undefined || durationsFrom !== undefined;
   const resume = values.resume || resumeFrom !== undefined;
   const paths = positionals.map((path) => relative(root, resolve(root, path)));
-  return { full, help, suites, shard: { index, count }, resume, resumeFrom, paths };
+  return { full, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, paths };
 }
 
 function parseFlags(args) {
@@ -42,8 +54,10 @@ function parseFlags(args) {
   const options = {
     full: flag,
     help: { ...flag, short: 'h' },
+    job: { type: 'string' },
     resume: flag,
     'resume-from': { type: 'string' },
+    'save-durations': { type: 'string' },
     suite: { type: 'string', multiple: true, default: [] },
     shard: { type: 'string', default: '1/1' },
   };

@@ -33,9 +33,12 @@ export default class ResultReporter {
     ];
     this.#results.write(relative(this.#vitest.config.root, module.moduleId), {
       ...countTests({ tests, errors: errors.map(({ message }) => message) }, { isRoot: process.getuid() === 0 }),
-      // Vitest prints the errors only when the whole suite ends, which can be hours later.
+      // Vitest prints the errors only at its end, which an interrupted run does not reach.
       errors: [...errors, ...cases.flatMap((test) => test.result().errors ?? [])].map(describeError),
       seconds: Math.round(module.diagnostic().duration / 100) / 10,
+      // This span includes the start of Vitest, and the earlier files of the same process.
+      startedMs: Math.round(performance.timeOrigin),
+      endedMs: Date.now(),
     });
   }
 

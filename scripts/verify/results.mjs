@@ -13,9 +13,12 @@ export function resultDirectory(checkout, revision, env) {
   return join(revisionDirectory(checkout, revision), conditions);
 }
 
+export const hasPassed = (result) => result?.failures?.length === 0;
+
 export function openResults(directory) {
   const pathOf = (file) => join(directory, `${file}.json`);
   return {
+    directory,
     /** Null if the file has no readable result. */
     read(file) {
       try {

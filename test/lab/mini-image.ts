@@ -30,7 +30,8 @@ export function prepareArm64Image(): string {
   mkdirSync(cache, { recursive: true });
   if (!existsSync(join(cache, 'images', 'local-mini.arm64.json'))) {
     const options = { env: { ...process.env, PADDOCK_CACHE: cache }, timeout: 15 * 60_000 };
-    execFileSync(process.execPath, [program, 'image', 'build', 'mini', '--arch', 'arm64', '--json'], options);
+    const build = [process.execPath, program, 'image', 'build', 'mini', '--arch', 'arm64', '--json'];
+    execFileSync('flock', [`${cache}.lock`, ...build], options);
   }
   return cache;
 }

@@ -15,7 +15,9 @@ export function stockImage(variant: StockVariant = 'debian'): string {
   const image = join(dirname(imageCache), 'stock', `${variant}-${version}.qcow2`);
   if (!existsSync(image)) {
     mkdirSync(dirname(image), { recursive: true });
-    execFileSync('sh', [script, variant, image], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 30 * 60_000 });
+    // Another file may build the same image while this one waits for the lock.
+    const args = [`${image}.lock`, 'sh', '-c', '[ -e "$2" ] || exec sh "$0" "$@"', script, variant, image];
+    execFileSync('flock', args, { stdio: ['ignore', 'inherit', 'inherit'], timeout: 30 * 60_000 });
   }
   return image;
 }

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { recordLab } from './abandoned-labs.ts';
 import { buildCommand } from './build-command.ts';
 import { type Lab, openLab } from './open-lab.ts';
 import { type StockVariant, stockImage } from './stock-image.ts';
@@ -17,6 +18,7 @@ export async function openStockLab({ manifest, variant = 'debian', boot = 'uefi'
   buildCommand();
   const image = stockImage(variant);
   const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
+  recordLab(cache);
   const lab = openLab({ manifest, cache, isolateNetwork: true, checkUnits: true }).with({ timeoutMs: 60 * 60_000 });
   const close = () => lab.close(() => rmSync(cache, { recursive: true, force: true }));
   try {

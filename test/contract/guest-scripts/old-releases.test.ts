@@ -1,4 +1,4 @@
-// Runs the functions against a directory that stands in for a guest's root. test/wide/debian/ boots a Debian 11.
+// Runs the functions against a directory that stands in for a guest's root. test/stock/ boots a Debian 11.
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

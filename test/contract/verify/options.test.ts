@@ -12,7 +12,9 @@ test('the shards run each file and the static checks exactly once', () => {
 
 test.each([
   [[], 'static unit compat contract sequence crash smoke'],
-  [['--full'], 'static unit+ compat+ contract+ sequence+ crash+ smoke+ real+ wide+ kvm+'],
+  [['--full'], 'static unit+ compat+ contract+ sequence+ crash+ smoke+ real+ wide+ stock+ kvm+'],
+  [['--job', 'main'], 'static unit+ compat+ contract+ sequence+ crash+ smoke+ real+ wide+'],
+  [['--full', '--job=platforms'], 'stock+ kvm+'],
   [['--suite', 'real,crash', '--suite=static'], 'static crash real+'],
   [['--full', './test/crash/'], 'crash+'],
 ])('%j selects %s', (args, expected) => {
@@ -21,9 +23,16 @@ test.each([
   expect([...(hasStaticChecks ? ['static'] : []), ...names].join(' ')).toBe(expected);
 });
 
-test.each(['--suite=reall', '--suite=', '--shard=0/2', '--shard=3/2', '--shard=2', '--fast', 'test/none'])(
-  '%s is refused',
-  (arg) => {
-    expect(() => select(arg)).toThrow(UsageError);
-  },
-);
+test.each([
+  '--suite=reall',
+  '--suite=',
+  '--shard=0/2',
+  '--shard=3/2',
+  '--shard=2',
+  '--fast',
+  '--job=stock',
+  '--job=main test/kvm',
+  'test/none',
+])('%s is refused', (arg) => {
+  expect(() => select(...arg.split(' '))).toThrow(UsageError);
+});

@@ -2,11 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { elapsedSeconds, readDurations, saveDurations } from '../../../scripts/verify/durations.mjs';
 import { countTests, openResults, resultDirectory } from '../../../scripts/verify/results.mjs';
 import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
-import { runSuite } from '../../../scripts/verify/suite.mjs';
+import { runTests } from '../../../scripts/verify/tests.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 test.each([
   ['passed', [], true, { passed: 1, skipReasons: [], failures: [] }],
@@ -26,17 +28,28 @@ function project(sources) {
   const write = (file, text) => writeFileSync(join(checkout, file), text);
   const writeTest = (name, source) =>
     write(`${name}.test.mjs`, `import fs from 'node:fs'; fs.appendFileSync('log', '${name} '); ${source}`);
-  write('vitest.config.mjs', "export default { test: { globals: true, tags: [{ name: 'optional' }] } };");
+  write(
+    'vitest.config.mjs',
+    "export default { test: { globals: true, maxWorkers: 2, tags: [{ name: 'optional' }] } };",
+  );
   write('.gitignore', 'log\n.cache\nnode_modules\n');
   for (const [name, source] of Object.entries(sources)) writeTest(name, source);
   const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
   execFileSync('sh', ['-c', commit], { cwd: checkout });
   const files = Object.keys(sources).map((name) => `${name}.test.mjs`);
-  const resume = async ({ isFull = false, earlier = null } = {}) => {
+  const resume = async ({ isFull = false, hasShortFiles = false, earlier = null, interrupts = false } = {}) => {
     write('log', '');
-    const context = { checkout, env: { PATH: process.env.PATH }, revision: currentRevision(checkout), into: 'ignore' };
-    const counts = await runSuite({ files, isFull }, { ...context, resume: true, earlier });
-    return { ...counts, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
+    const lines = [];
+    const interruption = new AbortController();
+    const print = (line) => {
+      lines.push(line);
+      if (interrupts) interruption.abort();
+    };
+    const envOf = () => ({ PATH: process.env.PATH, NO_COLOR: '1' });
+    const context = { checkout, envOf, print, revision: currentRevision(checkout), into: 'ignore', cores: 2 };
+    const suite = { name: 'all', files, isFull, hasShortFiles };
+    const [counts] = await runTests([suite], { ...context, resume: true, earlier, signal: interruption.signal });
+    return { ...counts, lines, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
   };
   return { checkout, writeTest, resume };
 }
@@ -83,4 +96,35 @@ test('the summary says why tests were skipped, and a skip without a reason fails
     failed: 1,
     notes: ['silent.test.mjs: skipped without a reason: boots', '2 skipped: needs KVM', '1 skipped: needs IPv6'],
   });
+});
+
+test('the full tier prints one line for each file, and keeps the output of a failure', async () => {
+  const { checkout, resume } = project({ good: passes, bad: "console.log('evidence'); throw new Error('broken');" });
+  const lines = (await resume({ isFull: true })).lines.sort();
+  expect(lines).toEqual([expect.stringMatching(/^FAILED bad/u), expect.stringMatching(/^ok +good/u)]);
+  expect(readFileSync(join(checkout, lines[0].split(' ').at(-1)), 'utf8')).toMatch(/^evidence$.*Error: broken/msu);
+});
+
+test.each(sampleRows(2, [false, true]))(
+  'an interruption keeps the finished files (one process: %s)',
+  async (hasShortFiles) => {
+    const slow = "test('waits', () => fs.existsSync('.cache/go') || new Promise(() => {}), 600_000);";
+    const { checkout, resume } = project({ good: passes, slow });
+    const first = await resume({ isFull: true, hasShortFiles, interrupts: true });
+    expect(first).toMatchObject({ passed: 1, failed: 0, left: 1 });
+    writeFileSync(join(checkout, '.cache/go'), '');
+    const second = await resume({ isFull: true, hasShortFiles });
+    expect(second).toMatchObject({ passed: 2, left: 0, ran: ['slow'] });
+    expect(elapsedSeconds(second.results)).toBeGreaterThan(elapsedSeconds(first.results));
+  },
+);
+
+test('saved durations come only from passed files, and drop deleted files', () => {
+  const results = openResults(temporaryDirectory('paddock-verify-'));
+  const path = join(results.directory, 'durations.json');
+  writeFileSync(path, JSON.stringify({ 'README.md': 1, LICENSE: 2, deleted: 3 }));
+  results.write('README.md', { failures: [], startedMs: 1000, endedMs: 8500 });
+  results.write('LICENSE', { failures: ['boots'], startedMs: 1000, endedMs: 9000 });
+  expect(saveDurations(['README.md', 'LICENSE', 'package.json'], results, path)).toBe(1);
+  expect(readDurations(path)).toEqual({ 'README.md': 8, LICENSE: 2 });
 });

@@ -1,4 +1,4 @@
-// The states that need GRUB, initramfs-tools or systemd are in test/wide/debian/failed-boots.test.ts.
+// The states that need GRUB, initramfs-tools or systemd are in test/stock/failed-boots.test.ts.
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';

@@ -60,7 +60,7 @@ describe.for([
     writeFileSync(join(directory, 'Vagrantfile'), `Vagrant.configure("2") do |config|\n\n  ${line}\nend\n`);
     const { status, output } = convert(directory);
     expect(output).toContain('Vagrantfile:3');
-    expect([0, 5]).not.toContain(status);
+    expect(status).toBe(2);
     expect(existsSync(join(directory, 'paddock.yml'))).toBe(false);
   });
 });

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
@@ -20,8 +21,16 @@ describe('files', () => {
   });
 
   it('with tests belong to a suite', () => {
-    const inSuite = /^test\/(unit|compat|contract|crash|sequence|smoke|real|wide|kvm)\//;
+    const inSuite = /^test\/(unit|compat|contract|crash|sequence|smoke|real|wide|stock|kvm)\//;
     expect(files.filter((path) => /\.test\.tsx?$/.test(path) && !inSuite.test(path))).toEqual([]);
+  });
+
+  // A helper elsewhere may not use them either, so no test of the main job can reach them indirectly.
+  it('that use a stock image or the KVM host belong to the platforms job', () => {
+    const isAllowed = /^test\/(stock\/|kvm\/|lab\/stock-(image|lab)\.ts$)/;
+    const usesPlatform = /stock-(image|lab)\.(ts|sh)'|'(\.\.\/)+(stock|kvm)\//;
+    const others = files.filter((path) => path.startsWith('test/') && !isAllowed.test(path));
+    expect(others.filter((path) => usesPlatform.test(readFileSync(join(root, path), 'utf8')))).toEqual([]);
   });
 
   it('have specific names', () => {

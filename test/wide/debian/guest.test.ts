@@ -30,11 +30,7 @@ withRealQemu(() => {
   let lab: Lab;
   let qemu: ShufflingQemu;
   const works = async (words: readonly string[]) => {
-    const how = { timeoutMs: 30 * minute };
-    const first = await lab.run([...words, '--json'], how);
-    // Under load, the boot can exceed the timeout. A second command continues to wait.
-    const isLate = first.exit === 1 && first.stderr.includes('did not answer over ssh');
-    const ended = isLate ? await lab.run(['up', '--json'], how) : first;
+    const ended = await lab.run([...words, '--json'], { timeoutMs: 30 * minute });
     expect(ended.exit, ended.stderr).toBe(0);
     process.stdout.write(`${words.join(' ')} of a Debian guest: ${(ended.elapsedMs / 1000).toFixed(0)} s\n`);
     return ended.stdout;

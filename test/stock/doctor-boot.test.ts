@@ -3,23 +3,25 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { BootReport } from '../../../src/core/report/boot-check.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { bootSteps } from '../../lab/boot-steps.ts';
-import { buildCommand } from '../../lab/build-command.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { causedDenials } from '../../lab/root-shell.ts';
-import { spawnCommand } from '../../lab/run-command.ts';
-import { stockImage } from '../../lab/stock-image.ts';
-import { vmProcesses } from '../../lab/vm-processes.ts';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import type { BootReport } from '../../src/core/report/boot-check.ts';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { recordLab } from '../lab/abandoned-labs.ts';
+import { bootSteps } from '../lab/boot-steps.ts';
+import { buildCommand } from '../lab/build-command.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
+import { causedDenials } from '../lab/root-shell.ts';
+import { spawnCommand } from '../lab/run-command.ts';
+import { stockImage } from '../lab/stock-image.ts';
+import { vmProcesses } from '../lab/vm-processes.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const timeoutMs = 60 * 60_000;
 
 /** The check keeps its temporary lab in the cache, so closing the test's own lab does not end those VMs. */
 function emptyCache(): string {
   const cache = temporaryDirectory('paddock-doctor-');
+  recordLab(cache);
   onTestFinished(() => {
     for (const { pid } of vmProcesses(cache)) process.kill(pid, 'SIGKILL');
   });

@@ -2,10 +2,10 @@
 // The lab itself asserts after each boot that no unit has failed.
 import { appendFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openStockLab } from '../../lab/stock-lab.ts';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { rootShell } from '../lab/commands.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }

@@ -3,13 +3,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { download, printRoute, throughGateway } from '../../lab/default-route.ts';
-import { openOutside } from '../../lab/outside.ts';
-import { expectNoDenials, expectRootShell } from '../../lab/root-shell.ts';
-import { openStockLab } from '../../lab/stock-lab.ts';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { rootShell } from '../lab/commands.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { download, printRoute, throughGateway } from '../lab/default-route.ts';
+import { openOutside } from '../lab/outside.ts';
+import { expectNoDenials, expectRootShell } from '../lab/root-shell.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = `all:
   vars:

@@ -1,11 +1,13 @@
 /** @module-tag root */
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import type { Lab } from '../../lab/open-lab.ts';
-import { openStockLab } from '../../lab/stock-lab.ts';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { cloneUserData, expectDistinctClones, saveCloneSource } from '../lab/clone-scenario.ts';
+import { rootShell } from '../lab/commands.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import type { Lab } from '../lab/open-lab.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
 
 const timeoutMs = 30 * 60_000;
 const sizes = { cpus: 1, memoryGib: 1, rootGib: 4, spareGib: 1 };
@@ -18,6 +20,7 @@ function manifest() {
   hosts:
     10.10.10.10:
       nodename: meta
+      vm_user_data: user-data
       vm_cpu: ${sizes.cpus}
       vm_mem: ${sizes.memoryGib}GiB
       vm_disk: ${sizes.rootGib}GiB
@@ -43,6 +46,7 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('an untuned Debian 13 guest', { timeout: timeoutMs }, () => {
     beforeAll(async () => {
       lab = await openStockLab({ manifest: manifest() });
+      writeFileSync(join(lab.folder, 'user-data'), cloneUserData);
       await lab.check('up');
     }, 2 * timeoutMs);
 
@@ -85,6 +89,11 @@ withRealQemu(() => {
       expect(await inGuest('echo kept >/data/file; findmnt -no FSTYPE /data')).toBe('xfs');
     });
 
+    test('saves its first boot for the clones', async () => {
+      await saveCloneSource(lab, 'operator');
+      expect(await lab.output('snapshot list')).toContain('ready');
+    });
+
     test('gains 2 GiB of memory and a larger root disk without a restart', async () => {
       // This is the default of other stock kernels, such as that of Debian 12.
       await inGuest('echo offline >/sys/devices/system/memory/auto_online_blocks');
@@ -111,12 +120,36 @@ withRealQemu(() => {
       expect(await inGuest('ip -4 -br address show dev private0')).toContain('10.10.10.10/24');
     });
 
+    test('becomes ready without a carrier, and gets its address when the link is healed', async () => {
+      // The later tests accept no failed unit.
+      onTestFinished(async () => {
+        await inGuest('systemctl is-system-running --wait || systemctl reset-failed systemd-networkd-wait-online');
+      });
+      await lab.check('network partition meta --link-down');
+      // Unlike the other methods, `start` accepts a failed unit.
+      const { exit, stdout } = await lab.start('restart --json').finished;
+      expect(exit).toBe(0);
+      expect(JSON.parse(stdout).nodes[0].warnings).toEqual([expect.stringContaining('link down')]);
+      expect(await lab.guest('meta', 'ip -o link show private0')).toContain('NO-CARRIER');
+      const failed = await lab.guest('meta', "systemctl --failed --plain --no-legend | cut -d ' ' -f 1");
+      expect(failed.trim()).toMatch(/^(?:systemd-networkd-wait-online\.service)?$/u);
+      await lab.check('network heal');
+      await expect.poll(() => lab.guest('meta', 'ip -o address'), { timeout: 60_000 }).toContain('10.10.10.10/24');
+    });
+
     test('grows a mounted btrfs file system', async () => {
       await inGuest(
         'disk=$(findmnt -no SOURCE /spare); umount /spare; mkfs.btrfs -qf $disk; mount -t btrfs $disk /spare',
       );
       await resize({ spareGib: 2 });
       expect(await fileSystemMib('/spare')).toBe(2048);
+    });
+
+    // Debian 13's SSH server has to be told about a new host key.
+    test('has clones that get their own keys, keep their host name and repeat no first boot', {
+      timeout: 2 * timeoutMs,
+    }, async () => {
+      await expectDistinctClones(lab, 'operator');
     });
   });
 });

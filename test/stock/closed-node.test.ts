@@ -2,11 +2,11 @@
 // The lab itself asserts after each boot that no unit has failed.
 import { writeFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openOutside } from '../../lab/outside.ts';
-import { openStockLab } from '../../lab/stock-lab.ts';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { rootShell } from '../lab/commands.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { openOutside } from '../lab/outside.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = (internet) => `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], vm_internet: ${internet} }

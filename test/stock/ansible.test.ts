@@ -4,13 +4,14 @@ import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { checkout } from '../../lab/checkout.ts';
-import { openNetworkNamespace } from '../../lab/network-namespace.ts';
-import { checkExit } from '../../lab/commands.ts';
-import { unitReportScript } from '../../lab/failed-units.ts';
-import { spawnCommand } from '../../lab/run-command.ts';
-import { stockImage } from '../../lab/stock-image.ts';
-import { vmProcesses } from '../../lab/vm-processes.ts';
+import { recordLab } from '../lab/abandoned-labs.ts';
+import { checkout } from '../lab/checkout.ts';
+import { openNetworkNamespace } from '../lab/network-namespace.ts';
+import { checkExit } from '../lab/commands.ts';
+import { unitReportScript } from '../lab/failed-units.ts';
+import { spawnCommand } from '../lab/run-command.ts';
+import { stockImage } from '../lab/stock-image.ts';
+import { vmProcesses } from '../lab/vm-processes.ts';
 
 const timeoutMs = 40 * 60_000;
 
@@ -35,6 +36,7 @@ test('an ordinary user installs Paddock, boots a plain inventory and runs Ansibl
 }, async () => {
   const image = stockImage();
   const cwd = mkdtempSync('/tmp/paddock-ansible-');
+  recordLab(cwd);
   const network = openNetworkNamespace(cwd);
   const server = join(cwd, 'mirror.cjs');
   buildSync({

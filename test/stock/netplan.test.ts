@@ -1,0 +1,21 @@
+/** @module-tag root */
+// The lab itself asserts after each boot that no unit has failed.
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { nicManifest, runNicScenario } from '../lab/nic-scenario.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { networkd, routerScenario } from './router.ts';
+
+const vars = 'vm_image: local-stock, vm_mem: 1GiB, vm_disk: 8GiB';
+
+withRealQemu(() => {
+  describe.skipIf(debianSkipReason !== null)('with netplan', { timeout: 90 * 60_000 }, () => {
+    test('names and addresses survive a reboot', async () => {
+      const lab = await openStockLab({ manifest: nicManifest(vars), variant: 'debian' });
+      onTestFinished(() => lab.close());
+      await runNicScenario(lab, vars, routerScenario(lab, networkd));
+      expect(await lab.guest('router', 'command -v netplan', { sudo: true })).toContain('netplan');
+    });
+  });
+});

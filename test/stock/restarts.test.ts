@@ -1,0 +1,63 @@
+/** @module-tag root */
+// The lab itself asserts after each boot that no unit has failed.
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { buildRelease } from '../lab/build-release.ts';
+import { checkExit, rootShell } from '../lab/commands.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { spawnCommand } from '../lab/run-command.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { expectRouterBoot, expectSuccessfulWait, networkd } from './router.ts';
+
+const router = `all:
+  vars:
+    vm_image: local-stock
+    vm_cpu: 1
+    vm_mem: 1GiB
+    vm_disk: 8GiB
+    vm_disks: []
+    vm_provision: [{ name: count, rerun: changed, run: echo ran >>/var/tmp/runs }]
+  hosts:
+    10.10.10.10:
+      nodename: router
+      vm_interface: wan0
+      vm_nics:
+        - { network: dmz, name: eth2, address: 192.168.1.1/28 }
+        - { network: trunk, name: swp1 }
+`;
+
+withRealQemu(() => {
+  describe.skipIf(debianSkipReason !== null)('a stock image', { timeout: 90 * 60_000 }, () => {
+    test.each([
+      ['debian', 'bios'],
+      ['ubuntu', 'uefi'],
+    ] as const)('%s under %s restarts with renamed and bare NICs', async (variant, boot) => {
+      const lab = await openStockLab({ manifest: router, variant, boot });
+      onTestFinished(() => lab.close());
+      const shell = (script: string) => lab.guest('router', script, rootShell);
+
+      for (const command of ['up', 'restart']) {
+        const { nodes } = await lab.json(command);
+        expect(nodes).toMatchObject([{ warnings: [] }]);
+        const addresses = await shell(`ip -4 -o address | awk '$4 !~ /^(127|10.0.2)[.]/ { print $2, $4 }'`);
+        expect(addresses.split('\n')).toEqual(['wan0 10.10.10.10/24', 'eth2 192.168.1.1/28']);
+        await expectRouterBoot(lab, boot, networkd);
+      }
+      await expectSuccessfulWait(lab, networkd.waitUnit);
+    });
+
+    test('a node of release 0.4 gets the current NIC files without drift', async () => {
+      const { program } = buildRelease('0.4.0');
+      const lab = await openStockLab({ manifest: router });
+      onTestFinished(() => lab.close());
+      const options = { cwd: lab.folder, env: lab.env, timeoutMs: 30 * 60_000 };
+      checkExit('up', await spawnCommand([...lab.enterNetwork, process.execPath, program, 'up'], options).finished);
+
+      expect((await lab.json('plan')).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
+      expect((await lab.json('up')).nodes).toMatchObject([{ warnings: [] }]);
+      await lab.check('restart');
+      await expectSuccessfulWait(lab, networkd.waitUnit);
+      expect(await lab.guest('router', 'cat /var/tmp/runs')).toBe('ran\n');
+    });
+  });
+});
