@@ -225,19 +225,29 @@ async function provisionRows() {
 }
 
 async function cacheRows() {
-  const { firstUp, cold, warm, edited, checkpointBytes } = await runProgram('cache', guestRounds);
+  const { firstUp, cold, warm, edited, phases, checkpointBytes } = await runProgram('cache', guestRounds);
   return [
     firstUpRow('up --cache of examples/postgres, cold', [cold], [firstUp], targets.firstCache),
     firstUpRow('up --cache of examples/postgres, warm', warm, [firstUp], targets.warmCache),
     firstUpRow('recreate --cache of examples/postgres, edited', edited, [firstUp], targets.editedCache),
+    ...phaseRows(phases),
     { name: 'checkpoints of examples/postgres', detail: `${(checkpointBytes / 2 ** 20).toFixed(0)} MiB` },
   ];
 }
 
 async function rebuiltNodeRows() {
-  const { booted, cached } = await runProgram('rebuilt-node', guestRounds);
+  const { booted, cached, phases } = await runProgram('rebuilt-node', guestRounds);
   const name = 'recreate NODE --cache until answer, against recreate NODE';
-  return [firstUpRow(name, cached, [booted], targets.rebuiltNode)];
+  return [firstUpRow(name, cached, [booted], targets.rebuiltNode), ...phaseRows(phases)];
+}
+
+function phaseRows(rebuilds) {
+  return Object.keys(rebuilds[0]).map((phase) =>
+    timeRow(
+      `  ${phase}`,
+      rebuilds.map((times) => times[phase]),
+    ),
+  );
 }
 
 async function cachedNodeRows(groups) {

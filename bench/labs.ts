@@ -7,7 +7,7 @@ export interface Runner {
 }
 
 export const miniMemoryMiB = 256;
-const commandTimeoutMs = 1_800_000;
+export const commandTimeoutMs = 1_800_000;
 
 export const debianManifest = `all:
   vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
@@ -44,10 +44,4 @@ export async function runUp(runner: Runner, result?: 'miss' | 'hit' | 'prefix'):
  */
 export function warmMemory(mebibytes: number): void {
   execFileSync('dd', ['if=/dev/zero', 'of=/dev/null', `bs=${mebibytes}M`, 'count=1'], { stdio: 'ignore' });
-}
-
-/** Fails unless the nodes come from a checkpoint and run further steps. */
-export async function runRebuild(lab: Runner, args: readonly string[]): Promise<void> {
-  const { cache } = JSON.parse(await run(lab, ['recreate', ...args, '--cache', '--yes', '--json']));
-  if (cache.result !== 'prefix') throw new Error(`recreate did not use a checkpoint: ${cache.message}`);
 }

@@ -3,11 +3,12 @@ import { prepareDebianImage } from '../test/lab/debian-image.ts';
 import { copyImages } from '../test/lab/mini-image.ts';
 import { openLab } from '../test/lab/open-lab.ts';
 import { timed } from './baseline.ts';
-import { run, runRebuild, runUp, warmMemory } from './labs.ts';
+import { run, runUp, warmMemory } from './labs.ts';
+import { measuredBuild, type PhaseTimes, runRebuild } from './rebuild.ts';
 
 /**
  * Times `recreate` of one of two Debian nodes with a trivial step, with and without the cache. The argument is the
- * number of rounds with the cache. Prints the times as JSON.
+ * number of rounds with the cache. Prints the times and the phases of each rebuild as JSON.
  */
 const rounds = Number(process.argv[2]);
 const warmMiB = 1536;
@@ -26,7 +27,7 @@ const manifest = JSON.stringify({
 
 const cache = mkdtempSync('/tmp/paddock-cache-');
 copyImages(prepareDebianImage(), cache, 'local-debian');
-const lab = openLab({ manifest, cache, isolateNetwork: true });
+const lab = openLab({ manifest, cache, isolateNetwork: true }).with(measuredBuild);
 
 function timeUntilAnswer(recreate: () => Promise<unknown>): Promise<number> {
   warmMemory(warmMiB);
@@ -40,8 +41,10 @@ try {
   await runUp(lab, 'miss');
   const booted = await timeUntilAnswer(() => run(lab, ['recreate', 'peer', '--yes']));
   const cached: number[] = [];
-  for (let round = 0; round < rounds; round += 1) cached.push(await timeUntilAnswer(() => runRebuild(lab, ['peer'])));
-  process.stdout.write(`${JSON.stringify({ booted, cached })}\n`);
+  const phases: PhaseTimes[] = [];
+  for (let round = 0; round < rounds; round += 1)
+    cached.push(await timeUntilAnswer(async () => phases.push(await runRebuild(lab, ['peer']))));
+  process.stdout.write(`${JSON.stringify({ booted, cached, phases })}\n`);
 } finally {
   await lab.close(() => rmSync(cache, { recursive: true, force: true }));
 }
