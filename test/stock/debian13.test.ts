@@ -31,6 +31,8 @@ function manifest() {
 `;
 }
 
+const firstManifest = manifest();
+
 async function resize(changes: Partial<typeof sizes>) {
   Object.assign(sizes, changes);
   writeFileSync(lab.manifest, manifest());
@@ -45,7 +47,7 @@ const fileSystemMib = async (path: string) => Number(await inGuest(`df -m --outp
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('an untuned Debian 13 guest', { timeout: timeoutMs }, () => {
     beforeAll(async () => {
-      lab = await openStockLab({ manifest: manifest() });
+      lab = await openStockLab({ manifest: firstManifest });
       writeFileSync(join(lab.folder, 'user-data'), cloneUserData);
       await lab.check('up');
     }, 2 * timeoutMs);
@@ -149,6 +151,8 @@ withRealQemu(() => {
     test('has clones that get their own keys, keep their host name and repeat no first boot', {
       timeout: 2 * timeoutMs,
     }, async () => {
+      // The clones read this file too, and have the sizes of the snapshot.
+      writeFileSync(lab.manifest, firstManifest);
       await expectDistinctClones(lab, 'operator');
     });
   });
