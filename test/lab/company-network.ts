@@ -27,10 +27,11 @@ export function upWith(lab: Lab, { manifest, settings }, options: CommandOptions
 }
 
 /** Reboots a node from inside the guest, and waits for a login. */
-export async function rebootGuest(lab: Lab, node: string): Promise<void> {
+export async function rebootGuest(lab: Lab, node: string, command = 'reboot'): Promise<void> {
   const bootId = 'cat /proc/sys/kernel/random/boot_id';
-  const reboot = `sudo setsid sh -c 'sleep 1; reboot' >/dev/null 2>&1 </dev/null &`;
-  const before = await lab.guest(node, `${bootId}; ${reboot}`, { timeoutMs, errexit: true, trim: true });
+  const before = await lab.guest(node, `${bootId}; sync`, { timeoutMs, errexit: true, trim: true });
+  // Under load, the guest can go down before this session ends, so only the new boot ID shows success.
+  await lab.runGuest(node, `sudo setsid sh -c 'sleep 1; ${command}' >/dev/null 2>&1 </dev/null &`, { timeoutMs });
   const hasRebooted = async () => {
     const { exit, stdout } = await lab.run(['ssh', node, '--', ...bootId.split(' ')]);
     return exit === 0 && stdout.trim() !== before;

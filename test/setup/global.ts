@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { removeAbandonedLabs } from '../lab/abandoned-labs.ts';
+import { recordLab, removeAbandonedLabs } from '../lab/abandoned-labs.ts';
 import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
 import { seed } from './sampling.ts';
@@ -17,6 +17,7 @@ export function setup() {
   if (!existsSync(join(checkout, 'dist', 'switch.cjs'))) buildCommand();
   mkdirSync(join(checkout, '.cache'), { recursive: true });
   const bundles = mkdtempSync(join(checkout, '.cache', 'bundles-'));
+  recordLab(bundles);
   process.env['PADDOCK_TEST_BUNDLES'] = bundles;
   return () => {
     delete process.env['PADDOCK_TEST_BUNDLES'];

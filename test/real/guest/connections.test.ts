@@ -3,6 +3,7 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { rebootGuest } from '../../lab/company-network.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
@@ -131,15 +132,7 @@ withRealQemu(() => {
 
     test('exec works and the own name resolves, before and after the guest resets itself', async () => {
       expect(await shell('hostname -i')).toBe('10.10.10.10');
-      const bootId = 'cat /proc/sys/kernel/random/boot_id';
-      const before = await shell(
-        `${bootId}; sync; sudo setsid sh -c 'sleep 1; reboot -f' >/dev/null 2>&1 </dev/null &`,
-      );
-      const hasRebooted = async () => {
-        const ran = await lab.run(['ssh', 'meta', '--', ...bootId.split(' ')]);
-        return ran.exit === 0 && ran.stdout.trim() !== before;
-      };
-      await expect.poll(hasRebooted, { timeout: 120_000, interval: 2000 }).toBe(true);
+      await rebootGuest(lab, 'meta', 'reboot -f');
       expect(await shell('hostname -i')).toBe('10.10.10.10');
     });
 
