@@ -21,6 +21,12 @@ escape_mount_path() {
   esac
 }
 
+# Sets $REPLY to the path that a field of the mount table stands for.
+unescape_mount_path() {
+  REPLY=$1
+  case $1 in *\\*) REPLY=$(printf '%b' "$(printf '%s' "$1" | sed 's/\\/\\0/g')") ;; esac
+}
+
 # Succeeds if the disk stays in use for 2 s, and sets $REPLY to its holders. Many programs open a disk only briefly.
 is_in_use() {
   local device="$1" holders

@@ -127,7 +127,8 @@ mounts_below() {
 restore_submounts() {
   local path="$1" target type source flags options kind
   while read -r _ target type source flags options; do
-    target=$(printf '%b' "$(printf '%s' "$target" | sed 's/\\/\\0/g')")
+    unescape_mount_path "$target"
+    target=$REPLY
     case $type in
       virtiofs | 9p) kind=share flags=$flags,$options ;;
       *) kind=disk ;;

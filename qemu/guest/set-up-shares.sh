@@ -7,6 +7,7 @@ stage_shares() {
   : >"$WORK_DIR/shares"
   detect_share_type
   type=$REPLY
+  remount_shares </dev/null >"$WORK_DIR/remount" 2>&1
   while read -r _ tag mode path; do prepare_share "$tag" "$type" "$path" "$mode" "$user" </dev/null; done
   write_fstab_block 'paddock shares' "$WORK_DIR/shares" || warn '/etc/fstab cannot be written, so shares will not be mounted after a reboot'
 }
@@ -41,7 +42,9 @@ prepare_share() {
   local tag="$1" type="$2" path="$3" mode="$4" user="$5" target mounted_source
   target=$(mount_table_path "$path")
   mounted_source=$(TARGET=$target awk '$2 == ENVIRON["TARGET"] { from = $1 } END { print from }' /proc/self/mounts)
-  if [ -n "$mounted_source" ] && [ "$mounted_source" != "$tag" ]; then
+  if [ "$mounted_source" = "$GUARD_SOURCE" ]; then
+    warn "$path: the share was not mounted again after a save ($(head -n 1 "$WORK_DIR/remount"))"
+  elif [ -n "$mounted_source" ] && [ "$mounted_source" != "$tag" ]; then
     warn "$path: another file system is mounted there, so the share was not mounted"
   elif ! load_share_driver "$type"; then
     warn "$path: the guest kernel does not support $type"

@@ -28,7 +28,7 @@ export interface ManifestVariables {
   readonly pg_seq?: unknown;
   /** Login user for all nodes. Default: dba. */
   readonly node_admin_username?: string;
-  /** User ID of the login user: 1000 to 65533, or host for your own uid, which writable 9p shares need. Default: 88 for dba. */
+  /** User ID of the login user: 1000 to 65533, or host for your own uid, which a new node with a writable 9p share gets by default. Default: 88 for dba. */
   readonly node_admin_uid?: number | string;
   /** Keep the host in the inventory without creating a VM for it. Default: false. */
   readonly vm_skip?: boolean | string;
@@ -74,7 +74,7 @@ export interface ManifestVariables {
     /** identifies the disk, which is /dev/disk/by-id/virtio-NAME */
     readonly name: string;
   }>;
-  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default) and inputs (the paths in it that steps read, for the cache). Default: none. */
+  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache). Default: none. */
   readonly vm_shares?: OneOrMany<{
     /** host directory: absolute, relative to the manifest, or ~/... */
     readonly host: string;

@@ -441,7 +441,7 @@ export type DetachReason = 'left' | 'input_ended' | 'vm_ended' | 'aborted';
 
 /** Part of `Hypervisor`. `Target` identifies a VM. Every method is safe to repeat after a crash. */
 export interface SavedVms<Target> {
-  /** Lists the reasons why the memory of a running VM cannot be saved. Empty if it can. */
+  /** Lists the reasons why the memory of a running VM cannot be saved, except for 9p shares that its guest can unmount. */
   memoryBlockers(target: Target): Promise<Result<readonly string[]>>;
   /** Pauses a running VM and flushes its disks. `cont` resumes it. */
   pause(permit: Running<Action>, target: Target, together?: Together): Promise<Result<void>>;

@@ -33,7 +33,8 @@ export function modelGuest(host: ModelHost): Guest {
       mounts: Object.fromEntries(
         lines.flatMap((line) => {
           const fields = line.split(' ').slice(2);
-          if (line.startsWith('# shares ')) return [[fields.slice(1).join(' '), fields[0] ?? '']];
+          if (line.startsWith('# shares '))
+            return [[fields.slice(1).join(' '), host.vms.get(target.uuid).hasUnmountedShares ? 'guard' : fields[0]]];
           return line.startsWith('# mounted ') ? [mountOf(fields)] : [];
         }),
       ),
@@ -104,9 +105,11 @@ type ModelRun = Pick<ScriptRequest, 'script' | 'stdin'> & Partial<Pick<ScriptReq
 
 /** Simulates a setup that succeeds except on damaged disks. Its inputs are stored as comments after the marker. */
 function ran(host: ModelHost, uuid: Uuid, { script, arguments: words = [], stdin = '' }: ModelRun): ScriptResult {
+  if (script === 'saved-shares' && words[0] !== 'check') host.vms.get(uuid).hasUnmountedShares = words[0] === 'unmount';
   if (script !== 'set-up') return { exitStatus: 0, stdout: resized(host, uuid, { script, words }), stderr: '' };
   const lines = stdin.split('\n').map((line) => line.split(' '));
   const all = (word: string) => lines.filter(([first]) => first === word).map(([, ...rest]) => rest);
+  if (all('share').length > 0) host.vms.get(uuid).hasUnmountedShares = false;
   const damaged = all('disk').filter(([serial = '']) => host.damaged.has(serial));
   const done = all('stage').map(([stage = '', digest = '']) => ({
     ...{ stage, digest },

@@ -12,6 +12,8 @@ export interface ModelVm {
   memoryBytes: number;
   readonly config: VmConfig;
   awaitsMemory?: boolean;
+  /** The guest has unmounted its 9p shares, as it must for a save of its memory. */
+  hasUnmountedShares?: boolean;
   /** The faults in effect, by the serial number of the disk. */
   diskFaults?: ReadonlyMap<string, object>;
   /** Absent until the switch applies a fault to the inventory NIC. */

@@ -36,7 +36,10 @@ export function modelSavedVms(host: ModelHost): SavedVms<VmTarget> {
         for (const file of disks)
           update(file, { snapshots: [...otherSnapshots(file, tag), { name: tag, takenAt, ...dataOf(image(file)) }] });
         if (vm === undefined || contents === 'disks') return ok({ tag, memory: null });
-        host.files.set(memoryFile(request), JSON.stringify({ memory: vm.memory }));
+        const { memory, hasUnmountedShares, config } = vm;
+        if (!hasUnmountedShares && config.shares.some(({ transport }) => transport === '9p'))
+          throw new Error(`${name} is saved with a mounted 9p share`);
+        host.files.set(memoryFile(request), JSON.stringify({ memory, hasUnmountedShares }));
         return ok({ tag, memory: { hardware: hardwareOf(vm), qemuVersion: '7.2.22', sizeBytes: vm.memoryBytes / 4 } });
       }),
     inspectSavedVm: async (files, memory) => {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { recordLab } from './abandoned-labs.ts';
@@ -11,18 +11,26 @@ interface StockLabOptions {
   readonly variant?: StockVariant;
   /** Only `debian` boots under BIOS. */
   readonly boot?: 'uefi' | 'bios';
+  readonly ordinaryUser?: boolean;
 }
 
 /** Opens an isolated lab that has a stand-in as the image `local-stock`, and checks its units after each boot. */
-export async function openStockLab({ manifest, variant = 'debian', boot = 'uefi' }: StockLabOptions): Promise<Lab> {
+export async function openStockLab(options: StockLabOptions): Promise<Lab> {
+  const { manifest, variant = 'debian', boot = 'uefi', ordinaryUser = false } = options;
   buildCommand();
   const image = stockImage(variant);
   const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
   recordLab(cache);
-  const lab = openLab({ manifest, cache, isolateNetwork: true, checkUnits: true }).with({ timeoutMs: 60 * 60_000 });
+  mkdirSync(join(cache, 'images'), { mode: 0o700 });
+  const lab = openLab({ manifest, cache, ordinaryUser, isolateNetwork: true, checkUnits: true }).with({
+    timeoutMs: 60 * 60_000,
+  });
   const close = () => lab.close(() => rmSync(cache, { recursive: true, force: true }));
   try {
-    await lab.check(['image', 'import', image, '--name', 'stock', '--boot', boot]);
+    // An ordinary user may be unable to read the checkout.
+    const file = ordinaryUser ? join(lab.folder, 'stock.qcow2') : image;
+    if (ordinaryUser) copyFileSync(image, file);
+    await lab.check(['image', 'import', file, '--name', 'stock', '--boot', boot]);
   } catch (error) {
     await close();
     throw error;

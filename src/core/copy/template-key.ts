@@ -64,7 +64,7 @@ export interface KeySource extends SharedPolicy {
   readonly inheritedSecrets: ReadonlyMap<string, ReadonlyMap<NodeName, Variables>>;
   readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
   readonly shares: readonly ShareFiles[];
-  /** By host path. Memory loads only with the directories that it was saved with. */
+  /** By host path. Memory with virtiofs loads only with the directories that it was saved with. */
   readonly shareIdentities: ReadonlyMap<string, string>;
 }
 

@@ -25,8 +25,8 @@ import {
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
-  /** Schema 2 only adds optional keys. */
-  schema: z.literal([1, 2]),
+  /** Schemas 2 and 3 only add optional keys. */
+  schema: z.literal([1, 2, 3]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,

@@ -148,7 +148,8 @@ export const savedVmTexts = {
     explanation:
       'A shared directory or the accelerator prevents saving memory. Stop the node, or save a snapshot with --disk-only.',
     details: [
-      'Shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. Restart a node that older versions started.',
+      'A 9p share is unmounted during the save. End the program that the error names, or make it leave the share.',
+      'virtiofs shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. Restart a node that older versions started.',
       'A program with a shared, writable mmap of a shared file could later write pages of old data over newer data. Stop that program first.',
       'suspend checks all nodes before it suspends any.',
     ],

@@ -234,6 +234,7 @@ export const guestScripts = {
   'step-clock': ['clock', 'step-clock'],
   reseed: ['entropy', 'reseed'],
   'shut-down': ['shut-down'],
+  'saved-shares': ['set-up-look', 'share-guards', 'saved-shares'],
   'set-up': [
     'set-up-report',
     'clock',
@@ -253,6 +254,7 @@ export const guestScripts = {
     'set-up-detached',
     'set-up-check',
     'set-up-disks',
+    'share-guards',
     'set-up-shares',
     'set-up-cloud-init',
     'set-up-user-data',

@@ -3,15 +3,16 @@ import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { withOutputs } from '../state/resources.ts';
 import { guestSshPorts } from '../state/ssh-ports.ts';
-import { isReseedDue } from './wake.ts';
+import { isRemountDue, isReseedDue } from './wake.ts';
 
 /**
  * `control_revoke`: the guest may still accept the key of a previous control node.
  * `devices`: the guest has booted with changed NICs, disks or shares, and has not been configured for them.
  * `peer_keys`: the guest is the control node and may lack the host key of a peer.
+ * `remount`: the guest may have unmounted its 9p shares for a save.
  * `reseed`: the guest runs from saved memory and may repeat random numbers.
  */
-export type PendingUpdate = 'control_revoke' | 'devices' | 'peer_keys' | 'reseed';
+export type PendingUpdate = 'control_revoke' | 'devices' | 'peer_keys' | 'remount' | 'reseed';
 
 /** Compares keys instead of timestamps, because a clock that was set back would hide an update. */
 export function pendingGuestUpdates(
@@ -25,6 +26,7 @@ export function pendingGuestUpdates(
   const peers = Object.values(nodes).filter((node) => node.name !== name && node.phase === 'committed');
   if (lab.control === name && peers.some((peer) => !knowsPeer(record, peer))) pending.push('peer_keys');
   if (isReseedDue(record)) pending.push('reseed');
+  if (isRemountDue(record)) pending.push('remount');
   if (record.guestSetup.outputs.devicesDue === true && recordedPower(record) !== 'stopped') pending.push('devices');
   return pending;
 }

@@ -1,5 +1,5 @@
 // Tracks the consequences of loading a guest's saved memory: its random number generator repeats itself until it is
-// reseeded, and its clock is behind until it is set. The user can choose to keep that clock.
+// reseeded, its 9p shares are unmounted, and its clock is behind until it is set. The user can choose to keep that clock.
 import type { NodeRecord } from '../state/model.ts';
 import type { GuestOutputs } from '../state/outputs.ts';
 import { recordedPower } from '../state/power.ts';
@@ -14,6 +14,16 @@ export function withReseedDue(record: NodeRecord): NodeRecord {
 /** True if the VM runs from loaded memory, and no reseed has been recorded since. */
 export function isReseedDue(record: NodeRecord): boolean {
   return record.guestSetup.outputs.reseedDue === true && recordedPower(record) !== 'stopped';
+}
+
+/** Set the mark before the shares are unmounted, or before a guest runs from memory without them. */
+export function withRemountDue(record: NodeRecord, { isDue }: { readonly isDue: boolean }): NodeRecord {
+  if (!isDue && record.guestSetup.outputs.remountDue !== true) return record;
+  return withGuestOutputs(record, { remountDue: isDue ? true : null });
+}
+
+export function isRemountDue(record: NodeRecord): boolean {
+  return record.guestSetup.outputs.remountDue === true && recordedPower(record) !== 'stopped';
 }
 
 /** Marks a guest that a restore booted without waiting for it. Only setup clears the mark. */
@@ -31,11 +41,13 @@ export function inheritedKeys(record: NodeRecord): { readonly loginKey: string; 
   return isRekeyDue(record) ? (record.origin?.memory ?? null) : null;
 }
 
-/** True if a restore, resume or clone left work that must precede a login. */
+/** True if a save, restore, resume or clone left work that must precede a login. */
 export function hasSkippedWork(record: NodeRecord): boolean {
   const { state, outputs } = record.guestSetup;
   const isRekeying = isRekeyDue(record) && recordedPower(record) === 'running';
-  return isReseedDue(record) || isRekeying || (outputs.setupDue === true && state === 'pending');
+  return (
+    isReseedDue(record) || isRemountDue(record) || isRekeying || (outputs.setupDue === true && state === 'pending')
+  );
 }
 
 /** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */
@@ -66,7 +78,8 @@ export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): G
 /** Returns the record itself if a boot has nothing to clear. */
 export function withColdBoot(record: NodeRecord): NodeRecord {
   const { reseedDue } = record.guestSetup.outputs;
-  return withKeptClock(reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record, { isKept: false });
+  const seeded = reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record;
+  return withKeptClock(withRemountDue(seeded, { isDue: false }), { isKept: false });
 }
 
 function withGuestOutputs(record: NodeRecord, outputs: GuestOutputs): NodeRecord {

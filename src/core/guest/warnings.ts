@@ -14,6 +14,7 @@ const pendingReasons = {
   control_revoke: 'control_key_outdated',
   devices: 'device_setup_pending',
   peer_keys: 'peer_keys_outdated',
+  remount: 'remount_pending',
   reseed: 'reseed_pending',
 } as const satisfies { readonly [U in PendingUpdate]: Warning['reason'] };
 

@@ -124,7 +124,7 @@ export const variables = {
     change: 'drift',
   }),
   node_admin_uid: variable(userId, {
-    help: `User ID of the login user: ${ordinaryUids.min} to ${ordinaryUids.max}, or host for your own uid, which writable 9p shares need.`,
+    help: `User ID of the login user: ${ordinaryUids.min} to ${ordinaryUids.max}, or host for your own uid, which a new node with a writable 9p share gets by default.`,
     details: [
       'Only dba can have uid 88. Without this variable, the guest chooses the uid of any other user.',
       'host has no effect for root. The login user shares its uid with any account of the image that has it.',
@@ -222,7 +222,7 @@ export const variables = {
     field: 'disks',
   }),
   vm_shares: variable(shares, {
-    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default) and inputs (the paths in it that steps read, for the cache).`,
+    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache).`,
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',

@@ -79,6 +79,8 @@ export const actionSchema = z.lazy(() =>
     action('delete_snapshot', { ...onDisk, snapshot: text }),
     action('import_root_disk', { ...onNode, ...fromFile() }),
     action('import_data_disk', { ...onDisk, ...fromFile() }),
+    // Prepares a guest with 9p shares for `save_vm`. `continue_vm` mounts them again.
+    action('unmount_shares', onSnapshot),
     action('pause_vm', onSnapshot),
     action('save_vm', onSnapshot),
     action('save_disks', onSnapshot),

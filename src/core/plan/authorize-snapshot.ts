@@ -212,7 +212,7 @@ export function requireUnusedDiskSnapshot(
 type Actions = readonly Authorized<Action>[];
 
 export function snapshotActions(
-  kind: 'pause_vm' | 'continue_vm' | 'save_vm' | 'save_disks' | 'delete_saved_vm' | 'freeze_node',
+  kind: 'unmount_shares' | 'pause_vm' | 'continue_vm' | 'save_vm' | 'save_disks' | 'delete_saved_vm' | 'freeze_node',
   grants: readonly SnapshotGrant[],
 ): Actions {
   return authorized(grants.map(({ snapshot, record: { name: node, uuid } }) => ({ kind, node, uuid, snapshot })));

@@ -277,6 +277,13 @@ const table = {
     milestone: true,
   },
   // The steps of a lab snapshot have no resource, because they span the VM and all of its disks.
+  unmount_shares: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    label: 'unmounting the shares',
+    milestone: true,
+  },
   pause_vm: { resource: null, effect: 'change', recovery: 'repeatable', label: 'pausing the VM', milestone: false },
   save_vm: {
     resource: null,

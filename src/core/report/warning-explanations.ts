@@ -197,6 +197,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   control_key_outdated: 'The guest still has a previous control key. To remove it, run paddock up NODE.',
   peer_keys_outdated: 'The guest lacks the SSH host key of a peer. To add it, run paddock up NODE.',
   reseed_pending: 'The guest runs from saved memory, and may repeat random numbers. To reseed it, run paddock up NODE.',
+  remount_pending:
+    'The guest unmounted its 9p shares for a save, and --no-wait or an interruption left them so. Run paddock up NODE.',
   device_setup_pending:
     'The guest has not been configured since its disks, NICs or shares changed. Run paddock up NODE.',
   peer_keys_not_sent: 'The SSH host keys of new nodes could not be sent to the control node. Run paddock up to retry.',

@@ -160,6 +160,10 @@ export function requestedShareTransport({ shares }: Pick<NodeSpec, 'shares'>): S
   return shares.find(({ transport }) => transport !== undefined)?.transport ?? null;
 }
 
+export function has9pShares(record: Pick<NodeRecord, 'spec' | 'shareServers'>): boolean {
+  return record.spec.shares.length > 0 && recordedShareTransport(record) === '9p';
+}
+
 /** Defaults to virtiofs if no transport was recorded. */
 export function recordedShareTransport({ shareServers }: Pick<NodeRecord, 'shareServers'>): ShareTransport {
   return shareServers?.outputs.transport ?? 'virtiofs';

@@ -135,6 +135,8 @@ const guestOutputs = {
   setupDue: flag,
   /** The disks, NICs or shares have changed since the last setup. */
   devicesDue: flag,
+  /** The 9p shares may be unmounted, because the guest's memory was saved or loaded. */
+  remountDue: flag,
   /** The user asked Paddock not to set the guest's clock. */
   keepClock: flag,
   /** The boot of the guest to which `keepClock` applies. Unknown until setup has seen the guest. */

@@ -42,6 +42,8 @@ export type SavedShares = Infer<typeof savedSharesSchema>;
 const savedSharesSchema = z.strictObject({
   specs: nodeSpecSchema.shape.shares,
   firstTag: nonNegativeInt,
+  /** Absent for virtiofs. The guest has unmounted its 9p shares, so their memory loads with any directories. */
+  transport: z.literal('9p').exactOptional(),
   /** The durable identity of each host directory. */
   directories: z.array(text.nullable()),
   uncached: flag.nullable(),

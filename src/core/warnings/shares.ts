@@ -40,6 +40,8 @@ export const shareWarningTexts = {
     `${staleSource(f)}. To share the directory that replaced it, run ${run(['restart', f.node])}`,
   share_source_unusable: (f: OnShare & { problem: string }) =>
     `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
+  remount_pending: (f: OnNode, run: CommandFormatter) =>
+    `shares: the guest has unmounted them for a save of its memory. To mount them, run ${run(['up', f.node])}`,
   shares_detached: (f: OnNode, run: CommandFormatter) =>
     `the restore returns to the shares that it had at the save. To attach those of the manifest again, run ${run(['reload', '--shares', f.node])}`,
 };

@@ -2,7 +2,7 @@
 import { type NodeName, type Uuid, unreachable } from '../../core/base/primitives.ts';
 import { type Result, fail, all, type Failure, failure, ok } from '../../core/errors/result.ts';
 import { type LabView, plannedLab } from '../../core/guest/setup.ts';
-import { isReseedDue } from '../../core/guest/wake.ts';
+import { isRemountDue, isReseedDue } from '../../core/guest/wake.ts';
 import { type Authorized, givenUpDisks, type Grant } from '../../core/plan/actions.ts';
 import { suspensionFailures, chooseRecreateMode } from '../../core/plan/blockers.ts';
 import { chooseResizeMode, hotplugLimits } from '../../core/plan/resize-mode.ts';
@@ -281,7 +281,7 @@ function needsStop(node: GrantedNode, record: NodeRecord, { evidence }: Survey):
 /** A guest that is not recorded as running has no probe. It counts as not ready, so the command waits for it. */
 async function isGuestReady(record: NodeRecord, { probes }: Survey): Promise<boolean> {
   const probe = await probes.get(record.uuid);
-  return probe?.ok === true && record.guestSetup.state === 'complete' && !isReseedDue(record);
+  return probe?.ok === true && record.guestSetup.state === 'complete' && !isReseedDue(record) && !isRemountDue(record);
 }
 
 /** Decides how an existing node reaches its spec in the plan. */

@@ -1,35 +1,66 @@
-// Decides whether memory can be saved and loaded together with a node's shares. The memory includes the state of the
-// share servers: the path and the file handle of each file that the guest knows, but no file data.
+// Decides whether memory can be saved and loaded together with a node's shares. With virtiofs, the memory includes the
+// state of the share servers: the path and the file handle of each file that the guest knows, but no file data. 9p shares
+// are unmounted for the save, so the memory has nothing of them.
 import type { Miss } from '../../core/copy/templates.ts';
+import { describeFailure } from '../../core/errors/catalog.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
-import { recordedShareTransport } from '../../core/spec/shares.ts';
+import { has9pShares } from '../../core/spec/shares.ts';
+import type { SharingNode } from '../../core/spec/share-semantics.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { askGuest } from './ask-guest.ts';
-import { replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './shares.ts';
+import { runShareScript } from './share-script.ts';
+import { imageHas9p, replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './shares.ts';
 
 /** Returns why this host cannot save the memory of new nodes with these shares, or null. */
 export async function findShareObstacle(ports: EnginePorts, nodes: readonly ResolvedNode[]): Promise<Miss | null> {
-  const sharing = nodes.map(({ spec }) => spec).filter(({ shares }) => shares.length > 0);
-  if (sharing.length === 0) return null;
-  const server = await ports.hypervisor.shareServer();
-  for (const spec of sharing) {
+  for (const { spec } of nodes) {
+    if (spec.shares.length === 0 || (await willUse9p(ports, spec))) continue;
     const obstacle = (problem: string): Miss => ({ reason: 'shares', message: `${spec.name} ${problem}` });
-    if (!server.ok || !server.value.supportsMigration)
-      return obstacle('has a share, and this host lacks QEMU 10 with a working virtiofsd 1.13 to save its memory');
-    if (!selectShareTransport(server, null, { spec, record: null }).ok)
-      return obstacle('needs 9p for its shares, with which memory cannot be saved');
+    const server = await ports.hypervisor.shareServer();
+    if (!server.ok || !server.value.supportsMigration) {
+      const problem = 'has a share, and this host lacks QEMU 10 with a working virtiofsd 1.13 to save its memory';
+      return obstacle(`${problem}${await suggest9p(ports, spec, 'on the share')}`);
+    }
     for (const { host } of spec.shares) {
       // Preflight reports a directory that cannot be shared.
       const probed = await ports.nodeFiles.probeShare(host);
-      if (probed.problem === null && probed.durableIdentity === null) return obstacle(describeUnstableHandles(host));
+      if (probed.problem === null && probed.durableIdentity === null)
+        return obstacle(`${describeUnstableHandles(host)}${await suggest9p(ports, spec, 'on the share')}`);
     }
   }
   return null;
+}
+
+/** Assumes a QEMU with 9p, because a plan cannot ask it. Preflight refuses a node without a transport. */
+async function willUse9p({ hypervisor }: EnginePorts, spec: SharingNode['spec']): Promise<boolean> {
+  const transport = selectShareTransport(await hypervisor.shareServer(), { nineP: true }, { spec, record: null });
+  return transport.ok && transport.value.kind === '9p';
+}
+
+/** Returns a sentence to append, or nothing if the image is known to lack 9p. */
+async function suggest9p(ports: EnginePorts, { image }: SharingNode['spec'], how: string): Promise<string> {
+  const has9p = await imageHas9p(ports, image, ports.resources.arch());
+  if (has9p === false) return '';
+  return `. ${has9p === true ? 'To' : "If the guest's kernel has 9p, to"} save it on this host, set transport: 9p ${how}`;
+}
+
+/** By host path, what the memory of these new nodes would depend on. */
+export async function identifyShares(
+  ports: EnginePorts,
+  nodes: readonly Pick<SharingNode, 'spec'>[],
+): Promise<ReadonlyMap<string, string>> {
+  const identities = new Map<string, string>();
+  for (const { spec } of nodes.filter((node) => node.spec.shares.length > 0)) {
+    const uses9p = await willUse9p(ports, spec);
+    for (const { host } of spec.shares)
+      identities.set(host, uses9p ? (identities.get(host) ?? '9p') : ((await durableIdentity(ports, host)) ?? ''));
+  }
+  return identities;
 }
 
 function describeUnstableHandles(source: string): string {
@@ -40,27 +71,36 @@ function describeUnstableHandles(source: string): string {
 export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
   const sources = record.spec.shares.map(({ host }) => host);
   if (sources.length === 0) return null;
-  if (recordedShareTransport(record) === '9p' || record.shareServers?.outputs.savable !== true) {
+  const uses9p = has9pShares(record);
+  const or9p = () => suggest9p(ports, record.spec, 'on the share, and apply that with reload --shares');
+  if (!uses9p && record.shareServers?.outputs.savable !== true) {
     const remedy = (await canSaveShares(ports, record))
       ? 'it needs a restart before that can be saved'
-      : 'saving that needs QEMU 10 and virtiofsd 1.13';
+      : `saving that needs QEMU 10 and virtiofsd 1.13${await or9p()}`;
     return `it shares ${sources.join(', ')} with the host, and ${remedy}`;
   }
   if (shareServerWarnings(ports, record).length > 0) return 'the server of a share has exited, so it needs a restart';
   if ((await replacedSourceWarnings(ports, record)).length > 0)
     return 'a shared directory was deleted or replaced, so it needs a restart';
-  for (const source of sources) {
-    if ((await durableIdentity(ports, source)) === null) return `it ${describeUnstableHandles(source)}`;
+  for (const source of uses9p ? [] : sources) {
+    if ((await durableIdentity(ports, source)) === null) return `it ${describeUnstableHandles(source)}${await or9p()}`;
   }
-  return findMappingBlocker(ports, record);
+  // An interrupted save has passed the guest's check, and must be repeatable although it left the guest paused.
+  const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
+  if (vm.kind === 'running' && vm.paused) return null;
+  return uses9p ? findUnmountBlocker(ports, record) : findMappingBlocker(ports, record);
+}
+
+async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const checked = await runShareScript(ports, record, 'check');
+  if (checked.ok) return checked.value;
+  const detail = checked.failures.map((each) => describeFailure(each).message).join('; ');
+  return `the guest could not be asked to unmount its shares (${detail})`;
 }
 
 async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
   const target = guestTarget(record);
   if (!target.ok || record.spec.shares.every(({ readonly }) => readonly)) return null;
-  // An interrupted save has passed this check, and must be repeatable although it left the guest paused.
-  const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
-  if (vm.kind === 'running' && vm.paused) return null;
   const { status, detail } = await askGuest(ports, target.value, sharedMappingCommand);
   if (status === 0) return null;
   return status === mappingFoundStatus
@@ -70,6 +110,8 @@ async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promi
 
 /** Makes a guest finish its writes to its shares. Returns why a template of it could differ from a fresh node, or null. */
 export async function settleShares(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  // Unmounting does both for 9p.
+  if (has9pShares(record)) return null;
   const target = guestTarget(record);
   if (!target.ok) return 'it has no SSH address';
   const isCached = record.shareServers?.outputs.uncached !== true;
@@ -84,10 +126,12 @@ export async function settleShares(ports: EnginePorts, record: NodeRecord): Prom
 export async function describeShares(ports: EnginePorts, record: NodeRecord): Promise<SavedShares | undefined> {
   const { shares: specs } = record.spec;
   if (specs.length === 0) return undefined;
+  const firstTag = record.firstShareTag ?? 0;
+  if (has9pShares(record)) return { specs, firstTag, transport: '9p', directories: [], uncached: null, login: null };
   const { uncached = null, loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
   return {
     specs,
-    firstTag: record.firstShareTag ?? 0,
+    firstTag,
     directories: await Promise.all(specs.map(({ host }) => durableIdentity(ports, host))),
     uncached,
     login: uid === null || gid === null ? null : { uid, gid },
@@ -100,7 +144,7 @@ export async function findShareLoadProblem(
   record: NodeRecord,
   { shares }: SavedMemory,
 ): Promise<string | null> {
-  if (shares === undefined) return null;
+  if (shares === undefined || shares.transport === '9p') return null;
   if (!(await canSaveShares(ports, record))) return 'its shares need a working virtiofsd 1.13 or newer';
   for (const [index, { host }] of shares.specs.entries()) {
     const current = await durableIdentity(ports, host);
@@ -116,7 +160,7 @@ async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): P
   return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
 }
 
-export async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
+async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
   const probed = await nodeFiles.probeShare(source);
   return probed.problem === null ? probed.durableIdentity : null;
 }

@@ -1,8 +1,9 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { lacksShareTransport } from '../../core/image/catalog.ts';
+import { findCatalogImage, lacksShareTransport } from '../../core/image/catalog.ts';
 import { shortImageName } from '../../core/image/selector.ts';
+import { wasNeverStarted } from '../../core/plan/step-sequences.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { cachesAllShares, canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
@@ -16,6 +17,7 @@ import {
 } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
+import type { SavedMemory } from '../../core/state/saved-vm.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import { shareSockets } from '../runtime/context.ts';
@@ -27,15 +29,15 @@ export type SelectedTransport =
   | { readonly kind: '9p'; readonly virtiofsFailures: readonly Failure[] };
 
 /**
- * Uses the transport that the manifest selects. Otherwise prefers virtiofs and falls back to 9p, and returns the virtiofs
- * failure if neither is available.
+ * Uses the transport that the manifest selects, or 9p for memory that was saved with it. Otherwise prefers virtiofs and
+ * falls back to 9p, and returns the virtiofs failure if neither is available.
  */
 export function selectShareTransport(
   found: Result<ShareServer>,
   features: Pick<HostFeatures, 'nineP'> | null,
   { spec, record }: Pick<SharingNode, 'spec' | 'record'>,
 ): Result<SelectedTransport> {
-  const requested = requestedShareTransport(spec);
+  const requested = requestedShareTransport(spec) ?? (record && memoryToLoad(record)?.shares?.transport) ?? null;
   const has9p = features?.nineP === true && requested !== 'virtiofs';
   if (requested !== null && lacksShareTransport(spec.image, requested))
     return fail(kernelLacksTransport(spec, requested));
@@ -56,6 +58,24 @@ export function selectShareTransport(
   if (writesWith9p && needsHostIds(server.value) && mapping.kind === 'none')
     return ok({ kind: '9p', virtiofsFailures: mapping.failures });
   return ok({ kind: 'virtiofs', server: server.value });
+}
+
+/** The next start of a copy attaches the memory of its source, after the shares have been prepared. */
+function memoryToLoad(record: NodeRecord): SavedMemory | undefined {
+  return record.suspended?.memory ?? (wasNeverStarted(record) ? record.origin?.memory?.saved : undefined);
+}
+
+/** Undefined for an imported image, whose support is unknown until guest setup. */
+export async function imageHas9p(
+  { images }: { readonly images: Pick<EnginePorts['images'], 'resolve'> },
+  selector: string,
+  arch: 'amd64' | 'arm64',
+): Promise<boolean | undefined> {
+  const image = await images.resolve(selector, arch);
+  const supported = image.ok
+    ? image.value.shareTransports
+    : findCatalogImage(selector)?.family.publisher.shareTransports;
+  return supported?.includes('9p');
 }
 
 export function kernelLacksTransport({ name, image }: SharingNode['spec'], transport: ShareTransport): Failure {

@@ -1,7 +1,6 @@
 // Checks that the host and the guests have a share transport in common.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { failure, type Failure } from '../../core/errors/result.ts';
-import { findCatalogImage } from '../../core/image/catalog.ts';
 import {
   canTakeHostIds,
   expectedUid,
@@ -14,7 +13,7 @@ import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { UidRemedy } from '../../core/warnings/shares.ts';
-import { kernelLacksTransport, type SelectedTransport, selectShareTransport } from '../inspect/shares.ts';
+import { imageHas9p, kernelLacksTransport, type SelectedTransport, selectShareTransport } from '../inspect/shares.ts';
 import type { PlanCheckPorts, PreflightRequest } from './findings.ts';
 
 /** A node whose login user needs the host user's IDs to write to a share. */
@@ -43,7 +42,7 @@ export async function checkShareTransport(
     const { spec } = node;
     const transport = selectShareTransport(server, features.ok ? features.value : null, node);
     if (!transport.ok) return transport.failures;
-    if (transport.value.kind === '9p' && (await lacks9p(ports, spec, request))) {
+    if (transport.value.kind === '9p' && (await imageHas9p(ports, spec.image, request.arch)) === false) {
       failures.push(missing9pFailure(spec, transport.value.virtiofsFailures));
       continue;
     }
@@ -63,15 +62,6 @@ function missing9pFailure(spec: NodeSpec, virtiofsFailures: readonly Failure[]):
   const problem = texts.map(({ message }) => message).join('; ');
   const next = texts.flatMap((text) => text.next);
   return failure('share_no_way', { node: spec.name, image: spec.image, problem, next });
-}
-
-/** Support in imported images is unknown until guest setup. */
-async function lacks9p({ images }: PlanCheckPorts, spec: NodeSpec, { arch }: PreflightRequest): Promise<boolean> {
-  const image = await images.resolve(spec.image, arch);
-  const supported = image.ok
-    ? image.value.shareTransports
-    : findCatalogImage(spec.image)?.family.publisher.shareTransports;
-  return supported?.includes('9p') === false;
 }
 
 /** One edit fixes all nodes, so only the first is reported. */

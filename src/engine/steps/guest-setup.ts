@@ -21,7 +21,7 @@ import {
   unfinishedStages,
   type OwnKeys,
 } from '../../core/guest/setup.ts';
-import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
+import { ignoreKeptClock, isRemountDue, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
 import { hasInternet } from '../../core/spec/nics.ts';
 import {
@@ -118,6 +118,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...setupOutputs(desired, outcome.stages),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
+      ...(isRemountDue(record) && outcome.stages.shares !== undefined && { remountDue: null }),
       ...(record.guestSetup.outputs.setupDue === true && { setupDue: null }),
       ...(record.guestSetup.outputs.devicesDue === true && outcome.markerWritten && { devicesDue: null }),
     },
@@ -224,7 +225,10 @@ async function prepareSetup(
   requested: readonly GuestStage[],
 ): Promise<PreparedSetup> {
   const observed = ignoreKeptClock(getNodeRecord(context), guestInfo);
-  const unfinished = unfinishedStages(desired, observed);
+  const drifted = unfinishedStages(desired, observed);
+  // After an interrupted save, a share can be mounted while its guard is still beneath it.
+  const remounts = isRemountDue(getNodeRecord(context));
+  const unfinished = guestStages.filter((stage) => drifted.includes(stage) || (stage === 'shares' && remounts));
   const done = guestStages.filter((stage) => !unfinished.includes(stage));
   const completedStages: SetupOutcome['stages'] = Object.fromEntries(done.map((stage) => [stage, 'ok'] as const));
   const unchanged = { stages: completedStages, markerWritten: true, warnings: [], repairs: [], disks: null };

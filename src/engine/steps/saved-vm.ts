@@ -1,6 +1,6 @@
 // Saves a node and loads its saved memory. Snapshots and suspension share these functions.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { withColdBoot, withReseedDue } from '../../core/guest/wake.ts';
+import { withColdBoot, withRemountDue, withReseedDue } from '../../core/guest/wake.ts';
 import type { Action, ActionOf } from '../../core/plan/actions.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { awaitingMemory } from '../../core/spec/vm.ts';
@@ -142,7 +142,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
 /**
  * Loads the memory of a suspended node into its new QEMU. An adopted QEMU has the memory already. The suspension ends
  * before the guest runs, so that the memory is never loaded over later writes. The same commit records that the
- * guest needs a reseed. A guest that boots instead needs no reseed, and no longer keeps its clock.
+ * guest needs a reseed, and its 9p shares. A guest that boots instead needs no reseed, and no longer keeps its clock.
  */
 export async function endSuspension(
   context: NodeContext,
@@ -166,9 +166,12 @@ export async function endSuspension(
     return loaded;
   }
   warnIfCpuChanged(context, memory);
+  const isDue = memory.shares?.transport === '9p';
   return recordUpdate({
     outputs: { cpus: memory.hardware.cpus, memoryBytes: memory.hardware.memoryBytes },
-    change: updateInstance(permit, (instance) => withReseedDue(withSuspension(instance, null))),
+    change: updateInstance(permit, (instance) =>
+      withRemountDue(withReseedDue(withSuspension(instance, null)), { isDue }),
+    ),
   });
 }
 

@@ -18,7 +18,13 @@ import {
 import { wakeShares } from '../inspect/wake-shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
+import { remountShares, unmountShares } from './saved-shares.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
+
+const unmountSharesForSnapshot: Effect<'unmount_shares'> = async (context, permit, record) => {
+  const unmounted = await unmountShares(context, permit, record, 'snapshot');
+  return unmounted.ok ? ok({}) : unmounted;
+};
 
 const pauseVm: Effect<'pause_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
@@ -26,13 +32,14 @@ const pauseVm: Effect<'pause_vm'> = async (context, permit) => {
   return paused.ok ? ok({}) : paused;
 };
 
-const continueVm: Effect<'continue_vm'> = async (context, permit) => {
+const continueVm: Effect<'continue_vm'> = async (context, permit, recordUpdate) => {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
   const resumed = await hypervisor.cont(permit, vmTarget(layout, record), context.together);
   if (!resumed.ok) return resumed;
   await wakeShares(context.ports, record);
-  return ok({});
+  const mounted = await remountShares(context, permit, recordUpdate);
+  return mounted.ok ? ok({}) : mounted;
 };
 
 async function saveVm(
@@ -97,6 +104,7 @@ const deleteSavedVm: Effect<'delete_saved_vm'> = async (context, permit) => {
 };
 
 export const snapshotEffects = {
+  unmount_shares: unmountSharesForSnapshot,
   pause_vm: pauseVm,
   continue_vm: continueVm,
   save_vm: saveVm,

@@ -11,6 +11,7 @@ import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget, awaitOtherNodes } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
 import { releaseHostResources } from './power.ts';
+import { remountShares, unmountShares } from './saved-shares.ts';
 import { flushGuest, isMemoryCurrent, savedFiles, saveNode } from './saved-vm.ts';
 
 /** QEMU ends only after the saved memory is committed. Until then, a start simply continues the paused VM. */
@@ -23,7 +24,7 @@ const suspendVm: Effect<'suspend_vm'> = async (context, permit, record) => {
   return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, isShuttingDown: null } }) : released;
 };
 
-/** If the save fails, the guest runs again. */
+/** If the save fails, the guest runs again with its shares. */
 async function saveAndCommit(
   context: NodeContext,
   permit: Running<Action>,
@@ -40,19 +41,22 @@ async function saveAndCommit(
     : intact;
   if (!begun.ok) return begun;
   const vm = await hypervisor.observe(vmTarget(layout, instance));
+  const isExecuting = vm.kind === 'running' && !vm.paused;
   // Keeps the disks current in case the memory is discarded.
-  if (vm.kind === 'running' && !vm.paused) await flushGuest(context.ports, instance, context.signal);
+  if (isExecuting) await flushGuest(context.ports, instance, context.signal);
+  const unmounted = isExecuting ? await unmountShares(context, permit, record, 'suspend') : ok(undefined);
   // Closed while the guest runs, so that it does not keep a dead session.
   await guest.disconnect(instance.uuid);
   await awaitOtherNodes(context);
   const paused =
-    vm.kind === 'running'
+    vm.kind === 'running' && unmounted.ok
       ? await hypervisor.pause(permit, vmTarget(layout, instance), context.together)
-      : ok(undefined);
+      : unmounted;
   const saved = paused.ok ? await saveNode(context, permit, { tag: suspendTag, contents: 'memory' }) : paused;
   if (saved.ok && saved.value.memory !== null)
     return record({ change: updateInstance(permit, (each) => withSuspension(each, saved.value)) });
-  const continued = await hypervisor.cont(permit, vmTarget(layout, instance));
+  const resumed = await hypervisor.cont(permit, vmTarget(layout, instance));
+  const continued = resumed.ok ? await remountShares(context, permit, record) : resumed;
   await record(await deleteSuspendData(context, permit));
   if (saved.ok) return fail(notRunning(context.session.state, instance, 'recorded'));
   return continued.ok ? saved : fail(...saved.failures, ...continued.failures);

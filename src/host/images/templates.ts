@@ -161,7 +161,7 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
       await handle.close();
     }
   }
-  const record: TemplateRecord = { schema: 2, ...contents, files };
+  const record: TemplateRecord = { schema: 3, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
 }

@@ -170,6 +170,15 @@ export const modelCases: readonly ModelCase[] = [
     run: (ports) => saveSnapshot(ports, labSnapshot),
     finished: ['snapshot_name_taken'],
   },
+  {
+    name: 'snapshot save with a 9p share',
+    before: (it) => {
+      it.host.files.set('/srv/a', 'folder');
+      return bringUp(it, sharing.replace('/mnt/a', '/mnt/a, transport: 9p'));
+    },
+    run: (ports) => saveSnapshot(ports, labSnapshot),
+    finished: ['snapshot_name_taken'],
+  },
   { name: 'snapshot restore', before: resizedSinceSnapshot, run: (ports) => restoreSnapshot(ports, labSnapshot) },
   {
     name: 'snapshot delete',

@@ -344,7 +344,13 @@ const blockersReply = z.object({ 'blocked-reasons': z.array(z.string()) });
 /** The devices and accelerator features that QEMU cannot save. */
 async function queryBlockers(monitor: Monitor): Promise<Result<readonly string[]>> {
   const reply = await monitor.run('query-migrate');
-  return reply.ok ? ok(blockersReply.safeParse(reply.value).data?.['blocked-reasons'] ?? []) : reply;
+  if (!reply.ok) return reply;
+  const reasons = blockersReply.safeParse(reply.value).data?.['blocked-reasons'] ?? [];
+  const others = reasons.filter((reason) => !reason.includes('VirtFS export path'));
+  if (others.length === reasons.length) return ok(reasons);
+  const state = await queryRunState(monitor);
+  if (!state.ok) return state;
+  return ok(state.value === 'running' ? others : [...others, 'it is paused, so it cannot unmount its 9p shares']);
 }
 
 function withIdleTimeout(socket: Socket): Socket {

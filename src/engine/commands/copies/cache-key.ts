@@ -7,7 +7,7 @@ import type { StoredImage } from '../../../core/image/records.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
 import { chooseFirmware } from '../../../core/spec/vm.ts';
-import { durableIdentity } from '../../inspect/saved-shares.ts';
+import { identifyShares } from '../../inspect/saved-shares.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { checkSteps } from '../../provision/preflight.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
@@ -71,8 +71,7 @@ export async function computeKey(
   const steps = allowedProvisionSteps({ ...request, provisioning });
   const { groups } = provisioning;
   const { byStep, inherited } = secrets.value;
-  const shareIdentities = new Map<string, string>();
-  for (const share of shares) shareIdentities.set(share.host, (await durableIdentity(ports, share.host)) ?? '');
+  const shareIdentities = await identifyShares(ports, nodes);
   return ok(
     templateKey(
       {

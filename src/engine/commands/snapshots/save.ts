@@ -9,6 +9,7 @@ import {
 import { haltFailures } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { diskPath } from '../../../core/spec/disks.ts';
+import { has9pShares } from '../../../core/spec/shares.ts';
 import { type CommandArguments, type LabState } from '../../../core/state/model.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { allDisks } from '../../../core/state/resources.ts';
@@ -155,6 +156,7 @@ export async function beginSave(
   // `disk restore` and `disk export` read the saved disks without the memory that caches recent writes.
   const toFlush = running.filter((grant) => !paused.includes(grant));
   await Promise.all(toFlush.map(({ record }) => flushGuest(ports, record, signal)));
+  const toUnmount = toFlush.filter((grant) => withMemory.includes(grant) && has9pShares(grant.record));
   const scope = nodes.map((node) => node.name);
   // Unselected nodes from an interrupted save stay listed until the end, so that a crash cannot orphan their data.
   const earlier = findLabSnapshot(current, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
@@ -179,6 +181,7 @@ export async function beginSave(
     header: { command: 'snapshot save', asked, scope },
     phases: [
       { actions: snapshotActions('delete_saved_vm', leftovers) },
+      { actions: snapshotActions('unmount_shares', toUnmount) },
       { actions: snapshotActions('pause_vm', running), together: true },
       { actions: grants.flatMap(save) },
     ],

@@ -78,3 +78,10 @@ it.each([
   const server = { ...inRust, asRoot: true, supportsFileHandles, mapping: { kind } };
   expect(shareCommand(share({ server, uncached })).argv.slice(2)).toEqual(options);
 });
+
+it('lets the guest cache a share for one second if the manifest asks for that', () => {
+  expect(shareCommand(share({ cache: true })).argv.slice(-2)).toEqual(['-o', 'timeout=1']);
+  const server = { ...inRust, asRoot: true, supportsUncachedMmap: true };
+  expect(shareCommand(share({ server, uncached: true })).argv).toContain('--cache=never');
+  expect(shareCommand(share({ server, uncached: true, cache: true })).argv).not.toContain('--cache=never');
+});

@@ -1,0 +1,104 @@
+# shellcheck shell=dash
+# Functions that unmount the 9p shares of a guest and mount them again. QEMU saves memory only while they are unmounted.
+# A guard, an empty read-only file system, takes the place of each share, so that no program can write below it.
+#
+# The mount point is never bare, because the guard is added and removed beneath the mounted share. Both happen in a bind
+# mount of the parent file system, which does not have the share, and the kernel propagates them to the real mount point.
+# Everything is in memory, so a boot needs no cleanup.
+
+# Exists from before the first change until all shares are back. `shares` in it has the output of list_9p_shares.
+GUARD_DIR=/run/paddock-shares
+GUARD_SOURCE=paddock-guard
+
+# Prints `TARGET TAG MODE OPTIONS ROLE PARENT_ID PARENT_TARGET PARENT_KIND` for each share, outer shares first.
+# ROLE is `outer` if another share is mounted in it. PARENT_KIND is `share`, or the propagation: `shared` or `private`.
+list_9p_shares() {
+  awk '{
+    for (i = 7; $i != "-"; i++);
+    target[$1] = $5; kind[$1] = $7 ~ /^shared:/ ? "shared" : "private"
+    if ($(i + 1) != "9p" || $(i + 2) !~ /^paddock-share-/) next
+    kind[$1] = "share"; parent[$1] = $2; isOuter[$2] = 1
+    line[$1] = $5 " " $(i + 2) " " substr($6, 1, 2) " " $(i + 3) "," $6
+  }
+  END { for (id in line) print line[id], (id in isOuter ? "outer" : "leaf"), parent[id], target[parent[id]], kind[parent[id]] }' /proc/self/mountinfo | sort
+}
+
+# guard_path PATH PARENT_ID PARENT_TARGET: sets $REPLY to the mount point of a share in the bind mount of its parent.
+guard_path() {
+  unescape_mount_path "$3"
+  REPLY=$GUARD_DIR/$2${1#"${REPLY%/}"}
+}
+
+# After a failure, call remount_shares.
+unmount_shares() {
+  local shares target mode role parent_id parent_target parent_kind path
+  shares=$(list_9p_shares)
+  [ -n "$shares" ] || return 0
+  # As a private mount, the directory keeps the bind mounts out of the namespaces of services.
+  mkdir -p "$GUARD_DIR" && mount -t tmpfs -o mode=700 "$GUARD_SOURCE" "$GUARD_DIR" && mount --make-private "$GUARD_DIR" || return 1
+  printf '%s\n' "$shares" >"$GUARD_DIR/shares" || return 1
+  while read -r target _ mode _ role parent_id parent_target parent_kind; do
+    unescape_mount_path "$target"
+    path=$REPLY
+    # The mount point of an inner share is in the outer share, which therefore serves as its guard.
+    [ "$role$mode" != outerrw ] || mount -o remount,ro "$path" || return 1
+    [ "$parent_kind" = share ] || add_guard "$path" "$parent_id" "$parent_target" "$parent_kind" || return 1
+  done <"$GUARD_DIR/shares"
+  sort -r "$GUARD_DIR/shares" | while read -r target _; do
+    unescape_mount_path "$target"
+    unmount_when_idle "$REPLY" || return 1
+  done
+}
+
+# Even the lookup of a path keeps a share busy for a moment.
+unmount_when_idle() {
+  local path="$1"
+  for _ in 1 2 3 4 5 6 7 8 9; do
+    if umount "$path" 2>/dev/null; then return 0; fi
+    sleep 0.2
+  done
+  umount "$path"
+}
+
+add_guard() {
+  local path="$1" parent_id="$2" parent_target="$3" parent_kind="$4"
+  if [ ! -d "$GUARD_DIR/$parent_id" ]; then
+    unescape_mount_path "$parent_target"
+    [ "$parent_kind" = shared ] || mount --make-shared "$REPLY" || return 1
+    mkdir "$GUARD_DIR/$parent_id" && mount --bind "$REPLY" "$GUARD_DIR/$parent_id" || return 1
+  fi
+  guard_path "$path" "$parent_id" "$parent_target"
+  # This copy of the guard is private, so that the share is not mounted on it later.
+  mount -t tmpfs -o ro,mode=0 "$GUARD_SOURCE" "$REPLY" && mount --make-private "$REPLY"
+}
+
+# Reverses any part of unmount_shares, and is safe to repeat. If a share cannot be mounted, the guards stay.
+remount_shares() {
+  local target tag mode options role parent_id parent_target parent_kind
+  [ -d "$GUARD_DIR" ] || return 0
+  [ -e "$GUARD_DIR/shares" ] || : >"$GUARD_DIR/shares"
+  while read -r target tag _ options role _; do
+    [ "$role" != outer ] || options=$options,ro
+    unescape_mount_path "$target"
+    grep -q "^$tag " /proc/self/mounts || timeout 30 mount -t 9p -o "$options" "$tag" "$REPLY" || return 1
+  done <"$GUARD_DIR/shares"
+  while read -r target _ mode _ role parent_id parent_target parent_kind; do
+    unescape_mount_path "$target"
+    [ "$role$mode" != outerrw ] || mount -o remount,rw "$REPLY" || return 1
+    [ "$parent_kind" != share ] || continue
+    guard_path "$REPLY" "$parent_id" "$parent_target"
+    # Lazy, because a program may have entered the guard. It fails if an earlier attempt has no guard here.
+    umount -l "$REPLY" 2>/dev/null
+  done <"$GUARD_DIR/shares"
+  while read -r target _ _ _ _ _ parent_target parent_kind; do
+    [ "$parent_kind" = private ] || continue
+    unescape_mount_path "$parent_target"
+    mount --make-private "$REPLY"
+    unescape_mount_path "$target"
+    mount --make-rprivate "$REPLY"
+  done <"$GUARD_DIR/shares"
+  # Without its peers, the removal of the bind mounts propagates nowhere.
+  { mount --make-rprivate "$GUARD_DIR" && umount -l "$GUARD_DIR"; } 2>/dev/null
+  rm -f "$GUARD_DIR/shares"
+  rmdir "$GUARD_DIR"
+}
