@@ -35,6 +35,7 @@ const suites = [
   { groups: ['node-cache', 'purge'], measure: cachedNodeRows, bootsGuests: true },
   { groups: ['rebuild-node'], measure: rebuiltNodeRows, bootsGuests: true },
   { groups: ['molecule'], measure: moleculeRows, bootsGuests: true },
+  { groups: ['share'], measure: shareRows, bootsGuests: true },
   { groups: ['remote'], measure: remoteRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
   { groups: ['gateway'], measure: gatewayRows, bootsGuests: true },
@@ -268,6 +269,14 @@ async function moleculeRows() {
   return [
     firstUpRow('molecule create after destroy', cached, [first], targets.moleculeCreate),
     timeRow('the same up without Molecule', paddockAlone),
+  ];
+}
+
+async function shareRows() {
+  const { disk: baseline, cached, uncached } = await runProgram('share', guestRounds);
+  return [
+    ratioRow('find in a share with cache: true', { samples: cached, baseline, target: targets.cachedShare }),
+    ratioRow('find in a default share', { samples: uncached, baseline }),
   ];
 }
 
