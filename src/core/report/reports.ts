@@ -185,6 +185,7 @@ export interface CacheReport {
     | 'share_modified'
     | 'save_failed'
     | 'part_of_lab'
+    | 'quick_steps'
     | null;
   /** The checkpoints that this command saved, each with its number of steps. The budget may since have evicted some. */
   readonly checkpoints: readonly { readonly id: string; readonly steps: number }[];

@@ -113,7 +113,7 @@ withRealQemu(() => {
       withStep('cd /vagrant; cp -p same /tmp; cp -p /tmp/same same');
       expect((await lab.json('up --cache')).cache).toMatchObject({ notSaved: 'share_modified' });
 
-      withStep('setsid sleep 900 </vagrant/same >/dev/null 2>&1 & sleep 1');
+      withStep('setsid sleep 900 </vagrant/same >/dev/null 2>&1 & sleep 20');
       const { stdout, stderr } = await lab.check('recreate --yes --cache --json');
       expect(JSON.parse(stdout).cache).toMatchObject({ result: 'prefix', notSaved: 'save_failed' });
       expect(stderr).toContain('uses /vagrant/same');

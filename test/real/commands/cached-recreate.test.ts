@@ -50,7 +50,7 @@ withRealQemu(() => {
 
     test('rebuilds the lab from the checkpoint before the edited step', async () => {
       await sh('meta', 'sudo touch junk /data/junk');
-      writeFileSync(lab.manifest, manifestOf('echo fixed >last'));
+      writeFileSync(lab.manifest, manifestOf('sleep 20; echo fixed >last'));
       const report = await lab.json('recreate --cache --delete-persistent --yes');
       expect(report).toMatchObject({ cache: { result: 'prefix', saved: expect.any(String) }, retained: [] });
       expect([await sh('meta', `cat ${token}`), await sh('peer', `cat ${token}`)]).toEqual(first.tokens);

@@ -73,6 +73,8 @@ const unsavedReasons: LabelSet<NonNullable<CacheReport['notSaved']>> = {
       'A node or a step failed or was interrupted, and the up that finishes such a lab does not save it either. Fix the cause, and run paddock recreate --cache.',
     part_of_lab:
       'The command did not rebuild the whole lab from templates. Only a build of all nodes, with no persistent disk kept, is saved.',
+    quick_steps:
+      'The steps that recreate ran after its checkpoint took less time than a save, so the next rebuild repeats them. The next up --cache of a new lab saves the result.',
     undeclared_inputs:
       'A playbook or a share has no inputs, so Paddock cannot tell which files the steps read. List those files, or write inputs: [].',
     share_modified:

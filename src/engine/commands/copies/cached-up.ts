@@ -112,6 +112,8 @@ class CachedBuild {
     // The wait for cloud-init needs a login, and its failure would fail the command.
     if (needsSave && this.#lockedOut !== null && report.status === 'complete')
       return this.#withCache(report, saver.refuseLockedOutLab(this.#lockedOut.node, this.#lockedOut.lockout));
+    const skipped = needsSave && report.status === 'complete' ? await saver.skipQuickRebuild() : null;
+    if (skipped !== null) return this.#withCache(report, skipped);
     const finished = needsSave ? await finishCloudInit(this.#ports, report, this.#request.signal) : report;
     let saving: Saving = { saved: null, notSaved: null };
     if (result === 'skipped') return this.#withCache(finished, saving);

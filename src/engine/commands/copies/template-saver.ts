@@ -73,6 +73,8 @@ export class TemplateSaver {
   #cleanSteps = -1;
   /** Once set, it rules out all later templates of this build. */
   #shareWrite: Refusal | null = null;
+  /** When the steps began after the template that the nodes came from. Null if they have booted. */
+  #start: Mark | null = null;
 
   constructor(ports: EnginePorts, build: Build) {
     this.#ports = ports;
@@ -85,11 +87,12 @@ export class TemplateSaver {
     const { key, budgetBytes } = this.#build;
     const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
     this.#cleanSteps = origin?.key.steps.length ?? -1;
-    let mark: Mark | null = origin && {
+    this.#start = origin && {
       steps: origin.key.steps.length,
       atMs: clock.monotonicMs(),
       saveMs: origin.saveMs ?? 0,
     };
+    let mark = this.#start;
     return {
       wantsPause(step) {
         const done = stepsBefore(step);
@@ -104,6 +107,20 @@ export class TemplateSaver {
         mark = { steps: stepsBefore(step), atMs, saveMs: Math.max(atMs - startMs, isSaved ? 0 : (mark?.saveMs ?? 0)) };
       },
     };
+  }
+
+  /**
+   * Call it after the last step. A rebuild is usually followed by another edit, so it does not save steps that are
+   * quicker to repeat. Returns null if the lab should be saved.
+   */
+  async skipQuickRebuild(): Promise<Saving | null> {
+    const { key, request } = this.#build;
+    const start = this.#start;
+    if (request.command !== 'recreate' || start === null) return null;
+    if (this.#ports.clock.monotonicMs() - start.atMs >= start.saveMs) return null;
+    // A write to a share also rules out the templates of earlier builds.
+    const refusal = await this.#checkKey(key);
+    return refusal === null ? { saved: null, notSaved: 'quick_steps' } : this.#refuse(refusal);
   }
 
   async saveFinishedLab(): Promise<Saving> {
@@ -205,8 +222,7 @@ export class TemplateSaver {
   async #save(steps: number, kind: 'checkpoint' | 'finished'): Promise<string | Refusal> {
     const { clock, identifiers, templates } = this.#ports;
     const key = { inputs: this.#build.key.inputs, steps: this.#build.key.steps.slice(0, steps) };
-    const refusal =
-      this.#shareWrite ?? this.#checkDeclarations(key) ?? (await this.#checkInputs(key)) ?? (await this.#checkGuests());
+    const refusal = (await this.#checkKey(key)) ?? (await this.#checkGuests());
     if (refusal !== null) return refusal;
     const failed = (failures: readonly Failure[]): Refusal => ({
       reason: 'save_failed',
@@ -251,6 +267,10 @@ export class TemplateSaver {
       if (event.kind === 'warning' || event.kind === 'waiting' || event.kind === 'note') events.emit(event);
     };
     return { ...this.#ports, events: { emit } };
+  }
+
+  async #checkKey(key: TemplateKey): Promise<Refusal | null> {
+    return this.#shareWrite ?? this.#checkDeclarations(key) ?? (await this.#checkInputs(key));
   }
 
   #checkDeclarations({ steps }: TemplateKey): Refusal | null {

@@ -4,7 +4,7 @@ import { planCache } from '../../../../src/engine/commands/copies/cache-plan.ts'
 import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
 import { modelBudgetFile, modelTemplateBytes } from '../../../fakes/model-templates.ts';
-import { cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
+import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
 import { lab, upRequest, valueOf } from '../lab.ts';
 import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
 
@@ -230,3 +230,21 @@ test('the least recently used checkpoints go first, and the finished lab stays',
   expect((await stored(it)).sort()).toEqual([1, 3, 4]);
   expect(await plan(it, manifestWith('slow2'))).toMatchObject({ result: 'hit' });
 });
+
+test.each([
+  ['last', { saved: null, notSaved: 'quick_steps' }, 'prefix'],
+  ['slow2', { saved: expect.any(String), notSaved: null }, 'hit'],
+])(
+  'a recreate after an edit of %s saves the lab only if that is quicker than its steps',
+  async (step, saving, next) => {
+    const it = lab();
+    await build(it);
+    const edited = manifestWith(step);
+    const { cache } = valueOf(await cachedRecreate(withTimes(it.ports), edited, { deletePersistent: true }));
+    expect(cache).toMatchObject({ result: 'prefix', ...saving });
+    expect(runsOnMeta(it).at(-1)).toBe('last');
+    const other = labWithCacheOf(it);
+    expect((await build(other, edited)).cache).toMatchObject({ result: next, notSaved: null });
+    expect((await build(labWithCacheOf(other), edited)).cache.result).toBe('hit');
+  },
+);
