@@ -42,7 +42,7 @@ test('the whole lab starts from the last checkpoint that fits, and keeps its por
   expect(report).toMatchObject({
     status: 'complete',
     nodes: [{ action: 'recreated' }, { action: 'recreated' }],
-    cache: { result: 'prefix', saved: expect.any(String) },
+    cache: { result: 'prefix', saved: null, notSaved: 'quick_steps' },
     retained: [],
   });
   expect(it.host.steps.runs).toEqual(['meta last', 'db-1 last']);
