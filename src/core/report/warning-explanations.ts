@@ -157,9 +157,9 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
 
   // Shares
   share_needs_host_uid:
-    'The shares will use 9p, which maps no user IDs, so the login user may be unable to write to your files. Only a new node gets your uid, and never that of root. A node with a persistent disk also needs node_admin_uid: host.',
+    'The shares will use 9p, which maps no user IDs, so the login user may be unable to write to your files. A new node gets your uid unless you are root, and needs node_admin_uid: host for that if it has a persistent disk.',
   share_takes_host_uid:
-    '9p maps no IDs, and neither does an old virtiofsd without user namespaces, so the login user of a new node with a writable share gets your uid. To give it to all nodes, set node_admin_uid: host.',
+    'Neither 9p nor an old virtiofsd without user namespaces maps IDs, so the login user of a new node with a writable share gets your uid. To give it to all nodes, set node_admin_uid: host.',
   share_ids_differ:
     'The login user cannot create files in a share, because virtiofsd cannot map its IDs to yours. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab.',
   share_ids_not_mapped:

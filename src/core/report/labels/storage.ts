@@ -2,6 +2,7 @@
 import type { ImageAvailability, KeptFile } from '../../image/records.ts';
 import type { CacheReport } from '../reports.ts';
 import type { DestructionDocument, DiskExportReport, DiskListReport } from '../schemas.ts';
+import type { ShareTransport } from '../../spec/devices.ts';
 import type { LabelSet } from './label-set.ts';
 
 const cacheResults: LabelSet<CacheReport['result']> = {
@@ -155,6 +156,15 @@ const diskFormats: LabelSet<DiskExportReport['format']> = {
   },
 };
 
+const shareTransports: LabelSet<ShareTransport> = {
+  title: 'share transport',
+  shownIn: 'the key transport of a share',
+  labels: {
+    virtiofs: 'A virtiofsd process serves the share. It is the default wherever it works.',
+    '9p': 'QEMU serves the share, which is slower and maps no user IDs. Memory can be saved on any host, because the guest unmounts the share for that.',
+  },
+};
+
 export const storageLabels: readonly LabelSet[] = [
   cacheResults,
   cacheReasons,
@@ -166,4 +176,5 @@ export const storageLabels: readonly LabelSet[] = [
   keptImages,
   diskStates,
   diskFormats,
+  shareTransports,
 ];
