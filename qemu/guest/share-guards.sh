@@ -6,7 +6,7 @@
 # mount of the parent file system, which does not have the share, and the kernel propagates them to the real mount point.
 # Everything is in memory, so a boot needs no cleanup.
 
-# Exists from before the first change until all shares are back. `shares` in it has the output of list_9p_shares.
+# Exists from before the first change until all shares are back. Its files `shares` and `copies` list the earlier mounts.
 GUARD_DIR=/run/paddock-shares
 GUARD_SOURCE=paddock-guard
 
@@ -23,6 +23,26 @@ list_9p_shares() {
   END { for (id in line) print line[id], (id in isOuter ? "outer" : "leaf"), parent[id], target[parent[id]], kind[parent[id]] }' /proc/self/mountinfo | sort
 }
 
+# Prints `PID FLAGS TARGET` for each copy of a share that has its own flags, as in a service with ProtectSystem=strict.
+list_restricted_copies() {
+  grep -sH ' - 9p paddock-share-' /proc/self/mountinfo /proc/[0-9]*/mountinfo | awk '{
+    split($1, source, /[\/:]/)
+    if (source[3] == "self") flags[$3] = $6
+    else if ($6 != flags[$3] && !seen[source[5]]++) print source[3], $6, $5
+  }'
+}
+
+# A new mount propagates with its own flags, which would lift these restrictions.
+restrict_copies() {
+  local pid flags target
+  while read -r pid flags target; do
+    # shellcheck disable=SC3013  # dash and BusyBox have -ef
+    if [ ! -e "/proc/$pid/ns/mnt" ] || [ "/proc/$pid/ns/mnt" -ef /proc/self/ns/mnt ]; then continue; fi
+    unescape_mount_path "$target"
+    nsenter -t "$pid" -m mount -o "remount,bind,$flags" "$REPLY" </dev/null
+  done
+}
+
 # guard_path PATH PARENT_ID PARENT_TARGET: sets $REPLY to the mount point of a share in the bind mount of its parent.
 guard_path() {
   unescape_mount_path "$3"
@@ -36,6 +56,7 @@ unmount_shares() {
   [ -n "$shares" ] || return 0
   # As a private mount, the directory keeps the bind mounts out of the namespaces of services.
   mkdir -p "$GUARD_DIR" && mount -t tmpfs -o mode=700 "$GUARD_SOURCE" "$GUARD_DIR" && mount --make-private "$GUARD_DIR" || return 1
+  list_restricted_copies >"$GUARD_DIR/copies"
   printf '%s\n' "$shares" >"$GUARD_DIR/shares" || return 1
   while read -r target _ mode _ role parent_id parent_target parent_kind; do
     unescape_mount_path "$target"
@@ -82,6 +103,7 @@ remount_shares() {
     unescape_mount_path "$target"
     grep -q "^$tag " /proc/self/mounts || timeout 30 mount -t 9p -o "$options" "$tag" "$REPLY" || return 1
   done <"$GUARD_DIR/shares"
+  [ ! -s "$GUARD_DIR/copies" ] || restrict_copies <"$GUARD_DIR/copies"
   while read -r target _ mode _ role parent_id parent_target parent_kind; do
     unescape_mount_path "$target"
     [ "$role$mode" != outerrw ] || mount -o remount,rw "$REPLY" || return 1

@@ -70,24 +70,21 @@ export async function runSaveScenario(lab: Lab, vars: object): Promise<void> {
   expect(await lab.guest('meta', 'cat built', { trim: true })).toBe('two');
 }
 
-/** Kills the command at each of its commits, and again `afterMs` later, which lands inside the guest's script. */
-export async function expectRecoveryFromKills(lab: Lab, line: string, afterMs: number): Promise<void> {
+/** Kills the command after each of its commits, once for each delay. A delay lands inside the guest's script. */
+export async function expectRecoveryFromKills(lab: Lab, line: string, delaysMs: readonly number[]): Promise<void> {
   const mounts = await mountTable(lab);
-  let kills = 0;
-  for (let isKilled = true; isKilled; kills += 1) {
-    const moment = {
-      state: join(lab.home, 'state'),
-      commits: 1 + Math.floor(kills / 2),
-      afterMs: (kills % 2) * afterMs,
-    };
-    isKilled = await killAt(lab.start(line), moment);
-    const label = `${line}, killed at ${JSON.stringify(moment)}`;
-    await lab.check('up');
-    await expectWorkingShare(lab, label);
-    expect(await mountTable(lab), label).toBe(mounts);
-    if (!line.startsWith('snapshot')) continue;
-    // A late kill leaves a complete snapshot, whose name the next attempt needs.
-    await lab.run(`snapshot delete ${line.split(' ')[2]} --yes`);
+  let commits = 0;
+  for (let isKilled = true; isKilled; ) {
+    commits += 1;
+    for (const afterMs of delaysMs) {
+      isKilled = await killAt(lab.start(line), { state: join(lab.home, 'state'), commits, afterMs });
+      const label = `${line}, killed ${afterMs} ms after commit ${commits}`;
+      await lab.check('up');
+      await expectWorkingShare(lab, label);
+      expect(await mountTable(lab), label).toBe(mounts);
+      // A late kill leaves a complete snapshot, whose name the next attempt needs.
+      if (line.startsWith('snapshot')) await lab.run(`snapshot delete ${line.split(' ')[2]} --yes`);
+    }
   }
-  expect(kills).toBeGreaterThan(6);
+  expect(commits).toBeGreaterThan(3);
 }

@@ -1,7 +1,13 @@
 /** @module-tag root */
 // The lab itself asserts after each command that no unit has failed.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createSharedDirectory, expectRecoveryFromKills, manifestWith9p, runSaveScenario } from '../lab/9p-scenario.ts';
+import {
+  createSharedDirectory,
+  expectRecoveryFromKills,
+  expectWorkingShare,
+  manifestWith9p,
+  runSaveScenario,
+} from '../lab/9p-scenario.ts';
 import { rootShell } from '../lab/commands.ts';
 import { debianSkipReason } from '../lab/debian-image.ts';
 import type { Lab } from '../lab/open-lab.ts';
@@ -23,12 +29,13 @@ withRealQemu(() => {
 
     test('works after a snapshot, a restore, a suspend, a clone and a rebuild', () => runSaveScenario(lab, vars));
 
-    test('returns in the namespace of a service that requires it', async () => {
-      const properties = '-p PrivateTmp=yes -p RequiresMountsFor=/src';
+    test('returns in the namespace of a service, which still cannot write to it', async () => {
+      const properties = '-p ProtectSystem=strict -p RequiresMountsFor=/src';
       await lab.guest('meta', `systemd-run --unit reader ${properties} sleep infinity`, rootShell);
-      const read = 'nsenter -m -t "$(systemctl show -P MainPID reader)" ls /src';
+      const read = 'nsenter -m -t "$(systemctl show -P MainPID reader)" sh -ec "ls /src; ! touch /src/new"';
       for (const line of ['snapshot save service', 'snapshot restore service --yes']) {
         await lab.check(line);
+        await expectWorkingShare(lab, line);
         expect(await lab.guest('meta', read, rootShell), line).toBe('from-guest\nfrom-host');
       }
       await lab.guest('meta', 'systemctl stop reader', rootShell);
@@ -45,6 +52,6 @@ withRealQemu(() => {
       expect(json).toMatchObject({ left: 'nothing', message: expect.stringMatching(/sleep \(pid \d+\) uses \/src/u) });
     });
 
-    test('is mounted by up after a kill of a save', () => expectRecoveryFromKills(lab, 'snapshot save killed', 1200));
+    test('is mounted by up after a kill of a save', () => expectRecoveryFromKills(lab, 'snapshot save killed', [1200]));
   });
 });

@@ -135,8 +135,8 @@ export interface SavedVmFailures {
 }
 
 const alternatives = {
-  snapshot: 'Add --disk-only to save only the disks',
-  suspend: 'Stop the node instead',
+  snapshot: 'You can also add --disk-only to save only the disks',
+  suspend: 'You can also stop the node, which ends its programs',
 } as const;
 
 export const savedVmTexts = {

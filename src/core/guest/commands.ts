@@ -234,7 +234,7 @@ export const guestScripts = {
   'step-clock': ['clock', 'step-clock'],
   reseed: ['entropy', 'reseed'],
   'shut-down': ['shut-down'],
-  'saved-shares': ['set-up-look', 'share-guards', 'saved-shares'],
+  'saved-shares': ['set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
   'set-up': [
     'set-up-report',
     'clock',

@@ -6,7 +6,8 @@ import { describeFailure } from '../../core/errors/catalog.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
-import { has9pShares } from '../../core/spec/shares.ts';
+import { hasWritableShare } from '../../core/spec/share-access.ts';
+import { has9pShares, loginIds } from '../../core/spec/shares.ts';
 import type { SharingNode } from '../../core/spec/share-semantics.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
@@ -46,7 +47,7 @@ async function willUse9p({ hypervisor }: EnginePorts, spec: SharingNode['spec'])
 async function suggest9p(ports: EnginePorts, { image }: SharingNode['spec'], how: string): Promise<string> {
   const has9p = await imageHas9p(ports, image, ports.resources.arch());
   if (has9p === false) return '';
-  return `. ${has9p === true ? 'To' : "If the guest's kernel has 9p, to"} save it on this host, set transport: 9p ${how}`;
+  return `. ${has9p === true ? 'Set' : "If the guest's kernel has 9p, set"} transport: 9p ${how}`;
 }
 
 /** By host path, what the memory of these new nodes would depend on. */
@@ -72,7 +73,7 @@ export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): 
   const sources = record.spec.shares.map(({ host }) => host);
   if (sources.length === 0) return null;
   const uses9p = has9pShares(record);
-  const or9p = () => suggest9p(ports, record.spec, 'on the share, and apply that with reload --shares');
+  const or9p = () => suggest9p(ports, record.spec, describeChangeTo9p(ports, record));
   if (!uses9p && record.shareServers?.outputs.savable !== true) {
     const remedy = (await canSaveShares(ports, record))
       ? 'it needs a restart before that can be saved'
@@ -89,6 +90,14 @@ export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): 
   const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
   if (vm.kind === 'running' && vm.paused) return null;
   return uses9p ? findUnmountBlocker(ports, record) : findMappingBlocker(ports, record);
+}
+
+/** Only a new node takes the uid that writing through 9p needs. */
+function describeChangeTo9p({ resources }: EnginePorts, record: NodeRecord): string {
+  const change = 'on the share, and apply that with reload --shares';
+  const { uid } = loginIds(record);
+  if (!hasWritableShare(record.spec) || uid === resources.uid()) return change;
+  return `${change}. The share then becomes read-only, unless uid ${uid} may write to the directory or you recreate the node`;
 }
 
 async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {

@@ -33,5 +33,9 @@ export async function runShareScript(
     return fail(failure('guest_script_cut_off', { node: record.name, script, detail, connectionLost: false }));
   }
   const [, use] = /^busy (.+)$/mu.exec(stdout) ?? [];
-  return ok(use === undefined ? null : `its 9p shares must be unmounted for that, but ${sanitizeGuestMessage(use)}`);
+  return ok(
+    use === undefined
+      ? null
+      : `its 9p shares must be unmounted for that, but ${sanitizeGuestMessage(use)}. End that use, and try again`,
+  );
 }

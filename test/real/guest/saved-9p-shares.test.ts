@@ -39,7 +39,7 @@ withRealQemu(() => {
       runSaveScenario(lab, vars));
 
     test.each([
-      ['a working directory', `cd /src; ${detach('sleep 600')}`, /sleep \(pid \d+\) uses \/src\./u, endProgram],
+      ['a working directory', `cd /src; ${detach('sleep 600')}`, /sleep \(pid \d+\) uses \/src\. /u, endProgram],
       ['an open file', detach('sleep 600 3</src/from-host'), /sleep \(pid \d+\) uses \/src\/from-host/u, endProgram],
       [
         'a deleted file',
@@ -81,7 +81,7 @@ withRealQemu(() => {
     });
 
     test.each(['snapshot save killed', 'suspend'])('up mounts the share after a kill of %s', (line) =>
-      expectRecoveryFromKills(lab, line, 250),
+      expectRecoveryFromKills(lab, line, [0, 250]),
     );
 
     test('nested and read-only shares, and one on a data disk, return with their modes', async () => {

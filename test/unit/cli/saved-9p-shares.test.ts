@@ -109,4 +109,5 @@ it.each([
   });
   const { answer } = await cli.run('suspend');
   expect([answer.reason, answer.message.includes('transport: 9p')]).toEqual(['memory_not_savable', isSuggested]);
+  expect(answer.message.includes('read-only, unless uid 88')).toBe(isSuggested);
 });
