@@ -73,6 +73,17 @@ it('fails if the share cannot be mounted again, and leaves that to up', async ()
   expect(await shareCondition(cli)).toEqual(mounted);
 });
 
+it('warns of a share that a login cannot mount during work on another node', async () => {
+  const cli = await labWith9p();
+  for (const line of ['suspend', 'resume --no-wait']) await succeed(cli, line);
+  expect(await cli.killedAt('restart meta', 'before hypervisor.launch')).not.toBeNull();
+  answerWith(cli, 'mount', { exitStatus: 1, stderr: 'no channels available' });
+  const warned = [];
+  cli.ports.events.emit = ({ kind, node, warning }) => kind === 'warning' && warned.push([node, warning.reason]);
+  await succeed(cli, 'exec node-1 -- true');
+  expect(warned).toEqual([['node-1', 'remount_pending']]);
+});
+
 it('loads the memory after the shared directory was replaced', async () => {
   const cli = await labWith9p();
   await succeed(cli, 'snapshot save base');

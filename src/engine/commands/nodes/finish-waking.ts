@@ -22,7 +22,11 @@ export async function finishWaking(
   if (busyNodes !== undefined && !records.some(({ name }) => busyNodes.includes(name))) {
     // A login does not wait for work on other nodes. The setup stays due, because only the lock's owner can record it.
     await probeGuests(ports, { state, running: records, signal });
-    await Promise.all(records.filter(isRemountDue).map((record) => runShareScript(ports, record, 'mount')));
+    await Promise.all(
+      records.filter(isRemountDue).map(async (record) => {
+        if (!(await runShareScript(ports, record, 'mount')).ok) warnUnmounted(ports.events, record);
+      }),
+    );
     return;
   }
   const waking = records.filter((record) => isReseedDue(record) || isRemountDue(record)).map(({ name }) => name);
@@ -38,11 +42,14 @@ export async function finishWaking(
   const report = await runLifecycleCommand({ ...ports, events: { emit } }, change);
   if (!report.ok) {
     for (const node of reseeding) emit({ kind: 'warning', node, warning: warning('reseed_pending', { node }) });
-    for (const { name: node } of records.filter(isRemountDue))
-      emit({ kind: 'warning', node, warning: warning('remount_pending', { node }) });
+    for (const record of records.filter(isRemountDue)) warnUnmounted(ports.events, record);
     return;
   }
   for (const { name: node, warnings } of report.value.nodes) {
     for (const each of warnings) if (each.reason !== 'network_fault') emit({ kind: 'warning', node, warning: each });
   }
+}
+
+function warnUnmounted(events: EventSink, { name: node }: NodeRecord): void {
+  events.emit({ kind: 'warning', node, warning: warning('remount_pending', { node }) });
 }
