@@ -1,6 +1,6 @@
 // Summarizes every lab of the user. Takes no lock.
 import { existsSync } from 'node:fs';
-import { describeFailure } from '../core/errors/catalog.ts';
+import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
 import { labRegistry } from './compose.ts';
@@ -60,6 +60,6 @@ async function summarize(environment: Environment, unreachable: Map<string, Fail
 }
 
 async function unknownSummary(home: string, { failures }: Failed): Promise<Summary> {
-  const note = failures.map((failure) => describeFailure(failure).message).join('; ');
+  const note = describeFailures(failures);
   return { diskBytes: await labRegistry.diskUsageBytes(home), state: 'unknown', nodes: [], note };
 }

@@ -3,7 +3,7 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { lastLine } from '../../core/base/text.ts';
-import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
+import { describeFailure, describeFailures, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { endStartup, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { Event } from '../../core/events.ts';
@@ -158,7 +158,7 @@ export async function removeAbandonedTrialLabs(caller: OperationContext, ports: 
     const removed = await new TrialLab(join(location.parent, name), caller, ports.events).remove();
     const text = removed.ok
       ? 'removed the temporary lab of an interrupted doctor --boot'
-      : removed.failures.map((each) => describeFailure(each).message).join('; ');
+      : describeFailures(removed.failures);
     ports.events.emit({ kind: 'note', text });
   }
 }

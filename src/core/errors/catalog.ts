@@ -65,6 +65,11 @@ export interface DescribedFailure {
   readonly left: RemainingChanges;
 }
 
+/** Joins the messages into one line, for use as the cause in another message. */
+export function describeFailures(failures: readonly Failure[]): string {
+  return failures.map((each) => describeFailure(each).message).join('; ');
+}
+
 /** Formats a failure. The message is always one line. */
 export function describeFailure(failure: Failure, format: CommandFormatter = plainCommand): DescribedFailure {
   // The compiler cannot see that the entry for a reason takes the fields of that reason.

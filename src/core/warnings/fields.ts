@@ -1,5 +1,5 @@
 // Fields that several warnings share.
-import { describeFailure } from '../errors/catalog.ts';
+import { describeFailures } from '../errors/catalog.ts';
 import type { Failure } from '../errors/result.ts';
 
 export interface OnNode {
@@ -12,5 +12,5 @@ export interface Caused {
 }
 
 export function describeCauses({ causes }: Caused): string {
-  return causes.map((cause) => describeFailure(cause).message).join('; ');
+  return describeFailures(causes);
 }

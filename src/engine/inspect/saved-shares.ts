@@ -2,7 +2,7 @@
 // state of the share servers: the path and the file handle of each file that the guest knows, but no file data. 9p shares
 // are unmounted for the save, so the memory has nothing of them.
 import type { Miss } from '../../core/copy/templates.ts';
-import { describeFailure } from '../../core/errors/catalog.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
@@ -103,7 +103,7 @@ function describeChangeTo9p({ resources }: EnginePorts, record: NodeRecord): str
 async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
   const checked = await runShareScript(ports, record, 'check');
   if (checked.ok) return checked.value;
-  const detail = checked.failures.map((each) => describeFailure(each).message).join('; ');
+  const detail = describeFailures(checked.failures);
   return `the guest could not be asked to unmount its shares (${detail})`;
 }
 

@@ -8,6 +8,7 @@ import type { ShareTransport } from '../../core/spec/devices.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { cachesAllShares, canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
+  has9pShares,
   loginIds,
   recordedServer,
   requestedShareTransport,
@@ -91,9 +92,7 @@ function requireReadOnly(server: ShareServer, { shares }: SharingNode['spec']): 
 
 function has9pMounts(record: NodeRecord): boolean {
   const { spec, guest } = record;
-  return (
-    recordedShareTransport(record) === '9p' && spec.shares.some((share) => !guest?.unmounted?.includes(share.guest))
-  );
+  return has9pShares(record) && spec.shares.some((share) => !guest?.unmounted?.includes(share.guest));
 }
 
 /** Warns if the guest reports other IDs for its login user than the running servers map. */

@@ -1,6 +1,6 @@
 // Steps that reformat and restore data disks and delete their snapshots, and the disk checks that other steps share.
 // Stored keys and step kinds call a reformat a `reset`.
-import { describeFailure } from '../../core/errors/catalog.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   type DiskFinding,
@@ -105,7 +105,7 @@ async function reformatInGuest(
 /** Converts failures to warning text, unless one of them must abort the step. */
 function toWarning(failures: readonly Failure[]): Result<string> {
   const fatal = failures.filter(({ reason }) => reason === 'interrupted' || reason === 'guest_identity');
-  return fatal.length > 0 ? fail(...fatal) : ok(failures.map((each) => describeFailure(each).message).join('; '));
+  return fatal.length > 0 ? fail(...fatal) : ok(describeFailures(failures));
 }
 
 function skipReformat(warning: Result<string>): Result<StepUpdate> {

@@ -1,7 +1,7 @@
 // Steps that configure a guest over SSH. Setup consists of stages, and a marker file in the guest lists the completed
 // stages, so a repeated setup runs only the rest.
 import type { Instant, Uuid } from '../../core/base/primitives.ts';
-import { describeFailure } from '../../core/errors/catalog.ts';
+import { describeFailure, describeFailures } from '../../core/errors/catalog.ts';
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { pendingGuestUpdates } from '../../core/guest/pending.ts';
 import {
@@ -401,7 +401,7 @@ const sendPeerKeys: Effect<'introduce_peers'> = async (context) => {
   if (!pendingGuestUpdates(record, context.session.state).includes('peer_keys')) return ok({});
   const sent = await updateControlNode(context, record);
   if (sent.ok || sent.failures.some(({ reason }) => reason === 'interrupted')) return sent;
-  return warnKeysNotSent(context, sent.failures.map((each) => describeFailure(each).message).join('; '));
+  return warnKeysNotSent(context, describeFailures(sent.failures));
 };
 
 async function updateControlNode(context: NodeContext, record: NodeRecord): Promise<Result<StepUpdate>> {

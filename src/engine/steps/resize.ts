@@ -1,5 +1,5 @@
 // Steps that change a node's CPUs, memory and disk sizes. Each change is made in QEMU and then confirmed in the guest.
-import { describeFailure } from '../../core/errors/catalog.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, type Failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
 import { type DiskGrowth, parseNamedNumber, parseDiskGrowth } from '../../core/guest/results.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
@@ -319,7 +319,7 @@ function failResize(context: NodeContext, attempt: ResizeAttempt, cause: string 
   // An unresponsive QEMU cannot restart cleanly. It either recovers or must be stopped by force.
   const isHung = cause.some(({ reason }) => reason === 'vm_unreachable' || reason === 'vm_hangs');
   const restart = isHung ? 'vm_unresponsive' : attempt.restart;
-  const detail = cause.map((each) => describeFailure(each).message).join('; ');
+  const detail = describeFailures(cause);
   return fail(failure('resize_unfinished', { node: context.name, ...attempt, restart, detail }));
 }
 

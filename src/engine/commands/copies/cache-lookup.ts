@@ -16,6 +16,7 @@ import {
   type Template,
   type UsableTemplate,
 } from '../../../core/copy/templates.ts';
+import { describeFailures } from '../../../core/errors/catalog.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
@@ -24,7 +25,6 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 import { frozenPath } from '../../steps/base-images.ts';
 import type { StepChoice } from '../guests/provision.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab, type StepFiles } from './cache-key.ts';
-import { describeFailures } from './template-saver.ts';
 
 export interface CacheLookup extends Pick<CacheReport, 'result' | 'reason' | 'message'> {
   /** Null if all nodes boot. */

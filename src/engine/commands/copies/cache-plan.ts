@@ -2,6 +2,7 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { stepsAfterBoot } from '../../../core/copy/cache-scope.ts';
 import { findCacheObstacle, type Miss, type Template } from '../../../core/copy/templates.ts';
+import { describeFailures } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
@@ -13,7 +14,6 @@ import { findLabImage } from '../../preflight/lab-images.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
 import { type CacheDecision, type Candidates, decideCache, findCandidates } from './cache-lookup.ts';
-import { describeFailures } from './template-saver.ts';
 
 interface CachePlanRequest {
   readonly plan: Plan;

@@ -9,7 +9,7 @@ import {
 import { findShareWrite } from '../../../core/copy/shares.ts';
 import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
-import { describeFailure } from '../../../core/errors/catalog.ts';
+import { describeFailures } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import type { Failure } from '../../../core/errors/result.ts';
 import type { Lockout } from '../../../core/guest/lockout.ts';
@@ -52,10 +52,6 @@ interface Mark {
   readonly steps: number;
   readonly atMs: number;
   readonly saveMs: number;
-}
-
-export function describeFailures(failures: readonly Failure[]): string {
-  return failures.map((each) => describeFailure(each).message).join('; ');
 }
 
 function lockoutRefusal(node: string, lockout: Lockout): Refusal {

@@ -1,6 +1,6 @@
 // The read-only disk commands, `disk list` and `disk export`, and the checks on where users may save copies.
 import pLimit from 'p-limit';
-import { describeFailure, markNothingChanged } from '../../../core/errors/catalog.ts';
+import { describeFailures, markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { findDataChainProblem } from '../../../core/image/facts.ts';
 import { attachedDisk, findDataDisk, retainedPaths, unknownDisk } from '../../../core/plan/authorize-disk.ts';
@@ -77,7 +77,7 @@ async function inspectDisk(
   const lastWritten = modificationTimes.get(file) ?? null;
   const image = await hypervisor.inspectImage(file);
   if (!image.ok) {
-    const problem = image.failures.map((error) => describeFailure(error).message).join('; ');
+    const problem = describeFailures(image.failures);
     return { ...disk, hostBytes: null, lastWritten, snapshots: [], problem };
   }
   const { virtualSizeBytes, actualSizeBytes, snapshots } = image.value;
