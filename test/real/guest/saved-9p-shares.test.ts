@@ -70,6 +70,18 @@ withRealQemu(() => {
       }
     });
 
+    test('the clone of a node with a busy share boots, and the source keeps running', async () => {
+      const bootId = (each: Lab) => each.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
+      const [copy, firstBoot] = [lab.named('booted'), await bootId(lab)];
+      await lab.guest('meta', `cd /src; ${detach('sleep 600')}`, rootShell);
+      await lab.check('clone booted --writable-shares');
+      await lab.guest('meta', endProgram, rootShell);
+      expect(await bootId(lab)).toBe(firstBoot);
+      expect(await bootId(copy)).not.toBe(firstBoot);
+      for (const each of [lab, copy]) await expectWorkingShare(each, 'a busy clone');
+      await copy.check('purge --yes');
+    });
+
     test('a use by the kernel fails the save, and the share stays mounted', async () => {
       const mounts = await mountTable(lab);
       await lab.guest('meta', 'modprobe loop; truncate -s 1M /src/loop; losetup -f /src/loop', rootShell);
@@ -83,6 +95,23 @@ withRealQemu(() => {
     test.each(['snapshot save killed', 'suspend'])('up mounts the share after a kill of %s', (line) =>
       expectRecoveryFromKills(lab, line, [0, 250]),
     );
+
+    test('the cache saves no lab in which a step keeps the share busy', async () => {
+      const original = readFileSync(lab.manifest, 'utf8');
+      const manifest = JSON.parse(original);
+      // A rebuild saves only steps that are slower than a save.
+      manifest.all.vars.vm_provision.push({
+        name: 'serve',
+        sudo: true,
+        run: `cd /src; ${detach('sleep 600')}; sleep 30`,
+      });
+      writeFileSync(lab.manifest, JSON.stringify(manifest));
+      const { cache } = await lab.json('recreate --cache --yes');
+      writeFileSync(lab.manifest, original);
+      await lab.guest('meta', endProgram, rootShell);
+      expect(cache).toMatchObject({ saved: null, notSaved: 'save_failed' });
+      await expectWorkingShare(lab, 'a refused template');
+    });
 
     test('nested and read-only shares, and one on a data disk, return with their modes', async () => {
       const manifest = JSON.parse(readFileSync(lab.manifest, 'utf8'));
