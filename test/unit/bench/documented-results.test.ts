@@ -7,7 +7,7 @@ import { checkout } from '../../lab/checkout.ts';
 const read = (file) => readFileSync(join(checkout, file), 'utf8');
 const page = read('docs/performance.md');
 
-test('each row of the performance page has a target of the benchmark and is bold if it misses the goal', () => {
+test('each row of the performance page has a target of the benchmark and marks a missed goal and a broken limit', () => {
   const rows = page.split('\n\n').flatMap(tableRows);
   const judged = rows.filter((row) => row.Goal);
   expect(judged.length).toBeGreaterThanOrEqual(Object.keys(targets).length);
@@ -15,12 +15,15 @@ test('each row of the performance page has a target of the benchmark and is bold
     const [goal, limit, value] = [row.Goal, row.Limit, row.Result.replaceAll('*', '')].map(Number.parseFloat);
     const target = Object.values(targets).find((candidate) => candidate.goal === goal && candidate.limit === limit);
     expect(target, row.Measurement).toBeDefined();
-    expect(row.Result.startsWith('**') ? 'missed' : 'ok', row.Measurement).toBe(verdict({ value, target }));
+    const marks = { isBold: row.Result.startsWith('**'), isBroken: row.Result.endsWith('breaks the limit') };
+    const outcome = verdict({ value, target });
+    expect(marks, row.Measurement).toEqual({ isBold: outcome !== 'ok', isBroken: outcome === 'broken' });
   }
 });
 
-test('each row of the performance page names its version', () => {
-  for (const row of page.split('\n\n').flatMap(tableRows)) expect(row.Version, row.Measurement).toMatch(/^\d+\.\d+$/u);
+test('the performance page has the figures of this version', () => {
+  const [major, minor] = JSON.parse(read('package.json')).version.split('.');
+  expect(page.match(/version \d+\.\d+/gu)).toEqual([`version ${major}.${minor}`]);
 });
 
 test('the times in the README are from the performance page', () => {
