@@ -1,6 +1,6 @@
 // Turns progress events into the live view model or plain log lines.
 import { unreachable } from '../core/base/primitives.ts';
-import { describeFailure } from '../core/errors/catalog.ts';
+import { describeFailures } from '../core/errors/catalog.ts';
 import type { DisplayEvent, StepPhase } from '../core/events.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { noNode } from '../core/plan/actions.ts';
@@ -177,8 +177,7 @@ function plainOutput(line: string): string {
 }
 
 function checkLine({ name, needs, failures }: Extract<DisplayEvent, { readonly kind: 'checked' }>): string {
-  const problems = failures.map((each) => describeFailure(each).message);
-  return `checked ${name} (needs ${needs}): ${problems.length === 0 ? 'ok' : problems.join('; ')}`;
+  return `checked ${name} (needs ${needs}): ${failures.length === 0 ? 'ok' : describeFailures(failures)}`;
 }
 
 type StepChanged = Extract<DisplayEvent, { readonly kind: 'step_changed' }>;

@@ -21,6 +21,8 @@ export function createSharedDirectory({ folder, uid }: Lab): void {
   execFileSync('chown', ['-R', `${uid}:${uid}`, join(folder, 'src')]);
 }
 
+export const bootId = (lab: Lab) => lab.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
+
 export const mountTable = (lab: Lab) =>
   lab.guest('meta', "sed 's/^[^/]*//; s/ shared:[0-9]*/ shared/' /proc/self/mountinfo | grep -v /run/user/ | sort");
 
@@ -42,7 +44,6 @@ const listBareMountPoint = 'mkdir -p /run/bare; mount --bind / /run/bare; ls -A 
 
 /** The lab must have been created with `up --cache`. */
 export async function runSaveScenario(lab: Lab, vars: object): Promise<void> {
-  const bootId = (each: Lab) => each.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
   const [firstBoot, mounts] = [await bootId(lab), await mountTable(lab)];
   const expectContinued = async (each: Lab, label: string) => {
     await expectWorkingShare(each, label);

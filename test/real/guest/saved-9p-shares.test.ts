@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
+  bootId,
   createSharedDirectory,
   expectRecoveryFromKills,
   expectWorkingShare,
@@ -71,7 +72,6 @@ withRealQemu(() => {
     });
 
     test('the clone of a node with a busy share boots, and the source keeps running', async () => {
-      const bootId = (each: Lab) => each.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
       const [copy, firstBoot] = [lab.named('booted'), await bootId(lab)];
       await lab.guest('meta', `cd /src; ${detach('sleep 600')}`, rootShell);
       await lab.check('clone booted --writable-shares');
