@@ -2,7 +2,6 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { type Rig, World } from './world.ts';
 
 export const persistentDisk = { path: '/data', size: '64MiB', persistent: true };
@@ -40,8 +39,7 @@ export async function openProjects(rig: Rig) {
     },
     async run(directory, line, env = {}) {
       const argv = [...line.replace(/^paddock /u, '').split(' '), '--json'];
-      const options = { cwd: directory === null ? null : at(directory), env: { ...world.env, ...env } };
-      const { exit, stdout, stderr } = await runInProcess(argv, world.paths.home, options);
+      const { exit, stdout, stderr } = await world.run(argv, { cwd: directory === null ? null : at(directory), env });
       return { ...JSON.parse(stdout), exit, stderr };
     },
     /** The names of the instances and the data disks of each lab that has any. */

@@ -87,6 +87,8 @@ export function startQemuIo(directory: string) {
         writeFileSync(source, bytes);
         return run(`write -q -s ${source} ${documentOffset} ${bytes.length}`);
       }),
+    /** Resolves once every access that was requested so far has ended. */
+    drain: () => queue(() => undefined),
     close: () => child.stdin.end(),
   };
 }

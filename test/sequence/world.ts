@@ -56,8 +56,11 @@ export class World {
     return result;
   }
 
-  run(argv: readonly string[]) {
-    return runInProcess(argv, this.paths.home, { cwd: this.paths.project, env: this.env });
+  async run(argv: readonly string[], { cwd = this.paths.project, env = {} } = {}) {
+    const result = await runInProcess(argv, this.paths.home, { cwd, env: { ...this.env, ...env } });
+    // A refused `up` does not await its guest probes. A stand-in's probe locks the root disk and cannot be cancelled.
+    await this.io.drain();
+    return result;
   }
 
   writeManifest(all: object): void {
