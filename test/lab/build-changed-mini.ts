@@ -66,7 +66,7 @@ function recipeVersion(changes: readonly RecipeChange[]): string {
 }
 
 /** Returns the path of a mini image from a modified recipe. Building a missing or outdated image takes about a minute. */
-function changedMiniImage(changes: readonly RecipeChange[]): string {
+export function changedMiniImage(changes: readonly RecipeChange[]): string {
   const image = join(dirname(imageCache), 'stock', `mini-${recipeVersion(changes)}.qcow2`);
   if (existsSync(image)) return image;
   mkdirSync(dirname(image), { recursive: true });
