@@ -1,6 +1,6 @@
 // Takes a node with a writable 9p share through every kind of saved memory.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { killAt } from '../crash/kill-at.ts';
@@ -58,6 +58,8 @@ export async function runSaveScenario(lab: Lab, vars: object): Promise<void> {
   }
   const attempts = await lab.guest('meta', 'kill "$(cat /run/writer)"; wc -l </run/attempts', rootShell);
   expect(Number(attempts)).toBeGreaterThan(0);
+  // If the share returned between the writer's check and its write, the file has reached the host.
+  rmSync(join(lab.folder, 'src', 'stray'), { force: true });
 
   await lab.check('clone copy --writable-shares');
   await expectContinued(lab, 'the source of a clone');
