@@ -65,7 +65,7 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
 }
 
 export function describeShare({ host, guest, readonly, transport, cache }: ShareSpec): string {
-  const options = [readonly ? 'read-only' : 'writable', transport, cache && 'cached'];
+  const options = [readonly ? 'read-only' : 'writable', transport, transport === '9p' ? undefined : cache && 'cached'];
   return `shares ${host} at ${guest}, ${options.filter((option) => option !== undefined).join(', ')}`;
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { collapsePortRanges } from '../../../src/ui/format.ts';
+import { collapsePortRanges, describeShare } from '../../../src/ui/format.ts';
 
 test.each([
   ['a:10000:81 a:10001:82 a:9999:80', 'a:9999-10001:80-82'],
@@ -8,4 +8,13 @@ test.each([
   ['a:80:80 b:81:81', 'a:80:80 b:81:81'],
 ])('the forwards %s are shown as %s', (forwards, expected) => {
   expect(collapsePortRanges(forwards.split(' ')).join(' ')).toBe(expected);
+});
+
+test.each([
+  [{}, 'writable'],
+  [{ cache: true }, 'writable, cached'],
+  [{ cache: true, transport: '9p' }, 'writable, 9p'],
+])('a share with %j is shown as "%s"', (options, expected) => {
+  const share = { host: '/code', guest: '/src', readonly: false, ...options };
+  expect(describeShare(share)).toBe(`shares /code at /src, ${expected}`);
 });
