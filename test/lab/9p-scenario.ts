@@ -21,7 +21,9 @@ export function createSharedDirectory({ folder, uid }: Lab): void {
   execFileSync('chown', ['-R', `${uid}:${uid}`, join(folder, 'src')]);
 }
 
-export const bootId = (lab: Lab) => lab.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
+export const readBootId = 'cat /proc/sys/kernel/random/boot_id';
+
+export const bootId = (lab: Lab) => lab.guest('meta', readBootId);
 
 export const mountTable = (lab: Lab) =>
   lab.guest('meta', "sed 's/^[^/]*//; s/ shared:[0-9]*/ shared/' /proc/self/mountinfo | grep -v /run/user/ | sort");
