@@ -44,10 +44,10 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
   expect(lab.state()).toEqual(state);
   const unchanged = { nodes: names.map(() => ({ warnings: [] })) };
   expect(JSON.parse(await current('status', '--check', '--json'))).toMatchObject(unchanged);
-  // Only the guest with mounts is set up again, for its new mount helper. No forward is replaced.
+  // Each guest is set up once, for the current boot scripts and mount helper. No forward is replaced.
   expect(JSON.parse(await current('up', '--json'))).toMatchObject(unchanged);
   const { steps } = lab.documents().findLast(({ operation }) => operation !== null).operation;
-  expect(steps).toMatchObject([{ action: { kind: 'set_up_guest', node: 'meta' } }]);
+  expect(steps).toMatchObject(names.map((node) => ({ action: { kind: 'set_up_guest', node } })));
   expect(await current('exec', 'meta', '--', 'cat', '/sbin/mount.paddock')).toContain('remount');
   expect(lab.vms()).toEqual(vms);
   expect(sshConfig()).not.toContain('GSSAPI');
