@@ -41,8 +41,8 @@ export interface Lab extends Commands {
   readonly home: string;
   readonly cache: string;
   readonly manifest: string;
-  /** The environment of its commands, before the overrides in their options. */
-  readonly env: NodeJS.ProcessEnv;
+  /** The environment of its commands, before the overrides in their options. Use `with` to change it. */
+  readonly env: Readonly<NodeJS.ProcessEnv>;
   /** The command prefix that runs another program on the lab's network. Empty without `isolateNetwork`. */
   readonly enterNetwork: readonly string[];
   /** The command prefix that applies `ordinaryUser` and `qemu10` to another program. It follows `enterNetwork`. */
@@ -103,7 +103,8 @@ export function openLab(options: LabOptions): Lab {
     const directory = defaults.env?.['PADDOCK_HOME'] ?? home;
     const withOptions = (more: CommandOptions) => labWith(mergeOptions(defaults, more));
     return {
-      ...{ folder, home: directory, cache, manifest, env: { ...usual, ...defaults.env }, enterNetwork, enterHost, uid },
+      ...{ folder, home: directory, cache, manifest, enterNetwork, enterHost, uid },
+      env: Object.freeze({ ...usual, ...defaults.env }),
       ...commandsOf(spawn, defaults, () => consoleTails(directory), checkUnits),
       with: withOptions,
       named: (name) => withOptions({ env: { PADDOCK_HOME: join(folder, '.paddock-labs', name) } }),

@@ -4,6 +4,8 @@ import type { Lab } from '../open-lab.ts';
 import { installQemuWrapper } from './wrapper.ts';
 
 export interface ShufflingQemu {
+  /** The lab whose commands use the wrapper. */
+  readonly lab: Lab;
   /** Reverses the order of data disks in later launches. */
   readonly turnAround: () => void;
 }
@@ -13,8 +15,8 @@ const told = 'turn-around';
 /** Installs a QEMU wrapper that can reverse the order of data disks. */
 export function installShufflingQemu(lab: Lab): ShufflingQemu {
   const { bin, path } = installQemuWrapper(lab, 'shuffling', (at) => scriptFor(at.real, join(at.bin, told)));
-  lab.env['PATH'] = path;
   return {
+    lab: lab.with({ env: { PATH: path } }),
     turnAround: () => {
       writeFileSync(join(bin, told), '');
     },

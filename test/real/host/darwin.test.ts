@@ -15,8 +15,7 @@ function openDarwinLab(manifest: string) {
   const lab = openLab({ manifest, homeName: 'my lab, été' });
   onTestFinished(() => lab.close());
   const { env, accessLog } = darwinEnvironment(lab.folder);
-  Object.assign(lab.env, env);
-  return { lab, accessLog };
+  return { lab: lab.with({ env }), accessLog };
 }
 
 async function expectDirectoryCopy(lab: Lab) {

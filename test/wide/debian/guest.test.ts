@@ -45,8 +45,8 @@ withRealQemu(() => {
   const inGuest = (script: string) => lab.guest('meta', script, { timeoutMs: 3 * minute, sudo: true });
 
   beforeAll(async () => {
-    lab = openLab({ manifest: '', cache: prepareDebianImage(), isolateNetwork: true });
-    qemu = installShufflingQemu(lab);
+    qemu = installShufflingQemu(openLab({ manifest: '', cache: prepareDebianImage(), isolateNetwork: true }));
+    lab = qemu.lab;
     writeFileSync(join(lab.folder, 'extra'), userData);
     mkdirSync(join(lab.folder, 'shared'));
     chmodSync(join(lab.folder, 'shared'), 0o777);
