@@ -86,6 +86,8 @@ export interface AttachRequest {
   readonly cwd?: string;
   readonly packages?: string;
   readonly killOnParentExit?: true;
+  /** The status with which the program exits after it has handled a signal. */
+  readonly statusAfterSignal?: number;
 }
 
 /** The manifest and the files it names, read-only. */

@@ -1,7 +1,6 @@
 // Starts the worker on a server through the user's OpenSSH. Logs in and installs the build first, if necessary.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
@@ -14,7 +13,7 @@ import {
   type ServerRoute,
   serverSessionArgv,
 } from '../../core/remote/server.ts';
-import { addAbortListener, isInstalled, searchPath } from '../system/exec.ts';
+import { addAbortListener, isInstalled, searchPath, waitForGroupSignal } from '../system/exec.ts';
 import type { Build } from './build.ts';
 import { installBuild, type ServerShell, type SessionEnd } from './install.ts';
 
@@ -70,8 +69,6 @@ export function spawnSsh({ env }: Pick<ServerAccess, 'env'>, argv: readonly stri
   return spawnQuietly('ssh', argv, { env, detached: true });
 }
 
-const signalGraceMs = 100;
-
 /**
  * Opens the shared connection. This ssh keeps the terminal, so that it can ask for a password or about a host key. The
  * process for a jump host stays in the terminal's process group, and must survive a later signal to it.
@@ -93,8 +90,7 @@ async function logIn(access: ServerAccess): Promise<SessionEnd> {
   const end = await session.end;
   clearTimeout(slow);
   child.stderr.off('data', access.onSlowStart);
-  // Ctrl-C at a prompt also ends ssh, whose exit can be reported before this process handles the same signal.
-  if (end.status !== 0) await sleep(signalGraceMs);
+  if (end.status !== 0) await waitForGroupSignal(access.signal);
   return end;
 }
 

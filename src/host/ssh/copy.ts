@@ -170,7 +170,7 @@ async function copyByScp(
   const argv = scpArgv(target, sshFiles, copy);
   if (!showProgress)
     return runCopyProgram(deps, target, { ...scp, arguments: argv, isSuccess: (status) => status === 0 });
-  const exit = await deps.programs.attach({ ...scp, arguments: argv, killOnParentExit: true });
+  const exit = await deps.programs.attach({ ...scp, arguments: argv, killOnParentExit: true, statusAfterSignal: 1 });
   if (!exit.ok) return exit;
   if (options.signal.aborted) return interrupted;
   return exit.value === 0 ? ok(undefined) : copyFailure(target, exit.value, 'see the scp output above');

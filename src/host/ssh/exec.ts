@@ -30,6 +30,7 @@ import {
   classifySshFailure,
   remoteCommand,
   sshArgv,
+  sshErrorStatus,
   type SshFiles,
 } from '../../core/guest/ssh.ts';
 import { createStartupFilter, withoutStartupOutput } from '../../core/guest/startup-files.ts';
@@ -111,6 +112,7 @@ export async function runInGuest(
     cwd: deps.keysDirectory,
     signal,
     killOnParentExit: true,
+    statusAfterSignal: sshErrorStatus,
   });
 }
 
@@ -319,7 +321,7 @@ export function toCheckFailure(target: GuestTarget, timeoutMs: number, result: R
 
 /** A login shell that refuses the user has its own exit status. */
 function isFailedLogin({ user }: GuestTarget, { exitStatus, stdout, stderr }: ProgramOutput): boolean {
-  return exitStatus === 255 || readLoginRefusal(user, `${stdout}\n${stderr}`) !== undefined;
+  return exitStatus === sshErrorStatus || readLoginRefusal(user, `${stdout}\n${stderr}`) !== undefined;
 }
 
 /** Classifies a failed login as a host key mismatch or a guest that is not ready. */

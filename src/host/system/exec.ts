@@ -4,6 +4,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { constants as osConstants } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
 import type { Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Options } from 'execa';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
 import { startActiveTimeout } from '../../core/base/timeout.ts';
@@ -16,6 +17,7 @@ export const anyExitStatus: readonly number[] = Array.from({ length: 256 }, (_, 
 
 /** The delay between SIGTERM and SIGKILL. */
 const killGraceMs = 1000;
+const signalGraceMs = 100;
 const setpriv = '/usr/bin/setpriv';
 /** Often missing from an ordinary user's PATH. */
 const systemDirectories = ['/usr/sbin', '/bin', '/sbin'];
@@ -86,11 +88,19 @@ async function attachProgram(request: AttachRequest): Promise<Result<number>> {
   const forwarded = exit.code === 'ENOENT' ? 'written' : await output;
   if (typeof forwarded === 'object') return fail(failure('output_failed', { code: forwarded.lost }));
   if (forwarded === 'unread') return ok(128 + osConstants.signals.SIGPIPE);
-  // The child may have handled the same Ctrl-C and exited before the signal was forwarded.
+  if (exit.exitCode !== undefined && exit.exitCode === request.statusAfterSignal) await waitForGroupSignal(signal);
   if (request.signal.aborted) return ok(exitStatusAfterAbort(signal));
   if (exit.code === 'ENOENT') return fail(toolMissing(request));
   if (exit.signal !== undefined) return ok(128 + osConstants.signals[exit.signal]);
   return exit.exitCode === undefined ? fail(spawnFailure(request, exit)) : ok(exit.exitCode);
+}
+
+/**
+ * Waits briefly for an abort. Ctrl-C reaches every process of the terminal's group, and on a busy host, the exit of a
+ * child can be reported before this process handles the same signal.
+ */
+export async function waitForGroupSignal(signal: AbortSignal): Promise<void> {
+  await sleep(signalGraceMs, undefined, { signal }).catch(() => undefined);
 }
 
 /** The shell's exit status for the signal that caused an abort. */

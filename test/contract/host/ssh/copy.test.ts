@@ -105,6 +105,7 @@ describe('copy', () => {
     const person = guest(0, 'terminal');
     expect(await person.port.copy(target, options('auto'))).toEqual(ok(undefined));
     expect(person.attached[0]?.arguments).not.toContain('-q');
+    expect(person.attached[0]?.statusAfterSignal).toBe(1);
     const script = guest(0, 'terminal');
     expect(await script.port.copy(target, options('never'))).toEqual(ok(undefined));
     expect([script.attached.length, script.ran.length]).toEqual([0, 1]);

@@ -217,7 +217,7 @@ describe('run', () => {
     const { programs, attached } = fakeSsh();
     expect(await createTestGuest(programs, terminal).run(target(), command, { terminal: wish, signal })).toEqual(ok(7));
     expect(attached[0]?.arguments.filter((word) => /^-[tT]$/.test(word))).toEqual([flag]);
-    expect(attached[0]?.cwd).toBe(directory);
+    expect(attached[0]).toMatchObject({ cwd: directory, statusAfterSignal: 255 });
   });
 });
 

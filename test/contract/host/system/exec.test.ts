@@ -1,9 +1,13 @@
 import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { ProgramRequest } from '../../../../src/ports/host.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { until } from '../../../lab/until.ts';
 
 const programs = createPrograms();
 const signal = new AbortController().signal;
@@ -165,6 +169,18 @@ describe('attach', () => {
     expect(await programs.attach({ executable: 'no-such-program', arguments: [], signal })).toMatchObject({
       ok: false,
     });
+  });
+
+  it('returns 130 if the program exits because of a Ctrl-C that this process handles later', async () => {
+    const controller = new AbortController();
+    const file = join(temporaryDirectory('paddock-attached-'), 'pid');
+    const script = 'echo $$ >"$0.new"; mv "$0.new" "$0"; exit 255';
+    const request = { executable: 'sh', arguments: ['-c', script, file], statusAfterSignal: 255 };
+    const attached = programs.attach({ ...request, signal: controller.signal });
+    await until('the exit', () => existsSync(file) && !existsSync(`/proc/${readFileSync(file, 'utf8').trim()}`));
+    controller.abort('SIGINT');
+    expect(await attached).toEqual({ ok: true, value: 130 });
+    expect(await programs.attach({ ...request, signal })).toEqual({ ok: true, value: 255 });
   });
 
   it.each([
