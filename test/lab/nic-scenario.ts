@@ -5,6 +5,8 @@ import { rebootGuest } from './company-network.ts';
 import type { Lab } from './open-lab.ts';
 
 const macs = { dmz: '52:54:00:12:34:56', trunk: '52:54:00:12:34:57' };
+/** A systemd guest has these files in /etc/paddock, whatever its NICs are. */
+const systemScripts = ['identity.sh', 'root-shell.sh', 'route.sh'];
 
 /** The two layouts swap eth1 and `name`, move the dmz address within its subnet, and give the trunk an address. */
 const firstLayout = (name: string) => `vm_interface: ${name}
@@ -93,5 +95,6 @@ export async function runNicScenario(lab: Lab, vars: string, scenario: NicScenar
 
   await apply('reload', '');
   expect(await addressesOf(lab)).toEqual([expect.stringMatching(/^10\.10\.10\.10\/24 /u)]);
-  expect(await shell('cat marker; ls /etc/paddock')).toBe('kept');
+  const lines = (await shell('cat marker; ls /etc/paddock')).split('\n');
+  expect(lines.filter((line) => !systemScripts.includes(line))).toEqual(['kept']);
 }
