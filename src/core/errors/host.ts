@@ -167,7 +167,7 @@ export const hostTexts = {
     explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
     details: [
       'The message names the cause and its remedy, such as the kvm group, a blacklisted module, a running VirtualBox VM, nested virtualization or a container without /dev/kvm.',
-      'Paddock tests KVM with a guest that must finish within 3 s. It remembers a failure for a minute, or for up to an hour after repeated timeouts.',
+      'Paddock tests KVM with a guest that must finish within 3 s, or 15 s where KVM has worked before. It remembers a failure for a minute, or for up to an hour after repeated timeouts.',
       'doctor and vm_accel: kvm ignore a remembered failure.',
     ],
     commands: ['doctor'],

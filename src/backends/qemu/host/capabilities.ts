@@ -40,6 +40,8 @@ type HardwareAccelerator = 'kvm' | 'hvf';
 
 const queryTimeoutMs = 15_000;
 const probeTimeoutMs = 3_000;
+/** Where the accelerator has worked before, a slow probe more likely means a busy host than a guest that hangs. */
+const longProbeTimeoutMs = 15_000;
 /** A busy host can make a probe time out. The result is reused for longer after each consecutive timeout. */
 const probeRetryMs = 60_000;
 const maxProbeRetryMs = 60 * probeRetryMs;
@@ -213,12 +215,14 @@ async function checkAccelerator(
   const { bootId } = host.processes.self();
   const file = probeCacheFile(host.cache, arch, accelerator);
   const blocker = findBlocker(accelerator, features);
-  const cached = blocker === null ? await readCacheFile(file, parseCachedProbe) : null;
+  const cached = await readCacheFile(file, parseCachedProbe);
   const previous =
     cached?.triedGuest === true && cached.bootId === bootId && cached.build === features.build ? cached : null;
-  if (previous !== null && !shouldProbeAgain(previous, request)) return previous.problem;
+  if (blocker === null && previous !== null && !shouldProbeAgain(previous, request)) return previous.problem;
+  const workedBefore = cached !== null && (cached.problem === null || cached.workedBefore);
+  const timeoutMs = workedBefore ? longProbeTimeoutMs : probeTimeoutMs;
   const { problem, timedOut = false } =
-    blocker === null ? await runProbeGuest(accelerator, request, host) : { problem: blocker };
+    blocker === null ? await runProbeGuest(accelerator, request, host, timeoutMs) : { problem: blocker };
   if (bootId !== null) {
     const timeouts = timedOut ? (previous?.timeouts ?? 0) + 1 : 0;
     const probe: CachedProbe = {
@@ -226,6 +230,7 @@ async function checkAccelerator(
       build: features.build,
       problem,
       triedGuest: blocker === null,
+      workedBefore: workedBefore && !timedOut,
       timeouts,
       probedAtMs: Date.now(),
     };
@@ -252,6 +257,7 @@ async function runProbeGuest(
   accelerator: HardwareAccelerator,
   { arch, features }: AcceleratorRequest,
   host: QemuHost,
+  timeoutMs: number,
 ): Promise<{ readonly problem: string | null; readonly timedOut?: boolean }> {
   const [machine] = features.machines;
   if (machine === undefined) return { problem: 'this QEMU has no supported machine type' };
@@ -264,8 +270,8 @@ async function runProbeGuest(
   }
   const { version } = features;
   const run = { probe: acceleratorProbes[arch], profile: machineProfiles[arch], accelerator, machine, version, image };
-  const exit = await runAcceleratorProbe(features.emulator, probeArgv(run), probeTimeoutMs);
-  return { problem: describeProbeFailure(exit, run, probeTimeoutMs), timedOut: exit.timedOut };
+  const exit = await runAcceleratorProbe(features.emulator, probeArgv(run), timeoutMs);
+  return { problem: describeProbeFailure(exit, run, timeoutMs), timedOut: exit.timedOut };
 }
 
 /** The image is executable code, so it is rewritten for each probe instead of being trusted from the cache. */
@@ -298,10 +304,11 @@ export async function runAcceleratorProbe(
       resolve({ exitStatus, signal });
     });
   });
-  const exit = await Promise.race([exited, sleep(timeoutMs, null)]);
+  // Only the child keeps this process alive, so that a program can end as soon as its probe has.
+  const exit = await Promise.race([exited, sleep(timeoutMs, null, { ref: false })]);
   if (exit !== null) return { ...exit, timedOut: false, stderr: stderrTail(stderr) };
   child.kill('SIGKILL');
-  await Promise.race([exited, sleep(killTimeoutMs)]);
+  await Promise.race([exited, sleep(killTimeoutMs, null, { ref: false })]);
   child.stderr.destroy();
   child.unref();
   return { exitStatus: null, signal: 'SIGKILL', timedOut: true, stderr: stderrTail(stderr) };
@@ -317,6 +324,8 @@ const cachedProbeSchema = z.object({
   problem: z.string().nullable(),
   /** False if `findBlocker` supplied the problem. Such a problem can be fixed at any time, so it is rechecked. */
   triedGuest: z.boolean(),
+  /** Whether an earlier probe passed, in any boot and with any QEMU, and none has timed out since. */
+  workedBefore: z.boolean().default(false),
   /** The number of consecutive probes that timed out. */
   timeouts: z.number().default(0),
   probedAtMs: z.number().default(0),

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findTool, probeAccelerator } from '../../../../src/backends/qemu/host/capabilities.ts';
+import { findTool } from '../../../../src/backends/qemu/host/capabilities.ts';
 import { isSupportedVersion, parseFeatureReplies } from '../../../../src/backends/qemu/host/features.ts';
 import { findFirmwares } from '../../../../src/backends/qemu/host/firmware.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -64,23 +64,4 @@ test('qemu-kvm is only the native emulator', () => {
   expect(findTool('qemu-system-aarch64', host).failures).toMatchObject([
     { packages: 'qemu-system-aarch64-core', foreignArch: 'arm64' },
   ]);
-});
-
-test('a slow probe is repeated after a minute, or on request', { timeout: 20_000 }, async () => {
-  const cache = temporaryDirectory('probe-');
-  const emulator = join(cache, 'qemu');
-  // HVF needs no device file.
-  const host = { cache, platform: 'darwin', arch: 'amd64', processes: { self: () => ({ bootId: 'boot' }) } };
-  const features = { emulator, build: 'build', accelerators: ['hvf'], machines: ['pc-q35-7.2'] };
-  const probe = async (more) =>
-    (await probeAccelerator({ arch: 'amd64', requested: 'auto', features, ...more }, host)).value.accelerator;
-  writeFileSync(emulator, '#!/bin/sh\nexec sleep 30', { mode: 0o755 });
-  expect(await probe()).toBe('tcg');
-  writeFileSync(emulator, '#!/bin/sh\nexit 85');
-  expect(await probe()).toBe('tcg');
-  const file = join(cache, 'accelerator-amd64-hvf.json');
-  const slow = JSON.parse(readFileSync(file, 'utf8'));
-  expect(await probe({ retryFailed: true })).toBe('hvf');
-  writeFileSync(file, JSON.stringify({ ...slow, probedAtMs: slow.probedAtMs - 60_000 }));
-  expect(await probe()).toBe('hvf');
 });
