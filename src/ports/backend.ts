@@ -19,7 +19,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   /** Queries the installed QEMU, once per build. Fails with `tool_missing` if it is not installed. */
   features(arch: 'amd64' | 'arm64'): Promise<Result<HostFeatures>>;
   /**
-   * Selects the accelerator by running guest code for up to 3 s. A success is cached per host boot and QEMU build.
+   * Selects the accelerator by running guest code for up to 3 s, or 15 s where it has worked before.
+   * A success is cached per host boot and QEMU build.
    * Fails with `accelerator_unavailable` if an explicitly requested accelerator does not work.
    */
   probeAccelerator(request: AcceleratorRequest): Promise<Result<SelectedAccelerator>>;
