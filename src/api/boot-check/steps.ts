@@ -85,8 +85,8 @@ async function checkDataDisk({ lab }: Trial): Promise<Result<string>> {
 }
 
 /**
- * Also covers a second boot, in which the guest mounts its data disk by itself. The peer is then destroyed, because the
- * memory of a node with a share cannot be saved.
+ * Also covers a second boot, in which the guest mounts its data disk by itself. The peer is then destroyed, because an
+ * old QEMU or virtiofsd cannot save the memory of a node with a virtiofs share.
  */
 async function checkShare(trial: Trial): Promise<Result<string>> {
   const { lab } = trial;
