@@ -19,17 +19,17 @@ const suites = [
   // Each file may emulate a host, which needs a core to itself.
   { name: 'kvm', timeoutMs: 30 * minute, maxWorkers: 1 },
   // Large labs and full distributions: one file at a time.
-  { name: 'stock', timeoutMs: 10 * minute, maxWorkers: 1 },
-  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1 },
-  { name: 'smoke', timeoutMs: 10 * minute, maxWorkers: 2 },
-  { name: 'real', timeoutMs: 10 * minute, maxWorkers: 2 },
-  { name: 'sequence', timeoutMs: 10 * minute },
-  { name: 'crash', timeoutMs: 10 * minute, isolate: false },
+  { name: 'stock', maxWorkers: 1 },
+  { name: 'wide', maxWorkers: 1 },
+  { name: 'smoke', maxWorkers: 2 },
+  { name: 'real', maxWorkers: 2 },
+  { name: 'sequence', env: offline },
+  { name: 'crash', isolate: false, env: offline },
   // Importing the source costs more than most of these tests, so the files in a worker share their modules.
-  { name: 'unit', timeoutMs: minute, isolate: false },
-  { name: 'compat', timeoutMs: 2 * minute, isolate: false, env: offline },
+  { name: 'unit', isolate: false, env: offline },
+  { name: 'compat', isolate: false, env: offline },
   // These tests spend half of their time waiting for timers and other processes.
-  { name: 'contract', timeoutMs: 2 * minute, isolate: false, env: offline, maxWorkers: availableParallelism() + 2 },
+  { name: 'contract', isolate: false, env: offline, maxWorkers: availableParallelism() + 2 },
 ];
 
 export default defineConfig({
@@ -48,12 +48,14 @@ export default defineConfig({
         ...needs('root or user namespaces', canIsolateNetwork()),
       },
     ],
+    // Like the timeouts of the suites, this limit only ends a hang, and must suffice on a busy machine.
+    expect: { poll: { timeout: 2 * minute } },
     experimental: { fsModuleCache: true },
     // Taking the state lock stops V8's young generation from growing, which would slow every later test in the worker.
     execArgv: ['--min-semi-space-size=16'],
     // Vitest's default leaves one core idle.
     maxWorkers: '100%',
-    projects: suites.map(({ timeoutMs, ...suite }, index) => ({
+    projects: suites.map(({ timeoutMs = 10 * minute, ...suite }, index) => ({
       extends: true,
       test: {
         // Zero defers to the root setting, which `--maxWorkers` overrides.

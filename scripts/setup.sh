@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: setup.sh [--no-image | --tests | --full-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
-# --tests adds the tools of the tests, and --full-tests also adds those of the full tier, and builds the debian image.
+# --tests adds the tools of the tests, and --full-tests also adds those of the higher tiers, and builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)

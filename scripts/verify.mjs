@@ -5,9 +5,10 @@ import { join } from 'node:path';
 import { cache, root } from './lib/checkout.mjs';
 import { run } from './lib/run.mjs';
 import { elapsedSeconds, formatSeconds, saveDurations } from './verify/durations.mjs';
-import { parseOptions, selectSuites, usage, UsageError } from './verify/options.mjs';
+import { parseOptions, usage, UsageError } from './verify/options.mjs';
 import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
+import { selectSuites } from './verify/selection.mjs';
 import { runStaticChecks } from './verify/static-checks.mjs';
 import { openSystemPath } from './verify/system-path.mjs';
 import { runTests } from './verify/tests.mjs';
@@ -55,11 +56,11 @@ async function setUp(suites) {
 
 async function test(selected, context) {
   print('\n=== tests');
-  // The full tier also needs the user's micromamba.
-  const envOf = ({ isFull }) => (isFull ? { ...env, PATH: `${env.PATH}:${process.env.PATH}` } : env);
+  // The higher tiers also need the user's micromamba.
+  const envOf = ({ tier }) => (tier === 'default' ? env : { ...env, PATH: `${env.PATH}:${process.env.PATH}` });
   const suites = await runTests(selected, { ...context, envOf, print, signal, cores: availableParallelism() });
   for (const suite of suites) record(`tests: ${suite.name}`, elapsedSeconds(suite.results), suite);
-  for (const job of new Set(selected.filter(({ isFull }) => isFull).map(({ job }) => job))) {
+  for (const job of new Set(selected.filter(({ tier }) => tier === 'full').map(({ job }) => job))) {
     const results = suites.filter((suite) => suite.job === job).flatMap((suite) => suite.results);
     summary.push(`Job ${job}: ${formatSeconds(elapsedSeconds(results))}, files: ${results.length}`);
   }
@@ -91,8 +92,8 @@ async function verify(options) {
 
 function updateDurations(options) {
   const { revision } = findEarlierRun(root, options.durationsFrom);
-  const directory = resultDirectory(root, revision, { ...env, PADDOCK_TEST_FULL: '1' });
-  const files = selectSuites(options).suites.flatMap((suite) => (suite.hasShortFiles ? [] : suite.files));
+  const directory = resultDirectory(root, revision, 'full', env);
+  const files = selectSuites(options).suites.flatMap((suite) => (suite.hasLongFiles ? suite.files : []));
   const count = saveDurations(files, openResults(directory));
   if (count === 0) throw new UsageError(`${directory} has no durations; run the full tier first`);
   print(`Saved the durations of ${count} of ${files.length} files.`);

@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         job: [main, platforms]
-        shard: [1, 2, 3]
+        shard: [1, 2, 3, 4, 5]
     # The tests need Debian's packages, and root to create namespaces and mount file systems.
     container:
       image: node:20-bookworm
@@ -35,7 +35,7 @@ jobs:
       - run: .ci/run --job "$JOB" --shard "$SHARD"
         env:
           JOB: ${{ matrix.job }}
-          SHARD: ${{ matrix.shard }}/3
+          SHARD: ${{ matrix.shard }}/5
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:

@@ -1,22 +1,15 @@
-// The command line of `verify`, and the test files that it selects.
-import { readdirSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+// The command line of `verify`.
+import { relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { root } from '../lib/checkout.mjs';
+import { allSuites } from './tiers.mjs';
 
-/** The directories of `test/`, cheapest first. */
-const allSuites = [
-  ...['unit', 'compat', 'contract'].map((name) => ({ name, job: 'main', hasShortFiles: true })),
-  ...['sequence', 'crash', 'smoke'].map((name) => ({ name, job: 'main' })),
-  ...['real', 'wide'].map((name) => ({ name, job: 'main', isFullOnly: true, needsFullSetup: true })),
-  { name: 'stock', job: 'platforms', isFullOnly: true, needsFullSetup: true },
-  { name: 'kvm', job: 'platforms', isFullOnly: true },
-];
 const jobNames = [...new Set(allSuites.map(({ job }) => job))];
 const suiteNames = ['static', ...allSuites.map(({ name }) => name)];
 
 export const usage = `Usage: npm run verify -- [OPTION...] [PATH...]
 
+  --release             Run the release tier: more cases, and real guests for each area
   --full                Run the full tier: every suite, with every case
   --job NAME            Run one job of the full tier: platforms (stock and kvm), or main (everything else)
   --suite NAME[,NAME]   Run only these: ${suiteNames.join(', ')}
@@ -44,9 +37,12 @@ export function parseOptions(args) {
   if (job === 'main') suites.push('static');
   for (const suite of allSuites) if (suite.job === job) suites.push(suite.name);
   const full = values.full || job !== undefined || durationsFrom !== undefined;
+  if (full && values.release) throw new UsageError('--release conflicts with --full, --job and --save-durations');
+  let tier = values.release ? 'release' : 'default';
+  if (full) tier = 'full';
   const resume = values.resume || resumeFrom !== undefined;
   const paths = positionals.map((path) => relative(root, resolve(root, path)));
-  return { full, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, paths };
+  return { tier, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, paths };
 }
 
 function parseFlags(args) {
@@ -55,6 +51,7 @@ function parseFlags(args) {
     full: flag,
     help: { ...flag, short: 'h' },
     job: { type: 'string' },
+    release: flag,
     resume: flag,
     'resume-from': { type: 'string' },
     'save-durations': { type: 'string' },
@@ -66,31 +63,4 @@ function parseFlags(args) {
   } catch (error) {
     throw new UsageError(`${error.message.split('. ')[0]}\n\n${usage}`);
   }
-}
-
-/** Deals the files to the shards in turn. The result depends only on the file names, so that all machines agree. */
-export function selectSuites({ full, suites, shard, paths }) {
-  const isUnfiltered = suites.length === 0 && paths.length === 0;
-  const unmatched = new Set(paths);
-  const selected = [];
-  let position = 0;
-  for (const suite of allSuites) {
-    const isWhole = isUnfiltered ? full || !suite.isFullOnly : suites.includes(suite.name);
-    const files = [];
-    for (const file of listTestFiles(suite.name)) {
-      const matches = paths.filter((path) => file === path || file.startsWith(`${path}/`));
-      for (const path of matches) unmatched.delete(path);
-      if (!isWhole && matches.length === 0) continue;
-      if (position % shard.count === shard.index - 1) files.push(file);
-      position += 1;
-    }
-    if (files.length > 0) selected.push({ ...suite, files, isFull: full || suite.isFullOnly === true });
-  }
-  if (unmatched.size > 0) throw new UsageError(`no test file at ${[...unmatched].join(', ')}`);
-  return { suites: selected, hasStaticChecks: shard.index === 1 && (isUnfiltered || suites.includes('static')) };
-}
-
-function listTestFiles(suite) {
-  const names = readdirSync(join(root, 'test', suite), { recursive: true });
-  return names.flatMap((name) => (/\.test\.tsx?$/u.test(name) ? `test/${suite}/${name}` : [])).sort();
 }

@@ -1,6 +1,9 @@
-// A Vitest reporter that stores the result of each file as soon as the file ends.
+// A Vitest reporter that stores the result of each file as soon as the file ends, and reports progress to `verify`.
+import { writeSync } from 'node:fs';
 import { relative } from 'node:path';
 import { countTests, openResults } from './results.mjs';
+
+const progressDescriptor = 3;
 
 const describeError = ({ message, stack = message, diff }) => (diff === undefined ? stack : `${stack}\n${diff}`);
 
@@ -15,6 +18,10 @@ export default class ResultReporter {
     setInterval(() => {
       if (process.ppid !== parent) process.kill(-process.pid, 'SIGKILL');
     }, 500).unref();
+  }
+
+  onTestCaseResult() {
+    writeSync(progressDescriptor, '.');
   }
 
   onTestModuleEnd(module) {

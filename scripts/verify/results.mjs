@@ -7,8 +7,7 @@ export function revisionDirectory(checkout, revision) {
 }
 
 /** The tier, the seed, the user and the Node.js version each change what a test file proves. */
-export function resultDirectory(checkout, revision, env) {
-  const tier = env.PADDOCK_TEST_FULL === '1' ? 'full' : 'default';
+export function resultDirectory(checkout, revision, tier, env) {
   const conditions = `${tier}-seed${env.PADDOCK_TEST_SEED ?? 1}-uid${process.getuid()}-node${process.versions.node}`;
   return join(revisionDirectory(checkout, revision), conditions);
 }

@@ -6,6 +6,7 @@ import { run } from '../lib/run.mjs';
 import { formatSeconds, readDurations } from './durations.mjs';
 import { runQueue } from './queue.mjs';
 import { hasPassed, openResults, resultDirectory } from './results.mjs';
+import { tiers } from './tiers.mjs';
 import { weightOf } from './weights.mjs';
 
 const vitest = join(root, 'node_modules', '.bin', 'vitest');
@@ -15,31 +16,30 @@ export async function runTests(selected, context) {
   const suites = selected.map((suite) => openSuite(suite, context));
   const durations = readDurations();
   const tasks = suites.flatMap((suite) => tasksOf(suite, durations));
-  await runQueue(tasks, context, (task) => (task.suite.isFull ? runWithLog(task, context) : runVitest(task, context)));
+  await runQueue(tasks, context, (task) => (task.suite.tier === 'default' ? runVitest : runWithLog)(task, context));
   return suites.map((suite) => summarize(suite, context.signal.aborted));
 }
 
 /** Adds the suite's environment, its stored results and the files that are due. */
 function openSuite(suite, { checkout, revision, resume, earlier, envOf }) {
-  const { files, isFull } = suite;
-  const env = { ...envOf(suite), PADDOCK_TEST_FULL: isFull ? '1' : '0' };
-  const results = openResults(resultDirectory(checkout, revision, env));
+  const { files, tier } = suite;
+  const env = { ...envOf(suite), ...tiers[tier].env };
+  const results = openResults(resultDirectory(checkout, revision, tier, env));
   if (earlier !== null) {
-    const old = openResults(resultDirectory(checkout, earlier.revision, env));
+    const old = openResults(resultDirectory(checkout, earlier.revision, tier, env));
     for (const file of files.filter((file) => !earlier.changed.includes(file) && results.read(file) === null)) {
       const result = old.read(file);
       if (hasPassed(result)) results.write(file, { takenFrom: earlier.revision, ...result });
     }
   }
   const due = files.filter((file) => !resume || !hasPassed(results.read(file)));
-  return { ...suite, env, results, due, unstarted: new Set(due) };
+  return { stallMs: tiers[tier].stallMs, ...suite, env, results, due, unstarted: new Set(due) };
 }
 
 /** A task is one Vitest process. Short files share a process, which has a worker on every core. */
 function tasksOf(suite, durations) {
-  const { name, due, isFull, hasShortFiles } = suite;
-  if (isFull && !hasShortFiles)
-    return due.map((file) => ({ suite, name: file, files: [file], ...weightOf(file, durations) }));
+  const { name, due, hasLongFiles } = suite;
+  if (hasLongFiles) return due.map((file) => ({ suite, name: file, files: [file], ...weightOf(file, durations) }));
   return due.length === 0 ? [] : [{ suite, name: `test/${name}`, files: due, cores: Infinity, debianGuests: 0 }];
 }
 
@@ -67,21 +67,22 @@ async function runWithLog(task, context) {
   if (!context.signal.aborted) for (const file of unreported) report(file);
 }
 
-async function runVitest({ suite, files }, { checkout, signal, into }) {
-  const { env, results, isFull, unstarted } = suite;
+async function runVitest({ suite, name, files }, { checkout, signal, into, print }) {
+  const { env, results, stallMs, unstarted } = suite;
   for (const file of files) {
     unstarted.delete(file);
     results.remove(file);
   }
   const reporters = ['--reporter=default', `--reporter=${join(import.meta.dirname, 'reporter.mjs')}`];
-  const { status } = await run([vitest, 'run', ...reporters, ...files.map((file) => join(checkout, file))], {
+  const { status, timedOut } = await run([vitest, 'run', ...reporters, ...files.map((file) => join(checkout, file))], {
     env: { ...env, PADDOCK_VERIFY_RESULTS: results.directory, PADDOCK_VERIFY_PID: String(process.pid) },
     cwd: checkout,
-    // Several times the usual duration, to catch a hang.
-    timeoutMs: (isFull ? 240 : 20) * 60_000,
+    timeoutMs: stallMs,
+    reportsProgress: true,
     into,
     signal,
   });
+  if (timedOut) print(`Ended ${name}, because no test has finished for ${formatSeconds(stallMs / 1000)}.`);
   if (status === 0 || signal.aborted) return;
   // If no file explains the failure, then none of these results can be trusted.
   if (files.every((file) => hasPassed(results.read(file)))) for (const file of files) results.remove(file);

@@ -4,11 +4,14 @@
  * Each row applies to the paths that start with its key, and a later row overrides an earlier one.
  * - `cores`: the cores that the file keeps busy.
  * - `debianGuests`: the most Debian guests, tuned or stock, that it runs at once.
- * - `seconds`: its rank in the queue while durations.json lacks the file. This is not a measurement.
+ * - `seconds`: an estimate for the queue and the shards while durations.json lacks the file.
  * - `needsOwnCores`: its guests time out under load, so it never runs beside a file that `hasLoadPeaks` above its cores.
  */
 export const weights = {
   '': { cores: 1, debianGuests: 0, seconds: 60 },
+  'test/unit/': { seconds: 1 },
+  'test/compat/': { seconds: 20 },
+  'test/contract/': { seconds: 10 },
   'test/smoke/': { hasLoadPeaks: true },
   'test/real/': { hasLoadPeaks: true, seconds: 120 },
   'test/real/guest/connections.': { debianGuests: 2 },

@@ -3,8 +3,9 @@ import fc from 'fast-check';
 import { afterAll, vi } from 'vitest';
 import { removeTemporaryDirectories } from '../fakes/temporary-directory.ts';
 import { seed } from './sampling.ts';
+import { byTier } from './tiers.ts';
 
-fc.configureGlobal({ seed });
+fc.configureGlobal({ seed, numRuns: byTier({ default: 30, release: 100 }) });
 // No test may query the name servers of the host.
 process.env['PADDOCK_DNS_CHECK'] = 'off';
 

@@ -8,7 +8,7 @@ import { spawnCommand } from '../../lab/run-command.ts';
 import { needs } from '../../setup/needs.ts';
 
 function sleepIn(cwd: string) {
-  const command = spawnCommand(['sleep', '120'], { cwd, env: process.env });
+  const command = spawnCommand(['sleep', '1000'], { cwd, env: process.env });
   onTestFinished(() => void command.child.kill());
   return command;
 }

@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { elapsedSeconds, readDurations, saveDurations } from '../../../scripts/verify/durations.mjs';
 import { countTests, openResults, resultDirectory } from '../../../scripts/verify/results.mjs';
 import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
 import { runTests } from '../../../scripts/verify/tests.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
-import { sampleRows } from '../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../setup/tiers.ts';
 
 test.each([
   ['passed', [], true, { passed: 1, skipReasons: [], failures: [] }],
@@ -37,7 +37,7 @@ function project(sources) {
   const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
   execFileSync('sh', ['-c', commit], { cwd: checkout });
   const files = Object.keys(sources).map((name) => `${name}.test.mjs`);
-  const resume = async ({ isFull = false, hasShortFiles = false, earlier = null, interrupts = false } = {}) => {
+  const resume = async ({ tier = 'default', earlier = null, interrupts = false, ...more } = {}) => {
     write('log', '');
     const lines = [];
     const interruption = new AbortController();
@@ -47,7 +47,7 @@ function project(sources) {
     };
     const envOf = () => ({ PATH: process.env.PATH, NO_COLOR: '1' });
     const context = { checkout, envOf, print, revision: currentRevision(checkout), into: 'ignore', cores: 2 };
-    const suite = { name: 'all', files, isFull, hasShortFiles };
+    const suite = { name: 'all', files, tier, hasLongFiles: tier === 'full', ...more };
     const [counts] = await runTests([suite], { ...context, resume: true, earlier, signal: interruption.signal });
     return { ...counts, lines, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
   };
@@ -67,24 +67,24 @@ test('a resumed suite repeats every kind of failure, and no passed file', async 
   const { checkout, resume } = project({ good: passes, ...failing });
   const first = await resume();
   expect(first).toMatchObject({ failed: 5, ran: expect.arrayContaining(['good']) });
-  const results = openResults(resultDirectory(checkout, currentRevision(checkout), {}));
+  const results = openResults(resultDirectory(checkout, currentRevision(checkout), 'default', {}));
   expect(results.read('differs.test.mjs').errors).toEqual([expect.stringMatching(/differs\.test\.mjs.*"stopped"/su)]);
   expect(results.read('hook.test.mjs').errors).toEqual([expect.stringContaining('cleanup')]);
   expect(await resume()).toMatchObject({ passed: first.passed, failed: 5, ran: Object.keys(failing).sort() });
 });
 
-test('a result counts for another revision only on request, and never for another tier', async () => {
+releaseTest('a result counts for another revision only on request, and never for another tier', async () => {
   const { checkout, writeTest, resume } = project({ edited: passes, same: passes });
   await resume();
   writeTest('edited', passes.repeat(2));
   const earlier = findEarlierRun(checkout, 'HEAD');
   expect(await resume({ earlier })).toMatchObject({ passed: 3, failed: 0, ran: ['edited'] });
-  expect(await resume({ isFull: true })).toMatchObject({ ran: ['edited', 'same'] });
+  expect(await resume({ tier: 'full' })).toMatchObject({ ran: ['edited', 'same'] });
   writeTest('edited', passes.repeat(3));
   expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
 });
 
-test('the summary says why tests were skipped, and a skip without a reason fails', async () => {
+releaseTest('the summary says why tests were skipped, and a skip without a reason fails', async () => {
   const options = JSON.stringify({ tags: ['optional'], ...needs('KVM', false) });
   const { resume } = project({
     declared: `describe('guests', ${options}, () => { ${passes.repeat(2)} });`,
@@ -98,26 +98,49 @@ test('the summary says why tests were skipped, and a skip without a reason fails
   });
 });
 
-test('the full tier prints one line for each file, and keeps the output of a failure', async () => {
+releaseTest('the full tier prints one line for each file, and keeps the output of a failure', async () => {
   const { checkout, resume } = project({ good: passes, bad: "console.log('evidence'); throw new Error('broken');" });
-  const lines = (await resume({ isFull: true })).lines.sort();
+  const lines = (await resume({ tier: 'full' })).lines.sort();
   expect(lines).toEqual([expect.stringMatching(/^FAILED bad/u), expect.stringMatching(/^ok +good/u)]);
   expect(readFileSync(join(checkout, lines[0].split(' ').at(-1)), 'utf8')).toMatch(/^evidence$.*Error: broken/msu);
 });
 
-test.each(sampleRows(2, [false, true]))(
-  'an interruption keeps the finished files (one process: %s)',
-  async (hasShortFiles) => {
+test.each(sampleRows(2, [true, false]))(
+  'an interruption keeps the finished files (a process for each: %s)',
+  async (hasLongFiles) => {
     const slow = "test('waits', () => fs.existsSync('.cache/go') || new Promise(() => {}), 600_000);";
     const { checkout, resume } = project({ good: passes, slow });
-    const first = await resume({ isFull: true, hasShortFiles, interrupts: true });
+    const first = await resume({ tier: 'full', hasLongFiles, interrupts: true });
     expect(first).toMatchObject({ passed: 1, failed: 0, left: 1 });
     writeFileSync(join(checkout, '.cache/go'), '');
-    const second = await resume({ isFull: true, hasShortFiles });
+    const second = await resume({ tier: 'full', hasLongFiles });
     expect(second).toMatchObject({ passed: 2, left: 0, ran: ['slow'] });
     expect(elapsedSeconds(second.results)).toBeGreaterThan(elapsedSeconds(first.results));
   },
 );
+
+test('a run in which no test finishes is ended, and fails', async () => {
+  const { resume } = project({ hanging: "test('waits', () => new Promise(() => {}), 600_000);" });
+  expect(await resume({ stallMs: 500 })).toMatchObject({
+    failed: 1,
+    lines: [expect.stringMatching(/^Ended test\/all/u)],
+  });
+});
+
+test('each finished test restarts the time limit', async () => {
+  const stallMs = 1_234_567;
+  const timers = vi.spyOn(globalThis, 'setTimeout');
+  onTestFinished(() => timers.mockRestore());
+  const gated = "test('waits', () => vi.waitUntil(() => fs.existsSync('go'), 600_000), 600_000);";
+  const { checkout, resume } = project({ slow: passes + gated });
+  const running = resume({ stallMs });
+  const limit = timers.mock.results[timers.mock.calls.findIndex(([, ms]) => ms === stallMs)].value;
+  const refresh = vi.spyOn(limit, 'refresh');
+  await expect.poll(() => refresh).toHaveBeenCalledOnce();
+  writeFileSync(join(checkout, 'go'), '');
+  expect(await running).toMatchObject({ passed: 2, failed: 0 });
+  expect(refresh).toHaveBeenCalledTimes(2);
+});
 
 test('saved durations come only from passed files, and drop deleted files', () => {
   const results = openResults(temporaryDirectory('paddock-verify-'));

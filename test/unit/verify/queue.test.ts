@@ -1,15 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { elapsedSeconds } from '../../../scripts/verify/durations.mjs';
-import { parseOptions, selectSuites } from '../../../scripts/verify/options.mjs';
+import { parse } from 'yaml';
+import { elapsedSeconds, readDurations } from '../../../scripts/verify/durations.mjs';
+import { parseOptions } from '../../../scripts/verify/options.mjs';
 import { runQueue } from '../../../scripts/verify/queue.mjs';
+import { selectSuites } from '../../../scripts/verify/selection.mjs';
 import { weightOf, weights } from '../../../scripts/verify/weights.mjs';
 import { checkout } from '../../lab/checkout.ts';
 
-const files = selectSuites(parseOptions(['--full'])).suites.flatMap((suite) =>
-  suite.hasShortFiles ? [] : suite.files,
-);
+const { suites: allSuites } = selectSuites(parseOptions(['--full']));
+const files = allSuites.flatMap((suite) => (suite.hasShortFiles ? [] : suite.files));
 const task = (seconds, weight = {}) => ({ seconds, cores: 1, debianGuests: 0, ...weight });
 
 /** Returns the second at which each task starts, and the second at which the queue ends. */
@@ -62,9 +63,26 @@ test.each([1, 2, 4, 64])('on %i cores, every file runs within the limits', async
   }
 });
 
+test.each(['main', 'platforms'])('on two cores, each weekly shard of %s leaves an hour for the setup', async (job) => {
+  const { full } = parse(readFileSync(join(checkout, '.github/workflows/full.yml'), 'utf8')).jobs;
+  const { SHARD } = full.steps.find(({ env }) => env?.SHARD).env;
+  const shards = full.strategy.matrix.shard.map((index) => SHARD.replace('${{ matrix.shard }}', index));
+  expect(shards).toEqual(shards.map((_, index) => `${index + 1}/${shards.length}`));
+  const durations = readDurations();
+  for (const shard of shards) {
+    const { suites } = selectSuites(parseOptions(['--job', job, '--shard', shard]));
+    const { end } = await simulate(
+      suites.flatMap((suite) => suite.files.map((file) => weightOf(file, durations))),
+      2,
+    );
+    expect(end / 60, shard).toBeLessThan(full['timeout-minutes'] - 60);
+  }
+});
+
 test('every weight applies to a file, and every file with Debian guests counts them', () => {
-  expect(Object.keys(weights).filter((prefix) => !files.some((file) => file.startsWith(prefix)))).toEqual([]);
-  const bootsDebian = /prepareDebianImage|openExampleLab|openMoleculeExample/u;
+  const allFiles = allSuites.flatMap((suite) => suite.files);
+  expect(Object.keys(weights).filter((prefix) => !allFiles.some((file) => file.startsWith(prefix)))).toEqual([]);
+  const bootsDebian = /prepareDebianImage|openDebianLab|openExampleLab|openMoleculeExample/u;
   const uncounted = files.filter((file) => weightOf(file, {}).debianGuests === 0);
   expect(uncounted.filter((file) => bootsDebian.test(readFileSync(join(checkout, file), 'utf8')))).toEqual([]);
 });
