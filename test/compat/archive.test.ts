@@ -7,17 +7,24 @@ import { expect, onTestFinished, test } from 'vitest';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import type { Lab } from '../lab/open-lab.ts';
+import { firstRows } from '../setup/tiers.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
-import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab } from './released.ts';
+import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runWithoutVm } from './released.ts';
 
-// An archive has format 3 only if it holds a closed node.
-const manifests = ['archive', 'archive-closed'];
-
-test.each(manifests)('a released %s is imported with its data and steps, and can be copied again', async (name) => {
-  for (const { version, text } of await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name))) {
+// An archive has format 3 only if it holds a closed node, and format 4 only with the options of 0.6. The default tier
+// takes the first release of each format, and 0.3 wrote format 1.
+test.each([
+  ['archive', 2],
+  ['archive-closed', 1],
+  ['archive-options', 1],
+])('a released %s is imported with its data and steps, and can be copied again', async (name, formats) => {
+  for (const { version, text } of firstRows(
+    formats,
+    await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name)),
+  )) {
     const { lab, json } = openArchiveLab(name);
     writeFileSync(join(lab.folder, 'lab.tar.gz'), Buffer.from(text, 'base64'));
-    const { lines, observe } = observeCommands((...args) => lab.run(args));
+    const { lines, observe } = observeCommands((...args) => runWithoutVm(lab, args));
     await observe('no lab', ['import lab.tar.gz --no-start']);
     accessPatterns(lab, 'read');
     const plan = await json('plan');
@@ -39,7 +46,7 @@ function openArchiveLab(name: string) {
   const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, name);
   onTestFinished(() => lab.close());
   const json = async (command: string) => {
-    const { exit, stdout, stderr } = await lab.run(['--json', ...command.split(' ')]);
+    const { exit, stdout, stderr } = await runWithoutVm(lab, ['--json', ...command.split(' ')]);
     expect(exit, `${command}: ${stdout}${stderr}`).toBe(0);
     return JSON.parse(stdout);
   };

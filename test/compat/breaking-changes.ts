@@ -7,9 +7,20 @@ type Role = 'input' | 'output';
 
 const options = { strict: true, exactOptionalPropertyTypes: true, lib: ['lib.es2023.d.ts'], types: ['node'] };
 
+/** Parses the standard declarations once for all programs. */
+const plainHost = ts.createCompilerHost(options);
+const parsed = new Map<string, ts.SourceFile | undefined>();
+const host: ts.CompilerHost = {
+  ...plainHost,
+  getSourceFile(path, ...rest) {
+    if (!parsed.has(path)) parsed.set(path, plainHost.getSourceFile(path, ...rest));
+    return parsed.get(path);
+  },
+};
+
 /** For each candidate file, lists the paths at which it breaks a program that was written against `released`. */
 export function breakingChanges(released: string, candidates: readonly string[]): string[][] {
-  const program = ts.createProgram([released, ...candidates], options);
+  const program = ts.createProgram([released, ...candidates], options, host);
   const checker = program.getTypeChecker();
   const exportsOf = (path: string) => {
     const file = program.getSourceFile(path)!;
@@ -40,7 +51,8 @@ class Comparison {
         meaning === ts.SymbolFlags.Value ? checker.getTypeOfSymbol(symbol) : checker.getDeclaredTypeOfSymbol(symbol);
       for (const before of released.filter(({ flags }) => flags & meaning)) {
         const after = current.find(({ name, flags }) => name === before.name && flags & meaning);
-        const role = this.#inputs.has(typeOf(before)) ? 'input' : 'output';
+        // `openLab` takes any object, so no signature shows that a program supplies the manifest.
+        const role = before.name === 'Manifest' || this.#inputs.has(typeOf(before)) ? 'input' : 'output';
         if (after === undefined) broken.push(before.name);
         else broken.push(...this.#ofTypes(typeOf(before), typeOf(after), role, before.name));
       }
@@ -67,7 +79,8 @@ class Comparison {
   #ofMembers(before: ts.Type, after: ts.Type, role: Role, path: string): string[] {
     const checker = this.#checker;
     if (role === 'input') this.#inputs.add(before);
-    if (before === after || this.#open.has(before)) return [];
+    if (before === after || (this.#open.has(before) && isObject(after))) return [];
+    if (before.isTypeParameter() && after.isTypeParameter() && before.symbol.name === after.symbol.name) return [];
     // The checker treats an explicit undefined as assignable to an absent key, although a program cannot assign it.
     if (before === checker.getUndefinedType()) return [path];
     if (!isObject(before) || !isObject(after))

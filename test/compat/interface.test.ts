@@ -4,15 +4,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { checkout } from '../lab/checkout.ts';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
-import { expectReleased, openCompatLab, packageRoot } from './released.ts';
+import { expectReleased, openCompatLab, packageRoot, runWithoutVm } from './released.ts';
 
 const { lab, run, json, close } = await openCompatLab();
 afterAll(close);
 
-test('released commands and flags exist', { timeout: 300_000 }, async () => {
+test('released commands and flags exist', async () => {
   await expectReleased('flags.txt', await flagsOf([]));
 });
 
@@ -65,7 +63,7 @@ test('PADDOCK_MIRROR keeps the layout of a mirror', async () => {
   await expectReleased('mirror.txt', requests);
 });
 
-test('commands keep their exit codes and JSON keys through a life cycle', { timeout: 300_000 }, async () => {
+test('commands keep their exit codes and JSON keys through a life cycle', async () => {
   const { lines, observe } = observeCommands(run);
   writeFileSync(join(lab.folder, 'invalid.yml'), 'all: { hosts: { 10.10.10.10: { vm_cpu: many } } }\n');
   await observe('usage', ['no-such-command', 'up --no-such-flag', 'validate -f invalid.yml', 'plan -f absent.yml']);
@@ -96,9 +94,7 @@ test('commands keep their exit codes and JSON keys through a life cycle', { time
 
 /** Lists a command, its flags and those of its subcommands, as the help shows them. */
 async function flagsOf(command: string[]): Promise<string[]> {
-  const args = [...command, '--help'];
-  // A process for each command is slow, and is needed only to record a release.
-  const { exit, stdout } = await (packageRoot === checkout ? runInProcess(args, lab.folder) : run(...args));
+  const { exit, stdout } = await runWithoutVm(lab, [...command, '--help']);
   const name = ['paddock', ...command].join(' ');
   expect(exit, name).toBe(0);
   const lines = [name];

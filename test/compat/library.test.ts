@@ -17,6 +17,13 @@ test('a program written against released declarations still compiles', async () 
   for (const { version, text } of await released()) expect(compare(text, [declarations]), version).toEqual([[]]);
 });
 
+test('the comparison follows the recursive type of the manifest', () => {
+  const withGroup = (type) => declarations.replace('[name: string]: ManifestGroup | null', `[name: string]: ${type}`);
+  const [wider, narrower] = compare(declarations, ['ManifestGroup | string | null', 'null'].map(withGroup));
+  expect(wider).toEqual([]);
+  expect(narrower).toContain('Manifest.all');
+});
+
 test('the library keeps its entry points, exports, methods and error keys', async () => {
   const require = createRequire(join(packageRoot, 'package.json'));
   const library = require('paddock');

@@ -5,7 +5,8 @@ import { expect } from 'vitest';
 import { openFakeLab } from '../crash/fake-lab.ts';
 import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
-import { type LabOptions, openLab } from '../lab/open-lab.ts';
+import { type Lab, type LabOptions, openLab } from '../lab/open-lab.ts';
+import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { releases, type Version } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */
@@ -73,6 +74,12 @@ function recordingVersion(): string {
 }
 
 const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
+
+/** Runs a command that starts no VM. A process for each command is slow, and is needed only to record a release. */
+export function runWithoutVm(lab: Lab, args: readonly string[], { cwd = lab.folder, env = {} } = {}) {
+  if (recordWith !== undefined) return lab.run(args, { cwd, env });
+  return runInProcess(args, lab.folder, { cwd, env: { ...lab.env, ...env } });
+}
 
 /** A lab on the fake QEMU that runs the build under test. */
 export async function openCompatLab() {

@@ -7,7 +7,7 @@ import { decodeStateFile, encodeStateFile } from '../../src/core/state/serialize
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { valuesOf } from './json-lines.ts';
-import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab } from './released.ts';
+import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab, runWithoutVm } from './released.ts';
 import { homeWithState, portableState, stateFile } from './state-files.ts';
 
 const { lab, json, close } = await openCompatLab();
@@ -23,7 +23,7 @@ test('a state with a retained disk opens unchanged and shows no drift', async ()
     await expectReleasedBy(version, 'state-schema-2.plan.txt', await inspectState(text));
 });
 
-test('a state keeps its snapshots, suspended node and network faults', { timeout: 600_000 }, async () => {
+test('a state keeps its snapshots, suspended node and network faults', async () => {
   for (const { version, text } of await fixtures('state-saved-memory.json', recordSavedMemory)) {
     const lines = await inspectState(text, {
       'snapshot list': /\.(name|createdAt|running|memory)$/u,
@@ -72,7 +72,7 @@ async function inspectState(text: string, commands: Record<string, RegExp> = {})
   const home = homeWithState(text);
   // There is no manifest in this directory, so plan uses the saved one.
   const run = async (command: string): Promise<unknown> =>
-    JSON.parse((await lab.run([...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
+    JSON.parse((await runWithoutVm(lab, [...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
 
   const read = await openFileStore(home).read();
   expect(read).toMatchObject({ ok: true });

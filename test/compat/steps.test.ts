@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, readFileSync, rmSync, symlinkSync, writeF
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { fixtures, manifestPath, openCompatLab, openRealCompatLab } from './released.ts';
+import { fixtures, manifestPath, openCompatLab, openRealCompatLab, runWithoutVm } from './released.ts';
 import { homeWithState, portableState } from './state-files.ts';
 import { writeStepFiles } from './step-files.ts';
 
@@ -19,13 +19,13 @@ test.each([
   ['an edit of a file', (at) => appendFileSync(at('tree/private'), 'x'), ['private-file', 'linked-file', ...treeSteps]],
   ['an edit beside a secret', (at) => appendFileSync(at('with-secret/settings'), 'x'), ['with-secret']],
   ['a new link target', (at) => relink(at('tree/to-file'), 'program'), treeSteps],
-])('after %s, only the edited steps of a released lab are changed', { timeout: 600_000 }, async (_, edit, changed) => {
+])('after %s, only the edited steps of a released lab are changed', async (_, edit, changed) => {
   for (const { version, text } of await fixtures('state-steps.json', recordSteps)) {
     const project = temporaryDirectory('paddock-compat-');
     copyFileSync(manifestPath('steps'), join(project, 'paddock.yml'));
     writeStepFiles(project);
     edit((name) => join(project, name));
-    const { stdout } = await lab.run(['plan', '--json', '--home', homeWithState(text)], { cwd: project });
+    const { stdout } = await runWithoutVm(lab, ['plan', '--json', '--home', homeWithState(text)], { cwd: project });
     const { nodes, steps } = JSON.parse(stdout);
     expect(nodes, stdout).toMatchObject([{ outcome: 'unchanged' }]);
     expect(steps).toHaveLength(JSON.parse(text).nodes.meta.provisioning.results.length);

@@ -7,11 +7,13 @@ import { dirname, join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { isDefaultTier } from '../setup/sampling.ts';
 import { expectReleased, fixtures, openCompatLab, packageRoot } from './released.ts';
 
 const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
+const withoutCuts = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'];
 const patience = { timeout: 60_000 };
 const switchStatus = async () => ((await json('status')) as { network: { switch: { pid: number } } }).network.switch;
 
@@ -36,9 +38,9 @@ test('the switch keeps its command line and its messages', async () => {
   await json('network', 'heal');
 });
 
-test('commands configure a released switch, and replace it only for a cut', async () => {
+test('commands configure a released switch, and replace it only for a cut that it lacks', async () => {
   const bundle = () => readFileSync(join(packageRoot, 'dist', 'switch.cjs'), 'utf8');
-  for (const { text } of await fixtures('switch.cjs.txt', bundle)) {
+  for (const { version, text } of await fixtures('switch.cjs.txt', bundle)) {
     const ports = await request({});
     const script = join(temporaryDirectory('paddock-compat-'), 'switch.cjs');
     writeFileSync(script, text);
@@ -50,13 +52,13 @@ test('commands configure a released switch, and replace it only for a cut', asyn
 
     await json('network', 'delay', 'db', '30ms');
     expect(portLines(await request({}))).toContain('db: delayMs = 30');
-    await json('restart', 'db');
+    if (!isDefaultTier) await json('restart', 'db');
     await json('network', 'heal');
     expect(await switchStatus()).toMatchObject({ state: 'running', pid: released.pid, pending: [] });
     expect(portLines(await request({}))).toContain('db: delayMs = 0');
 
     await json('network', 'partition', 'db', '--from', 'meta');
-    expect((await switchStatus()).pid).not.toBe(released.pid);
+    expect((await switchStatus()).pid !== released.pid, version).toBe(withoutCuts.includes(version));
     expect(portLines(await request({}))).toContain('meta: cutFrom = ["db"]');
     await json('network', 'heal');
   }
