@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { checkout } from '../../lab/checkout.ts';
@@ -10,23 +11,43 @@ const neverRaised = ['command_not_available', 'not_supported_yet'];
 /** These paths list codes without provoking them. */
 const listsOfCodes = /^(compat\/golden|unit\/style)\/|^library\/generated-types\.ts$/u;
 
-function textOf(directory: string): string {
+function filesOf(directory: string) {
   return readdirSync(join(checkout, directory), { recursive: true, encoding: 'utf8' })
     .filter((path) => /\.(tsx?|txt)$/u.test(path) && !listsOfCodes.test(path))
-    .map((path) => readFileSync(join(checkout, directory, path), 'utf8'))
-    .join('\n');
+    .map((path) => ({ path, text: readFileSync(join(checkout, directory, path), 'utf8') }));
 }
 
-test('a test names every reason code that can be raised', () => {
-  const words = new Set(textOf('test').match(/\w+/gu));
-  expect(
-    Object.keys(failureTexts)
-      .filter((reason) => !words.has(reason))
-      .toSorted(),
-  ).toEqual(neverRaised);
+/** The words in the values of a test. Comments, names, titles and the failures that it builds itself do not count. */
+function expectedWords({ path, text }): string[] {
+  const values = [];
+  function visit(node) {
+    if (ts.isLiteralExpression(node) || ts.isTemplateLiteralToken(node)) values.push(node.text);
+    const isLabelled = ts.isCallExpression(node) && /^(test|it|describe|\w+Test|failure)$/u.test(calleeOf(node));
+    const label = isLabelled ? node.arguments[0] : undefined;
+    ts.forEachChild(node, (child) => void ((child === label && ts.isStringLiteral(child)) || visit(child)));
+  }
+  if (path.endsWith('.txt')) values.push(text);
+  else visit(ts.createSourceFile(path, text, ts.ScriptTarget.Latest));
+  return values.join(' ').match(/\w+/gu) ?? [];
+}
+
+const calleeOf = (node) => (node.expression === undefined ? node.text : calleeOf(node.expression));
+
+test('a comment, a title and an injected failure expect no code', () => {
+  const text = "test.each(['row'])('title', () => expect(run(failure('injected'))).toBe('result')); // comment";
+  expect(expectedWords({ path: 'a.ts', text })).toEqual(['row', 'result']);
 });
 
-test('nothing raises the codes that no test names', () => {
-  const source = textOf('src');
-  expect(neverRaised.filter((reason) => source.includes(`'${reason}'`))).toEqual([]);
+test('a test expects every reason code that can be raised', () => {
+  const untested = new Set(Object.keys(failureTexts));
+  for (const file of filesOf('test').filter(({ path }) => !path.startsWith('fakes/'))) {
+    if (!file.text.match(/\w+/gu)?.some((word) => untested.has(word))) continue;
+    for (const word of expectedWords(file)) untested.delete(word);
+  }
+  expect([...untested].sort()).toEqual(neverRaised);
+});
+
+test('nothing raises the codes that no test expects', () => {
+  const sources = filesOf('src');
+  expect(neverRaised.filter((reason) => sources.some(({ text }) => text.includes(`'${reason}'`)))).toEqual([]);
 });

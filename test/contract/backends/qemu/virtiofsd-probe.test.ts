@@ -57,6 +57,13 @@ it('falls back to unshare if the sandbox of the server fails', async () => {
   expect(command).toMatchObject({ executable: 'unshare', argv: expect.arrayContaining(['--sandbox=chroot']) });
 });
 
+it('reports that an older server needs root to map IDs if user namespaces are denied', async () => {
+  expect((await findServer([], olderHelp)).mapping).toMatchObject({
+    kind: 'none',
+    failures: [{ reason: 'share_needs_root' }],
+  });
+});
+
 it('translates IDs without a sandbox if user namespaces are denied', async () => {
   const command = shareCommand({ ...share, readonly: true, server: await findServer([]) });
   expect(command.executable).toBe(executable);
