@@ -2,12 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { openDebianLab } from '../../lab/debian-template.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { rebootGuest } from '../../lab/company-network.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
-import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 
 const timeoutMs = 600_000;
@@ -152,9 +153,7 @@ withRealQemu(() => {
 
   describe.skipIf(debianSkipReason !== null)('OpenSSH', () => {
     beforeAll(async () => {
-      const manifest = oneNode.replace('local-mini', 'local-debian').replace('1GiB', '8GiB').replace('256MiB', '1GiB');
-      lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs, trim: true });
-      await lab.check('up');
+      lab = (await openDebianLab()).with({ trim: true });
     }, 4 * timeoutMs);
     afterAll(() => lab.close());
 

@@ -2,10 +2,11 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
 import { assertNoFailedUnit } from '../../lab/failed-units.ts';
 import { inTerminal } from '../../lab/in-terminal.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
+import type { Lab } from '../../lab/open-lab.ts';
 import { downloadPackages } from '../../lab/packages/package-proxy.ts';
 import { asRoot, expectRootShell } from '../../lab/root-shell.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
@@ -34,17 +35,11 @@ withRealQemu(() => {
     const steps = [];
     let data = '';
 
-    function manifest() {
-      const vars = { vm_image: 'local-debian', vm_cpu: 1, vm_mem: '512MiB', vm_disk: '8GiB', vm_provision: steps };
-      const node = { nodename: 'db', vm_disks: [{ path: '/data', size: '1GiB', fs: 'ext4' }] };
-      return JSON.stringify({ all: { vars, hosts: { '10.10.10.10': node } } });
-    }
-
     /** Runs a step that writes data and then does the damage. Returns the messages of `up`. */
     async function damage(name: string, script: string) {
       data += `${name}\n`;
       steps.push({ name, sudo: true, run: `echo ${name} | tee -a /srv/log >>/data/log\n${script}` });
-      writeFileSync(join(lab.folder, 'paddock.yml'), manifest());
+      writeFileSync(join(lab.folder, 'paddock.yml'), debianManifest({ vm_provision: steps }));
       const { stdout, stderr } = await lab.check('up');
       return stdout + stderr;
     }
@@ -53,7 +48,7 @@ withRealQemu(() => {
 
     /** Runs the command that a message quotes, in the shell that it names. */
     async function followInShell(message: string) {
-      const advice = /paddock (console --root db)[^"\n]*"([^"]+)"/u.exec(message);
+      const advice = /paddock (console --root meta)[^"\n]*"([^"]+)"/u.exec(message);
       expect(advice, message).not.toBeNull();
       await lab.check(advice[1], { stdin: advice[2] });
     }
@@ -61,24 +56,23 @@ withRealQemu(() => {
     async function expectRepaired() {
       await lab.check('up');
       expect(await warnings()).toBe('');
-      expect(await lab.output(['ssh', 'db', 'sudo -n cat /srv/log /data/log'])).toBe(data + data);
+      expect(await lab.output(['ssh', 'meta', 'sudo -n cat /srv/log /data/log'])).toBe(data + data);
     }
 
     beforeAll(async () => {
-      lab = openLab({ manifest: manifest(), cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs });
+      lab = await openDebianLab();
       const packages = downloadPackages(['nftables']);
-      await lab.check('up');
       // Without a name server, its retries slow the guest down.
-      await asRoot(lab, 'db', 'systemctl mask --now systemd-timesyncd');
-      await lab.check(['cp', '-r', packages, 'db:/tmp/packages']);
-      await asRoot(lab, 'db', 'cd /tmp/packages && dpkg -i *nft*.deb libjansson*.deb');
+      await asRoot(lab, 'meta', 'systemctl mask --now systemd-timesyncd');
+      await lab.check(['cp', '-r', packages, 'meta:/tmp/packages']);
+      await asRoot(lab, 'meta', 'cd /tmp/packages && dpkg -i *nft*.deb libjansson*.deb');
       await damage('hardening', hardening);
     }, timeoutMs);
     afterAll(() => lab.close());
 
     test('offers a root shell only to the owner of the lab', async () => {
-      await expectRootShell(lab, 'db');
-      expect(await asRoot(lab, 'db', 'stat -c "%U %a" /dev/vport*')).toBe('root 600\n');
+      await expectRootShell(lab, 'meta');
+      expect(await asRoot(lab, 'meta', 'stat -c "%U %a" /dev/vport*')).toBe('root 600\n');
       const commandLine = readFileSync(`/proc/${lab.vms()[0].pid}/cmdline`, 'utf8');
       const [, socket] = /id=root-shell,path=([^,]+)/u.exec(commandLine);
       expect(statSync(dirname(socket)).mode & 0o777).toBe(0o700);
@@ -102,10 +96,10 @@ withRealQemu(() => {
     });
 
     test('is repaired after authorized_keys is emptied', async () => {
-      const advice = /refuses the login key.* run paddock restart db/u;
+      const advice = /refuses the login key.* run paddock restart meta/u;
       expect(await damage('keys', ': >~dba/.ssh/authorized_keys')).toMatch(advice);
       expect(await warnings()).toMatch(advice);
-      await lab.check('restart db');
+      await lab.check('restart meta');
       await expectRepaired();
     });
 
@@ -113,44 +107,44 @@ withRealQemu(() => {
       await damage('fstab', brokenFstab);
       const { failures, next } = await lab.json('restart', { exit: 1 });
       expect(failures[0].message).toMatch(/emergency mode.*\/etc\/fstab/u);
-      expect(next).toEqual(expect.arrayContaining(['paddock console --root db', 'paddock restart db']));
+      expect(next).toEqual(expect.arrayContaining(['paddock console --root meta', 'paddock restart meta']));
 
-      const serial = inTerminal(lab, 'paddock console db');
+      const serial = inTerminal(lab, 'paddock console meta');
       onTestFinished(serial.close);
       await serial.shows(/Ctrl-\]/u);
       serial.type('echo uid=$(id -u)\r');
       await serial.shows(/uid=0/u);
 
-      await asRoot(lab, 'db', 'sed -i /vdz/d /etc/fstab');
-      await lab.check('restart db');
+      await asRoot(lab, 'meta', 'sed -i /vdz/d /etc/fstab');
+      await lab.check('restart meta');
       await expectRepaired();
-      await assertNoFailedUnit(lab, 'db');
+      await assertNoFailedUnit(lab, 'meta');
     });
 
     test('has its root shell in a clone, although a session was open in the snapshot', async () => {
-      const session = inTerminal(lab, 'paddock console --root db');
+      const session = inTerminal(lab, 'paddock console --root meta');
       onTestFinished(session.close);
-      await session.shows(/root@db\S+# /u);
-      await lab.check('console --root db', { stdin: 'true', exit: 4 });
+      await session.shows(/root@meta\S+# /u);
+      await lab.check('console --root meta', { stdin: 'true', exit: 4 });
       await lab.check('snapshot save session');
       await lab.check('suspend');
       expect(await session.ended).toBe(0);
       await lab.check('clone copy --snapshot session');
-      await expectRootShell(lab.named('copy'), 'db');
+      await expectRootShell(lab.named('copy'), 'meta');
       await lab.named('copy').check('purge --yes');
     });
 
     test('has no shell in emergency mode when its disk boots outside Paddock', async () => {
       await lab.check('start');
-      await asRoot(lab, 'db', `sed -i '/paddock/d' /etc/fstab; ${brokenFstab}`);
+      await asRoot(lab, 'meta', `sed -i '/paddock/d' /etc/fstab; ${brokenFstab}`);
       await lab.check('stop');
-      await lab.check('disk export db / root.qcow2');
+      await lab.check('disk export meta / root.qcow2');
       const qemu = `qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -serial stdio -drive file=root.qcow2,if=virtio
         -device virtio-serial-pci -chardev file,id=agent,path=port.log -device virtserialport,chardev=agent,name=agent`;
       const vm = spawnCommand(qemu.split(/\s+/u), { cwd: lab.folder, env: process.env, timeoutMs });
       onTestFinished(() => void vm.child.kill());
-      await expect.poll(vm.stdout, { timeout: timeoutMs / 2, interval: 1000 }).toMatch(/account is locked|root@db/u);
-      expect(vm.stdout()).not.toContain('root@db');
+      await expect.poll(vm.stdout, { timeout: timeoutMs / 2, interval: 1000 }).toMatch(/account is locked|root@meta/u);
+      expect(vm.stdout()).not.toContain('root@meta');
       expect(readFileSync(join(lab.folder, 'port.log'), 'utf8')).toBe('');
     });
   });

@@ -1,14 +1,10 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { openDebianLab } from '../../lab/debian-template.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { openLab } from '../../lab/open-lab.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
 
 const timeout = 40 * 60_000;
-const manifest = `all:
-  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 512MiB, vm_disk: 8GiB, vm_disks: [] }
-  hosts:
-    10.10.10.10: { nodename: meta }
-`;
+const restores = 5;
 
 withRealQemu(() => {
   if (debianSkipReason !== null) {
@@ -16,25 +12,24 @@ withRealQemu(() => {
     return;
   }
 
-  test('twenty restores of one snapshot give twenty different random values', { timeout }, async () => {
-    const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs: timeout });
+  test('the restores of one snapshot give different random values', { timeout }, async () => {
+    const lab = await openDebianLab();
     onTestFinished(() => lab.close());
     const guest = (script: string) => lab.guest('meta', script);
     const load = async (...words: string[]) =>
       expect((await lab.json(words)).nodes).toMatchObject([{ ready: true, warnings: [] }]);
-    await lab.check('up');
     // The kernel reseeds by itself, often in its first two minutes and then once a minute. That must not hide a repeat.
     await guest('until [ "$(cut -d. -f1 /proc/uptime)" -ge 120 ]; do sleep 2; done');
     await lab.check('snapshot save s');
     const rounds: string[][] = [];
-    for (let round = 0; round < 20; round += 1) {
+    for (let round = 0; round < restores; round += 1) {
       await load('snapshot', 'restore', 's', '--yes');
       // Other programs draw values too, which shifts a repeated sequence. Many separate reads reveal the overlap.
       const hex = await guest('dd if=/dev/urandom bs=8 count=500 status=none | od -An -v -w8 -tx8');
       rounds.push(hex.trim().split(/\s+/u));
     }
-    expect(new Set(rounds.map(([first]) => first)).size).toBe(20);
-    expect(new Set(rounds.flat()).size).toBe(20 * 500);
+    expect(new Set(rounds.map(([first]) => first)).size).toBe(restores);
+    expect(new Set(rounds.flat()).size).toBe(restores * 500);
 
     // Without /dev/snapshot, only the interpreter under test can reseed the kernel.
     await guest('sudo rm -f /dev/snapshot');

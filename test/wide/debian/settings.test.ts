@@ -3,16 +3,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
+import type { Lab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeout = 60 * 60_000;
-const manifest = `all:
-  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 768MiB, vm_disk: 8GiB, vm_disks: [] }
-  hosts:
-    10.10.10.10: { nodename: meta }
-`;
+const manifest = debianManifest();
 const allSettings = {
   vm_proxy: 'host',
   vm_ca_certs: ['bundle.pem'],
@@ -49,7 +46,7 @@ withRealQemu(() => {
   };
 
   beforeAll(async () => {
-    lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+    lab = await openDebianLab();
     const [other, site] = ['other.test', 'secure.test'].map(createCertificate);
     const bundle = [other, site].map(({ certificate }) => readFileSync(certificate, 'utf8'));
     writeFileSync(join(lab.folder, 'bundle.pem'), bundle.join(''));

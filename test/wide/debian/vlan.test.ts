@@ -1,19 +1,11 @@
-// The mini image has no VLAN driver. One Debian node plays both ends, with its second NIC in a network namespace.
+// The mini image has no VLAN driver. One Debian node plays both ends, with the NIC `far` in a network namespace.
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { openLab } from '../../lab/open-lab.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
+import { openDebianLab } from '../../lab/debian-template.ts';
 import { decodeCapture } from '../../lab/pcap.ts';
 import { until } from '../../lab/until.ts';
-
-const manifest = `all:
-  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 768MiB, vm_disks: [] }
-  hosts:
-    10.10.10.10:
-      nodename: meta
-      vm_nics: [{ network: trunk, name: near }, { network: trunk, name: far }]
-`;
 
 const setUp = `
 vlan() {
@@ -30,10 +22,9 @@ vlan '-n far' far 10 172.16.10.2
 vlan '-n far' far 30 172.16.20.2`;
 
 test.skipIf(debianSkipReason !== null)('a network carries VLAN tags', { timeout: 30 * 60_000 }, async () => {
-  const opened = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true, checkUnits: true });
+  const opened = await openDebianLab({ checkUnits: true });
   onTestFinished(() => opened.close());
   const lab = opened.with({ ...rootShell, timeoutMs: 20 * 60_000 });
-  await lab.check('up');
   const capture = lab.start('network capture --network trunk -w trunk.pcap');
   await until('the capture to begin', () => capture.stderr().includes('capturing'));
   await lab.guest('meta', setUp);
