@@ -46,6 +46,8 @@ export interface NicScenario {
   /** An entry of `vm_nics` without an address, which only the second layout has. */
   readonly addedNic?: string;
   readonly reboot?: () => Promise<void>;
+  /** Replaces `reboot` for the second layout. */
+  readonly secondReboot?: () => Promise<void>;
   readonly afterFirstBoot?: () => Promise<void>;
   readonly afterFirstReboot?: () => Promise<void>;
   /** Runs in the first boot of the second layout. */
@@ -65,14 +67,14 @@ export async function runNicScenario(lab: Lab, vars: string, scenario: NicScenar
     await lab.check('provision');
     expect(await shell('cat /var/tmp/interface')).toBe(holder);
   };
-  const expectAcrossReboot = async (addresses: unknown[], inventoryName: string) => {
+  const expectAcrossReboot = async (addresses: unknown[], inventoryName: string, restart = reboot) => {
     const facts = `hostname; hostname -f; id -u; cd /sys/class/net; cat swp1/address ${inventoryName}/mtu`;
     const check = async () => {
       await expect.poll(() => addressesOf(lab), { timeout: 60_000, interval: 2000 }).toEqual(addresses);
       expect((await shell(facts)).split('\n')).toEqual(['router', 'router.lab.test', '1000', macs.trunk, '1600']);
     };
     await check();
-    await reboot();
+    await restart();
     await check();
   };
 
@@ -91,7 +93,11 @@ export async function runNicScenario(lab: Lab, vars: string, scenario: NicScenar
 
   await apply('reload', second);
   await scenario.afterReload?.();
-  await expectAcrossReboot(['10.10.10.10/24 eth1', `192.168.1.2/28 ${firstName}`, 'fd00:2::1/64 swp1'], 'eth1');
+  await expectAcrossReboot(
+    ['10.10.10.10/24 eth1', `192.168.1.2/28 ${firstName}`, 'fd00:2::1/64 swp1'],
+    'eth1',
+    scenario.secondReboot,
+  );
 
   await apply('reload', '');
   expect(await addressesOf(lab)).toEqual([expect.stringMatching(/^10\.10\.10\.10\/24 /u)]);

@@ -7,16 +7,12 @@ import { debianSkipReason } from '../lab/debian-image.ts';
 import { spawnCommand } from '../lab/run-command.ts';
 import { openStockLab } from '../lab/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { openRouteChecks, routeVars } from './default-route.ts';
 import { expectRouterBoot, expectSuccessfulWait, networkd } from './router.ts';
 
-const router = `all:
-  vars:
-    vm_image: local-stock
-    vm_cpu: 1
-    vm_mem: 1GiB
-    vm_disk: 8GiB
-    vm_disks: []
-    vm_provision: [{ name: count, rerun: changed, run: echo ran >>/var/tmp/runs }]
+const step = '{ name: count, rerun: changed, run: echo ran >>/var/tmp/runs }';
+const router = (vars = '') => `all:
+  vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], vm_provision: [${step}], ${vars} }
   hosts:
     10.10.10.10:
       nodename: router
@@ -26,36 +22,37 @@ const router = `all:
         - { network: trunk, name: swp1 }
 `;
 
+async function expectNicsAfter(lab, command, boot) {
+  expect((await lab.json(command)).nodes).toMatchObject([{ warnings: [] }]);
+  const list = `ip -4 -o address | awk '$4 !~ /^(127|10.0.2)[.]/ { print $2, $4 }'`;
+  expect(await lab.guest('router', list, rootShell)).toBe('wan0 10.10.10.10/24\neth2 192.168.1.1/28');
+  await expectRouterBoot(lab, boot, networkd);
+}
+
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('a stock image', { timeout: 90 * 60_000 }, () => {
-    test.each([
-      ['debian', 'bios'],
-      ['ubuntu', 'uefi'],
-    ] as const)('%s under %s restarts with renamed and bare NICs', async (variant, boot) => {
-      const lab = await openStockLab({ manifest: router, variant, boot });
+    test('like Ubuntu restarts with renamed and bare NICs, and keeps its default route', async () => {
+      const lab = await openStockLab({ manifest: router(routeVars), variant: 'ubuntu' });
       onTestFinished(() => lab.close());
-      const shell = (script: string) => lab.guest('router', script, rootShell);
-
-      for (const command of ['up', 'restart']) {
-        const { nodes } = await lab.json(command);
-        expect(nodes).toMatchObject([{ warnings: [] }]);
-        const addresses = await shell(`ip -4 -o address | awk '$4 !~ /^(127|10.0.2)[.]/ { print $2, $4 }'`);
-        expect(addresses.split('\n')).toEqual(['wan0 10.10.10.10/24', 'eth2 192.168.1.1/28']);
-        await expectRouterBoot(lab, boot, networkd);
-      }
+      const route = await openRouteChecks(lab, 'networkctl reconfigure $nic');
+      await expectNicsAfter(lab, 'up', 'uefi');
+      await route.expectBoot();
+      await expectNicsAfter(lab, 'restart', 'uefi');
       await expectSuccessfulWait(lab, networkd.waitUnit);
+      await route.restartWithoutCloudInit();
+      await route.expectRouteToReturn();
     });
 
-    test('a node of release 0.4 gets the current NIC files without drift', async () => {
+    test('from release 0.4 gets the current NIC files without drift, and restarts under BIOS', async () => {
       const { program } = buildRelease('0.4.0');
-      const lab = await openStockLab({ manifest: router });
+      const lab = await openStockLab({ manifest: router(), boot: 'bios' });
       onTestFinished(() => lab.close());
       const options = { cwd: lab.folder, env: lab.env, timeoutMs: 30 * 60_000 };
       checkExit('up', await spawnCommand([...lab.enterNetwork, process.execPath, program, 'up'], options).finished);
 
       expect((await lab.json('plan')).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
       expect((await lab.json('up')).nodes).toMatchObject([{ warnings: [] }]);
-      await lab.check('restart');
+      await expectNicsAfter(lab, 'restart', 'bios');
       await expectSuccessfulWait(lab, networkd.waitUnit);
       expect(await lab.guest('router', 'cat /var/tmp/runs')).toBe('ran\n');
     });
