@@ -51,3 +51,16 @@ function prose(page) {
 function captures(text, pattern) {
   return [...text.matchAll(pattern)].map((match) => match[1]);
 }
+
+test('the contributing guide names existing tests for each directory of the source', () => {
+  const [table] = /^\| Changed directory.*?\n\n/msu.exec(read('CONTRIBUTING.md'));
+  const pathsIn = (column) =>
+    table.split('\n').flatMap((row) => row.split('|')[column]?.match(/(?<=`)[\w./-]+(?=`)/gu) ?? []);
+  const directories = ['src', 'qemu'].flatMap((parent) =>
+    readdirSync(join(checkout, parent), { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() ? `${parent}/${entry.name}` : [],
+    ),
+  );
+  expect(pathsIn(1).sort()).toEqual([...directories, 'vagrant'].sort());
+  expect(pathsIn(2).filter((path) => !existsSync(join(checkout, 'test', path)))).toEqual([]);
+});
