@@ -34,7 +34,7 @@ function help() {
 beforeAll(async () => {
   buildCommand();
   script = await bundleScript('test/contract/load-program.program.ts');
-}, 60_000);
+});
 
 beforeEach(() => {
   rmSync(dist, { recursive: true, force: true });

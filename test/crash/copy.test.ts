@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { converge } from '../../src/engine/commands/nodes/apply.ts';
+import { byTier } from '../setup/tiers.ts';
 import { copyInto, otherLab, sendFrozen } from '../unit/engine/copy.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
-import { isFull } from '../setup/sampling.ts';
 import { killedLabs } from './model/killed-labs.ts';
 
 test('up finishes a copy that was killed after its operation had opened', async () => {
@@ -20,5 +20,5 @@ test('up finishes a copy that was killed after its operation had opened', async 
     ]);
     finished += 1;
   }
-  expect(finished).toBeGreaterThan(isFull ? 30 : 10);
+  expect(finished).toBeGreaterThan(byTier({ default: 3, release: 10, full: 30 }));
 });

@@ -4,6 +4,7 @@ import type { OperationReport } from '../../src/core/report/reports.ts';
 import type { Result } from '../../src/core/errors/result.ts';
 import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
+import { byTier } from '../setup/tiers.ts';
 import { bringUp, type Lab, lab, oneNode, reasonsOf, upRequest } from '../unit/engine/lab.ts';
 import { cloneLab } from './model/clone-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
@@ -57,5 +58,5 @@ test('the suggested commands recover a killed recreate whose instance files were
     }
     tried += ways.length;
   }
-  expect(tried).toBeGreaterThan(30);
+  expect(tried).toBeGreaterThan(byTier({ default: 10, release: 30 }));
 });

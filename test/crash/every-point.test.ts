@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Result } from '../../src/core/errors/result.ts';
 import { stepKinds } from '../../src/core/plan/step-kinds.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { lab, type Lab, reasonsOf, valueOf } from '../unit/engine/lab.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';
 import { endState } from './model/end-state.ts';
@@ -39,7 +40,7 @@ describe.each(modelCases)('$name', (command) => {
     }
   });
 
-  test('recovers from a second kill during recovery', async () => {
+  releaseTest('recovers from a second kill during recovery', async () => {
     for await (const first of killedLabs(begun, command.run, { stride: 41, offset: 7 })) {
       // After a late kill, the rerun may have nothing to do.
       const options = { minPoints: 0, lastPoint: 9, stride: 9, offset: first.at + modelCases.indexOf(command) };

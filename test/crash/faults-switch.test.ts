@@ -15,7 +15,7 @@ let fakeLab: FakeLab;
 beforeAll(async () => {
   fakeLab = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'), (await buildCrashCli()).path);
   await fakeLab.lab.check('up', fakeLab);
-}, 120_000);
+});
 afterAll(() => fakeLab.close());
 
 /** The subjects of the faults. Each carrier comes from the VM, because the switch only has a record of it. */

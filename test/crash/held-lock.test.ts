@@ -14,7 +14,7 @@ let lab: FakeLab;
 beforeAll(async () => {
   halting = await buildCrashCli('halting-compose.program.ts');
   lab = await openFakeLab(manifest, halting.path);
-}, 180_000);
+});
 
 afterAll(async () => {
   await lab.close();

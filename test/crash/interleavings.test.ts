@@ -38,7 +38,7 @@ beforeAll(async () => {
       return lab;
     }),
   );
-}, 180_000);
+});
 
 afterAll(async () => {
   process.stderr.write(

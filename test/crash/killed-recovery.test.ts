@@ -21,7 +21,7 @@ beforeAll(async () => {
   running = await labState(it);
   await succeed('stop');
   stopped = await labState(it);
-}, 120_000);
+});
 
 afterAll(async () => {
   await it.close();

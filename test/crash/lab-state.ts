@@ -47,7 +47,7 @@ async function settledProcesses(lab: Lab): Promise<readonly string[]> {
       .sort();
   // Wait for children of a killed command, such as qemu-img, and for a switch without VMs to exit.
   const isSettled = (lines) => lines.join() !== 'switch' && !lines.some((line) => line.includes('/'));
-  for (let round = 0; round < 100 && !isSettled(seen()); round += 1) await sleep(50);
+  for (let round = 0; round < 1200 && !isSettled(seen()); round += 1) await sleep(50);
   return seen();
 }
 

@@ -41,7 +41,7 @@ beforeAll(async () => {
     expect(ended.exit, ended.stderr).toBe(0);
     undisturbed.push(await labState(fakeLab));
   }
-}, 120_000);
+});
 
 afterAll(async () => {
   process.stderr.write(`the command was killed at ${kills} points\n`);

@@ -6,6 +6,7 @@ import { ok } from '../../src/core/errors/result.ts';
 import { acquireLock } from '../../src/engine/runtime/lock.ts';
 import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { lab } from '../unit/engine/lab.ts';
 import type { ModelPorts } from '../fakes/model-ports.ts';
 import { modelCases } from './model/model-cases.ts';
@@ -46,7 +47,7 @@ test('the harness detects side effects during recovery', async () => {
   expect(await recover(ports, requestOf())).toEqual(ok({ dryRun: false, operations: [] }));
 });
 
-test('the evidence types allow no mutation, and the recovery types allow only archiving', () => {
+releaseTest('the evidence types allow no mutation, and the recovery types allow only archiving', () => {
   const forbidden = [
     'hypervisor.launch',
     'hypervisor.cont',

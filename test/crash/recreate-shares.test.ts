@@ -38,4 +38,4 @@ it('a failing recreate that is killed at any point can be repeated', async () =>
     expect(await cli.run('recreate meta --yes'), point).toMatchObject({ exit: 0 });
     expect([running(cli), served(cli)], point).toEqual([[cli.state()?.nodes['meta']?.uuid], ['/srv/new']]);
   }
-}, 120_000);
+});

@@ -52,7 +52,7 @@ describe.each([
       expect(endState(cli.host, cli.state()), point).toEqual(endState(whole.host, whole.state()));
       expect([served(cli), tags(cli)], point).toEqual([after, tags(whole)]);
     }
-  }, 60_000);
+  });
 });
 
 it.each([

@@ -8,7 +8,7 @@ describe.each([
   ['snapshot save base', []],
   ['suspend', []],
   ['resume', ['suspend']],
-])('%s with a 9p share', { timeout: 120_000 }, (line, before) => {
+])('%s with a 9p share', (line, before) => {
   async function begin() {
     const cli = await labWith9p();
     for (const each of before) await succeed(cli, each);

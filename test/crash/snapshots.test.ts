@@ -17,7 +17,7 @@ test('a killed restore never lets different moments run together', async () => {
     expect(contents(cli), point).toEqual(restored);
   }
   expect(reasons).toContain('snapshot_restore_unfinished');
-}, 120_000);
+});
 
 test.each([
   ['snapshot save base', runningLab, 'saved'],

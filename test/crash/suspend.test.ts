@@ -31,7 +31,7 @@ async function* killedAfter(before: string[], command: string, stride = 7) {
   yield* killedClis(await labAfter(...before), command, { stride, minPoints: 15 });
 }
 
-describe('after a kill at any point', { timeout: 180_000 }, () => {
+describe('after a kill at any point', () => {
   it.each([
     ['suspend', [], bothKept],
     ['resume', ['suspend'], bothKept],

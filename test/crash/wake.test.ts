@@ -68,7 +68,7 @@ const loads = [
   ['suspend', 'resume'],
 ];
 
-describe('reseeding', { timeout: 180_000 }, () => {
+describe('reseeding', () => {
   it.each([...loads, ['suspend', 'start'], ['suspend', 'up']])(
     'after %s, %s sends each guest its own seed in one login, and stores none',
     async (save, load) => {
@@ -126,7 +126,7 @@ describe('reseeding', { timeout: 180_000 }, () => {
   });
 });
 
-describe('--keep-clock', { timeout: 180_000 }, () => {
+describe('--keep-clock', () => {
   it.each(loads)('after %s, no later command sets the clock that %s kept', async (save, load) => {
     const { cli, run, guests, log } = await labAfter([save], twoNodes);
     guests.clockAheadSeconds = -600;

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 
@@ -39,7 +39,8 @@ export function installFakeQemu(folder: string): FakeQemu {
   return {
     folder,
     tell: (control) => {
-      writeFileSync(join(folder, 'control.json'), JSON.stringify(control));
+      writeFileSync(join(folder, 'control.new'), JSON.stringify(control));
+      renameSync(join(folder, 'control.new'), join(folder, 'control.json'));
     },
     journal: () =>
       readFileSync(journalFile, 'utf8')

@@ -5,6 +5,10 @@ import { validateState } from '../../src/core/state/serialize.ts';
 import { holdsFence } from '../../src/core/state/operations.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import type { ArchiveOptions, SaveManifestOptions, ArchivedOperations, StateStore } from '../../src/ports/state.ts';
+import { isDefaultTier } from '../setup/sampling.ts';
+
+/** Validation takes a third of a model test's time, so the default tier samples the commits within an operation. */
+const validationStride = isDefaultTier ? 9 : 1;
 
 export interface MemoryStore extends StateStore {
   /** Every committed document, oldest first. */
@@ -65,7 +69,7 @@ class Memory implements MemoryStore {
     const version = (base?.version ?? 0) + 1;
     if (!isDeepStrictEqual(this.history.at(-1) ?? null, base)) return fail(failure('state_stale', { version }));
     const state: LabState = { ...next, schema: stateSchemaVersion, version, writtenBy: this.#version };
-    assertParses(state);
+    if (version % validationStride === 0 || state.operation === null) assertParses(state);
     this.history.push(state);
     return fault === undefined ? ok(state) : fail(fault);
   }

@@ -192,9 +192,13 @@ function modelNodeFiles(host: ModelHost): NodeFiles {
   };
 }
 
+const emptyBlock = Buffer.alloc(4096);
+
 /** Strips the zero padding of a volume, because tests copy a lab thousands of times. */
 function stripPadding(bytes: Uint8Array): string {
   let end = bytes.length;
+  while (end >= emptyBlock.length && emptyBlock.equals(bytes.subarray(end - emptyBlock.length, end)))
+    end -= emptyBlock.length;
   while (end > 0 && bytes[end - 1] === 0) end -= 1;
   return Buffer.from(bytes.subarray(0, end)).toString('latin1');
 }

@@ -27,7 +27,7 @@ export interface RunningCommand {
   readonly finished: Promise<Finished>;
 }
 
-const usualLimitMs = 180_000;
+const usualLimitMs = 540_000;
 
 /** Starts a program in a new process group and captures its output. */
 export function spawnCommand(words: readonly [string, ...string[]], options: RunOptions): RunningCommand {

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, expect, onTestFailed, onTestFinished, test } from 'vitest';
-import { isFull, seed } from '../setup/sampling.ts';
-import { sampleRows } from '../setup/tiers.ts';
+import { seed } from '../setup/sampling.ts';
+import { byTier, sampleRows } from '../setup/tiers.ts';
 import { applyEdit, editNames, impossibleEdits, initialManifest, inventoryOf, type Pick } from './edits.ts';
 import { followPlan, lab } from './follow-plan.ts';
 import { openRig } from './run-sequence.ts';
@@ -14,7 +14,7 @@ const rig = await openRig();
 afterAll(rig.close);
 
 const rounds = 10;
-const seeds = Array.from({ length: isFull ? 40 : 2 }, (_, index) => seed + index);
+const seeds = Array.from({ length: byTier({ default: 0, release: 2, full: 40 }) }, (_, index) => seed + index);
 
 async function createLab() {
   const world = new World(rig);

@@ -29,4 +29,4 @@ test('a rebuild equals a fresh build, and touches neither other nodes nor kept d
     '# cache skipped',
     '# cache hit',
   ]);
-}, 120_000);
+});

@@ -4,7 +4,7 @@ import { openCompatLab } from '../../compat/released.ts';
 const { run, close } = await openCompatLab();
 afterAll(close);
 
-test('up and recreate print the commands for accessing the nodes', { timeout: 120_000 }, async () => {
+test('up and recreate print the commands for accessing the nodes', async () => {
   for (const args of [['up'], ['recreate', 'db', '--yes']]) {
     const { exit, stdout } = await run(...args);
     expect(exit).toBe(0);

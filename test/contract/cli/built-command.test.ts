@@ -22,7 +22,7 @@ beforeAll(() => {
     join(directory, 'paddock.yml'),
     'all: { hosts: { 10.10.10.10: { nodename: meta, vm_image: local-mini } } }\n',
   );
-}, 60_000);
+});
 
 describe('the built command', () => {
   it('consists of a small launcher, the program, its code cache and lazy chunks', () => {

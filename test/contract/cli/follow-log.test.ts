@@ -34,7 +34,7 @@ beforeAll(async () => {
   const log = join(home, labPaths.serialLog(state.nodes['meta']!.folder));
   mkdirSync(join(log, '..'), { recursive: true });
   writeFileSync(log, 'first\nsecond \u009b31mred\n');
-}, 60_000);
+});
 
 afterAll(() => {
   rmSync(home, { recursive: true, force: true });

@@ -7,7 +7,7 @@ import { openFakeLab } from '../../crash/fake-lab.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { fullTest, releaseTest } from '../../setup/tiers.ts';
 
 const script = join(checkout, 'dist', 'paddock-inventory.cjs');
 const manifest = `all:
@@ -75,7 +75,7 @@ function replaceUntilTestEnds(file, text) {
 
 const nodes = ['10.10.10.10', 'web'];
 
-test('without a lab, the hosts are unreachable and nothing is written', async () => {
+releaseTest('without a lab, the hosts are unreachable and nothing is written', async () => {
   mkdirSync(user.HOME);
   expect(await list(original)).toEqual({ hosts: nodes, reachable: [], blocksOthers: false, stderr: '' });
   expect(await list(original, { PADDOCK_LAB: 'new' })).toMatchObject({ hosts: nodes, reachable: [], stderr: '' });
@@ -101,7 +101,7 @@ describe('with a lab', () => {
     await expectUnreachable(original, ['web']);
   });
 
-  test('ssh gets the paths of the lab as text', async () => {
+  releaseTest('ssh gets the paths of the lab as text', async () => {
     // With -G, OpenSSH prints its effective configuration and does not connect.
     const ssh = join(lab.folder, 'print-ssh');
     writeFileSync(ssh, '#!/bin/sh\nexec ssh -G "$@"\n', { mode: 0o755 });

@@ -9,7 +9,7 @@ import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts, serverAddress } from '../../lab/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { fullTest, releaseTest } from '../../setup/tiers.ts';
 
 let hosts: RemoteHosts;
 const { check, json, shell, inTerminal } = remoteCli(() => hosts);
@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => hosts.close());
 
-test('a missing or old Node.js gets its remedy, and nothing is installed', async () => {
+releaseTest('a missing or old Node.js gets its remedy, and nothing is installed', async () => {
   hosts.onServer('mv .local/bin/node real-node');
   const missing = await json('status --remote server', { exit: 3 });
   expect(missing).toMatchObject({ reason: 'remote_node_unusable', message: expect.stringContaining('no Node.js') });
@@ -89,7 +89,7 @@ fullTest('image import uploads a sparse file, and errors name the local path', a
   expect(await json('image import absent.raw --remote server', { exit: 2 })).toMatchObject({ reason: 'path_unusable' });
 });
 
-test('an operation that stalls on the server fails', async () => {
+releaseTest('an operation that stalls on the server fails', async () => {
   const preload = join(hosts.folder, 'stall.cjs');
   copyFileSync(join(checkout, 'test/fakes/stall.cjs'), preload);
   hosts.onServer(
@@ -102,7 +102,7 @@ test('an operation that stalls on the server fails', async () => {
   });
 });
 
-test('a shortage names the server as the host', async () => {
+releaseTest('a shortage names the server as the host', async () => {
   const huge = oneNode.replace('256MiB', '8TiB');
   expect((await check('up -f - --lab huge --remote server', { stdin: huge, exit: 6 })).stderr).toContain(
     'those of server',
@@ -110,7 +110,7 @@ test('a shortage names the server as the host', async () => {
   await check('forget huge');
 });
 
-test('a share must name a directory on the server', async () => {
+releaseTest('a share must name a directory on the server', async () => {
   const withShare = (host) =>
     oneNode.replace('vm_disks: []', `vm_disks: [], vm_shares: [{ host: "${host}", guest: /src }]`);
   for (const command of ['validate', 'plan']) {
@@ -140,7 +140,7 @@ test('a changed host key and a refused login have their own reasons', async () =
   await check('status --remote server');
 });
 
-test('the login uses the agent and asks on the terminal, where Ctrl-C ends it', async () => {
+releaseTest('the login uses the agent and asks on the terminal, where Ctrl-C ends it', async () => {
   const block = `Host new\n  HostName ${serverAddress}\n  HostKeyAlias new\n  StrictHostKeyChecking ask\n  IdentityFile none\n`;
   const config = join(hosts.homes.client, '.ssh/config');
   hosts.write(config, block + readFileSync(config, 'utf8'));
@@ -207,13 +207,16 @@ test('two projects of the same name never share a lab on the server', async () =
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
 });
 
-test('a signal to the process group of the command that logged in spares the connection through a jump host', async () => {
-  hosts.cut('client');
-  await shell('setsid -w sh -c "paddock status; kill -TERM 0"');
-  const check =
-    'for socket in /tmp/paddock-*/paddock/servers/*; do ssh -S $socket -o ProxyCommand=false inner echo open; done';
-  expect((await shell(check)).stdout).toContain('open');
-});
+releaseTest(
+  'a signal to the process group of the command that logged in spares the connection through a jump host',
+  async () => {
+    hosts.cut('client');
+    await shell('setsid -w sh -c "paddock status; kill -TERM 0"');
+    const check =
+      'for socket in /tmp/paddock-*/paddock/servers/*; do ssh -S $socket -o ProxyCommand=false inner echo open; done';
+    expect((await shell(check)).stdout).toContain('open');
+  },
+);
 
 test('a damaged record stops every command', async () => {
   const record = join(hosts.homes.client, '.paddock-labs/my-project/remote.json');

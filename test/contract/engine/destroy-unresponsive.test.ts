@@ -44,7 +44,7 @@ const vmNames = (): readonly string[] => it.lab.vms().map(({ name }) => name);
 
 beforeAll(async () => {
   it = await openFakeLab(manifest);
-}, 120_000);
+});
 
 afterAll(async () => {
   await it.close();
@@ -62,7 +62,7 @@ function unresponsiveNode() {
     files = existingFiles();
     expect(files.length).toBeGreaterThan(4);
     it.fake.tell(mute);
-  }, 120_000);
+  });
 
   const expectNothingDeleted = (): void => {
     expect(existingFiles()).toEqual(files);

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import type { LabState } from '../../../src/core/state/model.ts';
+import { byTier } from '../../setup/tiers.ts';
 import { createManifestModel, editedTexts, renderManifestModel } from './arbitrary-edits.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
-import { isFull } from '../../setup/sampling.ts';
 
 /** Commands that must not delete nodes. A full recreate is destructive, but refuses to run if a node is missing. */
 const lines = [
@@ -65,7 +65,7 @@ function survivors({ host, state: document }: ModelCli): Standing {
 }
 
 test('non-destructive commands delete nothing after any sequence of edits', async () => {
-  const numRuns = isFull ? 1000 : 100;
+  const numRuns = byTier({ default: 25, release: 100, full: 1000 });
   const exits = new Map<number, number>();
   await fc.assert(
     fc.asyncProperty(sequences, async (steps) => {
@@ -86,10 +86,10 @@ test('non-destructive commands delete nothing after any sequence of edits', asyn
   );
   // The generated sequences must cover both successes and refusals.
   for (const exit of [0, 2, 4]) expect(exits.get(exit) ?? 0, `exit ${exit}`).toBeGreaterThan(numRuns / 10);
-}, 600_000);
+});
 
 test('a node missing from the manifest blocks up and a full recreate before any VM stops', async () => {
-  const numRuns = isFull ? 100 : 30;
+  const numRuns = byTier({ default: 10, release: 30, full: 100 });
   const counted = { refused: 0 };
   await fc.assert(
     fc.asyncProperty(editedTexts(first), async (texts) => {
@@ -116,4 +116,4 @@ test('a node missing from the manifest blocks up and a full recreate before any 
     { numRuns },
   );
   expect(counted.refused).toBeGreaterThan(0.8 * numRuns);
-}, 600_000);
+});

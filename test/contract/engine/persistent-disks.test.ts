@@ -84,4 +84,4 @@ test('after any edits, default commands never delete a persistent disk or swap a
   );
   // The generated sequences must cover every outcome.
   for (const count of Object.values(counted)) expect(count).toBeGreaterThan(numRuns / 4);
-}, 300_000);
+});

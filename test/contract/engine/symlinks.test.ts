@@ -23,7 +23,7 @@ beforeAll(async () => {
   for (const command of ['up --no-wait', 'stop --force', 'destroy old --yes']) {
     expect(await run(command)).toMatchObject({ exit: 0 });
   }
-}, 120_000);
+});
 afterAll(() => fake.close());
 
 test.each(
@@ -38,7 +38,7 @@ test.each(
     ['purge', 'operations'],
     ['disk delete old /data', 'disks'],
   ]),
-)('%s deletes nothing when %s is a symlink', { timeout: 60_000 }, async (command, relative) => {
+)('%s deletes nothing when %s is a symlink', async (command, relative) => {
   const { lab } = fake;
   const path = join(lab.home, relative.replace('NODE', lab.state().nodes['meta'].folder));
   const outside = join(lab.folder, 'outside');

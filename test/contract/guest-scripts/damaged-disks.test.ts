@@ -62,7 +62,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     it.unmount();
     expect(it.reset(proofIn(found))).toBe('kept the file system now mounts');
     expect(it.formats()).toBe(1);
-  }, 60_000);
+  });
 
   it('gets the SELinux label of its path when it is reformatted', () => {
     const it = damagedExt4();
@@ -70,7 +70,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect(it.reset(proofIn(it.setUp({ blank: false })))).toBe('reset ext4');
     expect(it.setUp({ blank: false })).toEqual(['done disks ok digest']);
     expect([it.isMounted(), it.label()]).toEqual([true, `policy:${it.path}`]);
-  }, 60_000);
+  });
 
   it.each([
     ['before it wrote anything', 'echo no room; exit 1', 'begun mkfs.ext4 failed (no room)'],
@@ -146,7 +146,7 @@ const checkers: readonly (readonly [what: string, body: string, why: string])[] 
     'e2fsck ended with exit status 1 but reported: Group descriptors look bad',
   ],
   ['finds nothing', 'exit 0', 'e2fsck ended with exit status 0'],
-  ['does not end', 'echo Group descriptors look bad; exec sleep 60', 'e2fsck did not end within 1 s'],
+  ['does not end', 'echo Group descriptors look bad; exec sleep 600', 'e2fsck did not end within 1 s'],
   ['was told to end', 'echo Group descriptors look bad; exit 32', 'e2fsck did not end within 45 s'],
   ['was told to end late', 'echo Group descriptors look bad; echo e2fsck canceled.; exit 4', 'e2fsck canceled'],
   [

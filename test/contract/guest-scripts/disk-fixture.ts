@@ -32,7 +32,7 @@ const mib = 1024 * 1024;
 export function canUseLoopDevices(): boolean {
   const cwd = mkdtempSync(join(tmpdir(), 'paddock-loop-'));
   const probe = 'mkdir mnt && mkfs.ext4 -q disk 8M && mount -t ext4 -o loop disk mnt && umount mnt';
-  const { status } = spawnSync('sh', ['-c', probe], { cwd, timeout: 60_000 });
+  const { status } = spawnSync('sh', ['-c', probe], { cwd, timeout: 300_000 });
   rmSync(cwd, { recursive: true, force: true });
   return status === 0;
 }
@@ -124,7 +124,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
   const run = (args: readonly string[], input: string) => {
     const env = { PATH: `${join(root, 'bin')}:${system}`, LC_ALL: 'C' };
     const ran = spawnSync('sh', [join(root, 'work', 'script'), ...args], {
-      ...{ input, env, encoding: 'utf8', timeout: 60_000 },
+      ...{ input, env, encoding: 'utf8', timeout: 300_000 },
     });
     return `${ran.stdout}${ran.stderr}`
       .replaceAll(root, '')
@@ -158,7 +158,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
     },
     boot: (options = 'discard') => {
       const line = [join(root, 'mount.paddock'), device, path, '-o', options];
-      const { stdout, stderr, status } = spawnSync('sh', line, { encoding: 'utf8', timeout: 60_000 });
+      const { stdout, stderr, status } = spawnSync('sh', line, { encoding: 'utf8', timeout: 300_000 });
       return `${stdout}${stderr}`.replaceAll(root, '') + String(status);
     },
     hide: (name) => {

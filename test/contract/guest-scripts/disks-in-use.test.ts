@@ -104,9 +104,13 @@ describe('a data disk in use by another process', needs('root and loop devices',
     const reset = () => bench.reset(found.split(' ')[2] ?? '');
     const before = bench.digest();
     expect(whileOpen(reset)).toMatch(/^kept its disk is in use by .+ \(pid \d+\)$/u);
-    const repair = `sleep 5 9<>${bench.device} >/dev/null 2>&1 &`;
-    bench.wrap('e2fsck', `PATH=\${PATH#*:} e2fsck "$@"; ended=$?; ${repair} exit $ended`);
-    expect(reset()).toMatch(/^kept its disk is in use by sleep \(pid \d+\)$/u);
+    // The holder inherits the open disk, so it has the disk before the checker ends.
+    const pidFile = join(bench.root, 'holder');
+    const repair = `exec 9<>${bench.device}; tail -f --pid=${process.pid} /dev/null >/dev/null 2>&1 & echo $! >>${pidFile}`;
+    bench.wrap('e2fsck', `PATH=\${PATH#*:} e2fsck "$@"; ended=$?; ${repair}; exit $ended`);
+    const output = reset();
+    for (const pid of readFileSync(pidFile, 'utf8').trim().split('\n')) process.kill(Number(pid));
+    expect(output).toMatch(/^kept its disk is in use by tail \(pid \d+\)$/u);
     expect([bench.formats(), bench.digest()]).toEqual([0, before]);
   });
 });

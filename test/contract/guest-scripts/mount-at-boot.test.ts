@@ -60,7 +60,14 @@ describe('at boot a data disk', needs('root and loop devices', present), () => {
 
   it('waits for a running setup', async () => {
     const finished = join(bench.root, 'setup-finished');
-    const setup = ['sh', '-c', 'echo held; sleep 1; touch "$0"', finished];
+    // The setup ends when the mount helper has opened the lock file.
+    const isWaiting = 'ls -l /proc/[0-9]*/fd 2>/dev/null | grep -q "9 -> ${0%/*}/run-paddock.lock"';
+    const setup = [
+      'sh',
+      '-c',
+      `echo held; until ${isWaiting} || [ ! -d "\${0%/*}" ]; do sleep 0.1; done; touch "$0"`,
+      finished,
+    ];
     const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), ...setup]);
     await once(holder.stdout, 'data');
     expect(bench.boot()).toBe('0');
@@ -69,7 +76,7 @@ describe('at boot a data disk', needs('root and loop devices', present), () => {
 
   it('times out on a hung setup and can be mounted afterward', async () => {
     bench.hurry();
-    const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), 'sh', '-c', 'echo held; exec sleep 60'], {
+    const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), 'sh', '-c', 'echo held; exec sleep 1000'], {
       detached: true,
     });
     await once(holder.stdout, 'data');

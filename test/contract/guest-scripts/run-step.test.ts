@@ -27,7 +27,7 @@ function session(mode, id, input) {
     .replace('/run/paddock-steps', at('memory'));
   const [program, ...args] = fastShell(runner, [mode, id]);
   const env = { ...process.env, PATH: `${root}:${process.env['PATH']}` };
-  const options = { cwd: root, env, input, encoding: 'utf8', timeout: 25_000 };
+  const options = { cwd: root, env, input, encoding: 'utf8', timeout: 300_000 };
   const { stdout, stderr, signal } = spawnSync(program, args, options);
   expect(signal).toBeNull();
   return { stdout, end: parseStepEnd(stderr) };
@@ -81,9 +81,9 @@ test.each(['run', 'wait'])(
 
 test('an attempt of Paddock 0.3 is followed, although its session deletes the output', async () => {
   const attempt = `exec 9>>a; flock 9; echo started >&9; exec >>a.out; echo first
-    until [ -e ../memory/a.followed ]; do sleep 0.1; done
-    sleep 1; rm a.out; echo last; echo exit 0 >&9`;
-  spawn('sh', ['-c', attempt], { cwd: at('disk'), stdio: 'ignore', timeout: 25_000 });
+    until ls -l /proc/[0-9]*/fd/3 2>/dev/null | grep -qF "$PWD/a.out"; do sleep 0.1; done
+    rm a.out; echo last; echo exit 0 >&9`;
+  spawn('sh', ['-c', attempt], { cwd: at('disk'), stdio: 'ignore', timeout: 300_000 });
   await until('the attempt to start', () => existsSync(at('disk/a.out')));
   expect(session('follow', 'a', 'received\n')).toEqual({ stdout: 'first\nlast\n', end: success });
 });

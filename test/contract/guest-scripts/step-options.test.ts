@@ -54,7 +54,7 @@ async function run(definition: object, vars = {}) {
   const [, text, ...rest] = renderStepInput({ command, variables: step.env, login: step.login }, 0).split('\n');
   expect(rest).toEqual(['']);
   const home = join(cwd, 'home');
-  const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home }, encoding: 'utf8', timeout: 20_000 };
+  const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home }, encoding: 'utf8', timeout: 300_000 };
   const argv = ['-c', 'umask 022; eval "$3"', 'paddock', join(cwd, 'payload'), '\n', text];
   const { status, stdout } = spawnSync('sh', argv, options);
   return { status, stdout };

@@ -91,7 +91,7 @@ test('ansible_local installs the roles before the playbook', async () => {
   writeFileSync(join(root, 'my roles.yml'), packRole(home, join(home, 'result')));
   execFileSync('bash', ['-ec', steps[0].run], { env: environment(home), stdio: ['ignore', 'pipe', 'pipe'] });
   expect([readFileSync(join(home, 'result'), 'utf8'), differences]).toEqual(['hello\n', []]);
-}, 90_000);
+});
 
 test.each([
   ['ID=ubuntu\nID_LIKE=debian\n', ['add-apt-repository -y ppa:ansible/ansible']],

@@ -23,7 +23,7 @@ test("a play for localhost does not run on the user's computer", async () => {
   });
   expect(listing.match(/(?<=^ {6})\w+$/gmu)).toEqual(['default']);
   expect([steps, differences]).toEqual([[{ name: 'site', playbook: 'site.yml', localhost: false, become: true }], []]);
-}, 60_000);
+});
 
 test.each([
   ['config.vm.synced_folder ENV["VALUE"], "/srv/cache"', 'synced_folder /srv/cache', '--env'],

@@ -148,7 +148,7 @@ test('the script of ansible_local runs the playbook under the name of the machin
   const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' };
   execFileSync('bash', ['-ec', steps[0].run], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   expect(readFileSync(join(root, 'seen'), 'utf8')).toBe("Web_1 80 it's");
-}, 60_000);
+});
 
 test.each([
   ['apt-get -y install nginx; apt-get update', ['package-lists']],

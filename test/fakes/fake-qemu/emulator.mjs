@@ -94,7 +94,7 @@ async function runVm(argv) {
   await forwardPorts(vm, () => machine.answer('query-status').running);
   setInterval(() => undefined, 60_000);
   if (settings.neverListen) return;
-  await new Promise((resolve) => setTimeout(resolve, settings.launchDelayMs ?? 0));
+  while (control(vm.name).holdLaunch) await new Promise((resolve) => setTimeout(resolve, 20));
   serveConsole(vm.console, machine);
   for (const { path } of vm.links) {
     rmSync(path, { force: true });

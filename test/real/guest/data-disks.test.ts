@@ -14,6 +14,8 @@ import {
 } from '../../lab/disks/disk-contents.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { sendQmp } from '../../lab/qemu/send-qmp.ts';
+import { isFull } from '../../setup/sampling.ts';
+import { fullTest } from '../../setup/tiers.ts';
 
 /** Simulated checker behaviors for disks that are beyond repair. */
 const checkers = {
@@ -39,9 +41,8 @@ const contents: { readonly [N in Name]: Content | null } = {
 };
 /** One disk of each kind, or all disks in a full run. The loop device tests always cover all of them. */
 const few: readonly Name[] = ['lvm', 'features', 'statusless', 'ioerror', 'blank', 'damaged', 'dying', 'busy'];
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
 /** Checking this many disks takes minutes under TCG. */
-const limitMs = (isFull ? 20 : 3) * 60_000;
+const limitMs = 20 * 60_000;
 const commonDisks: readonly Name[] = ['statusless', 'ioerror', 'slow', 'blank', 'damaged', 'dying', 'hopeless', 'busy'];
 /** One VM cannot attach all the disks at once. */
 const labs: readonly (readonly [string, readonly Name[]])[] = isFull
@@ -212,7 +213,7 @@ withRealQemu(() => {
       expect(await snapshotsOf('blank')).toEqual([]);
     });
 
-    test.runIf(isFull)('a damaged disk is left unchanged when its check times out', async () => {
+    fullTest('a damaged disk is left unchanged when its check times out', async () => {
       const group = { 'qom-type': 'throttle-group', id: 'tortoise', limits: { 'bps-total': 16_384 } };
       await sendQmp(lab, [{ execute: 'object-add', arguments: group }]);
       await insertBlockNode('slow', (file) => ({ driver: 'throttle', 'throttle-group': 'tortoise', file }));

@@ -13,7 +13,7 @@ done
 kill $!
 echo "$round rounds on $(nproc) CPUs"`;
 
-const crashKernel = 'sync; echo 0 >/proc/sys/kernel/panic; (sleep 3; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &';
+const crashKernel = 'sync; echo 0 >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger';
 
 withRealQemu(() => {
   let lab: Lab;
@@ -32,7 +32,7 @@ withRealQemu(() => {
   });
 
   test('up reports a kernel panic, and the suggested commands recover the node', async () => {
-    await lab.guest('meta', crashKernel, { sudo: true });
+    lab.start(['exec', 'meta', '--', 'sudo', 'sh', '-c', crashKernel]);
     await expect.poll(() => lab.output('logs meta'), { timeout: 60_000, interval: 1000 }).toContain('end Kernel panic');
     const failed = await lab.run(['up', '--json']);
     expect(failed.exit, failed.stderr).toBe(1);

@@ -60,11 +60,10 @@ withRealQemu(() => {
   test('stop lets a stalled VM flush its writes once space is free', async () => {
     const inGuest = (script: string) => lab.guest('meta', script, { sudo: true, errexit: true });
     // Any write can pause the VM once the space is gone, so the file enters the guest's cache before that.
-    const written = await inGuest(
-      'sync; dd if=/dev/urandom of=/data/kept bs=64k count=64; md5sum /data/kept; (sleep 10; sync) >/dev/null 2>&1 &',
-    );
+    const written = await inGuest('sync; dd if=/dev/urandom of=/data/kept bs=64k count=64; md5sum /data/kept');
     expect(written).toContain('/data/kept');
     disk.leave(256 * 1024);
+    lab.start('exec meta -- sync');
     const observed = async () => JSON.stringify((await lab.runJson('status')).json['nodes']);
     await expect.poll(observed, { timeout: 60_000, interval: 500 }).toContain('"observed":"paused"');
     // Until there is free space, stopping the VM would lose its pending writes.

@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { destructionDocumentSchema } from '../../../src/core/report/schemas.ts';
@@ -63,6 +63,22 @@ withRealQemu(() => {
     expect((await lab.runJson('restart meta')).exit).toBe(0);
   });
 
+  test('the guest randomizes its addresses unless it is emulated', async () => {
+    const isEmulated = lab.state().nodes.meta.machine.accelerator === 'tcg';
+    expect(await lab.guest('meta', 'cat /proc/sys/kernel/randomize_va_space')).toBe(isEmulated ? '0\n' : '2\n');
+  });
+
+  test('a snapshot restores the memory and the disks of both nodes, which reach each other', async () => {
+    const boot = await bootIdOf('node-1');
+    await lab.check('snapshot save warm');
+    await lab.guest('node-1', 'rm -r /data/*; sync', { sudo: true });
+    await lab.check('snapshot restore warm --yes');
+    expect(await bootIdOf('node-1')).toBe(boot);
+    await expectSentinels(lab, marked);
+    await lab.guest('meta', 'ping -c 1 -W 120 node-1', { sudo: true });
+    await lab.check('snapshot delete warm --yes');
+  });
+
   test('a reviewed plan authorizes only the reviewed changes', async () => {
     const { planHash = '' } = (await lab.runJson('plan')).json;
     write(manifest.replace('nodename: node-1', 'nodename: node-1, vm_alias: [db]'));
@@ -123,5 +139,10 @@ withRealQemu(() => {
     expect(lab.state().nodes['node-1']?.uuid).not.toBe(first);
     expect((await lab.runJson('status')).json.retained).toEqual([]);
     await expectSentinels(lab, { ...marked, root: 'new' });
+  });
+
+  test('purge leaves no VM and no lab directory', async () => {
+    await lab.check('purge --yes');
+    expect([lab.vms(), existsSync(lab.home)]).toEqual([[], false]);
   });
 });

@@ -99,9 +99,7 @@ export function backendContract(kind: string, make: () => BackendFixture): void 
       const identity = target.process;
       if (identity === null) throw new Error('no identity');
       process.kill(identity.pid, 'SIGKILL');
-      await expect
-        .poll(async () => (await bench.hypervisor.observe(target)).kind, { timeout: 10_000 })
-        .toBe('not_running');
+      await expect.poll(async () => (await bench.hypervisor.observe(target)).kind).toBe('not_running');
       const self = bench.host.processes.self();
       const reused = { ...target, process: { ...identity, pid: self.pid } };
       expect(await bench.hypervisor.observe(reused)).toMatchObject({ kind: 'not_running', process: 'reused' });
@@ -124,9 +122,7 @@ export function backendContract(kind: string, make: () => BackendFixture): void 
       const target = await launched(bench);
       if (signal !== null) process.kill(target.process?.pid ?? 0, signal);
       else must(await bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), target));
-      await expect
-        .poll(async () => (await bench.hypervisor.observe(target)).kind, { timeout: 10_000 })
-        .toBe('not_running');
+      await expect.poll(async () => (await bench.hypervisor.observe(target)).kind).toBe('not_running');
       const logFile = join(bench.folder, 'qemu.log');
       expect(bench.hypervisor.readExitCause({ logFile, sockets: target.sockets })).toMatchObject({ kind });
     });

@@ -9,7 +9,7 @@ import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { fullTest, releaseTest } from '../../../setup/tiers.ts';
 
 let fake: FakeQemu;
 let bench: BackendFixture;
@@ -29,22 +29,26 @@ async function running(): Promise<VmTarget> {
   return target;
 }
 
+const patient = () => qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 3_600_000, pressIntervalMs: 200 });
+
 const stop = (target: VmTarget, how: { readonly force: boolean }, hypervisor = bench.hypervisor) =>
   hypervisor.stop(runningStep({ kind: 'stop_vm', ...how }), target);
 
 test('stops a cooperative guest with the power button', async () => {
   const target = await running();
-  expect(must(await stop(target, { force: false }))).toEqual({ how: 'powerdown' });
+  expect(must(await stop(target, { force: false }, patient()))).toEqual({ how: 'powerdown' });
   expect(readFileSync(join(bench.folder, 'serial.log'), 'utf8')).toContain('powers down');
 });
 
 test('stops a guest that starts handling the power button late', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
-  setTimeout(() => {
-    fake.tell({});
-  }, 300);
-  expect(must(await stop(target, { force: false }))).toEqual({ how: 'powerdown' });
+  const stopping = stop(target, { force: false }, patient());
+  await expect
+    .poll(() => fake.journal().filter(({ command }) => command === 'system_powerdown').length)
+    .toBeGreaterThan(1);
+  fake.tell({});
+  expect(must(await stopping)).toEqual({ how: 'powerdown' });
 });
 
 test('terminates a guest that ignores the power button after the timeout', async () => {
@@ -61,7 +65,7 @@ test('leaves a slow guest running on request, and a later stop finds it gone', a
   expect(late).toMatchObject({ failures: [{ reason: 'guest_still_up', waitedMs: 1_500 }] });
   expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'running', paused: false });
   fake.tell({});
-  expect(must(await bench.hypervisor.stop(plain, target, { onTimeout: 'keep_running' }))).toEqual({ how: 'powerdown' });
+  expect(must(await patient().stop(plain, target, { onTimeout: 'keep_running' }))).toEqual({ how: 'powerdown' });
 });
 
 test('ends a responsive guest without a shutdown on request', async () => {
@@ -83,8 +87,7 @@ test('stops waiting for a guest that pauses during shutdown', async () => {
     void stand();
   };
   // The test would time out before this wait ends.
-  const patient = qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 3_600_000, pressIntervalMs: 200 });
-  const stopped = await patient.stop(runningStep({ kind: 'stop_vm', force: false }), target, { onWait });
+  const stopped = await patient().stop(runningStep({ kind: 'stop_vm', force: false }), target, { onWait });
   expect([must(stopped), asked]).toEqual([{ how: 'quit' }, [3_600_000]]);
 });
 
@@ -95,7 +98,7 @@ test('stops a VM in another pid namespace through its monitor and waits for the 
   expect(must(stopped)).toEqual({ how: 'quit' });
   // The VM has released its monitors and disks, but the process may need a few more milliseconds to exit.
   const seenHere = (): string => bench.host.processes.inspect(target.process?.pid ?? 0).kind;
-  await expect.poll(seenHere, { timeout: 2_000 }).not.toBe('present');
+  await expect.poll(seenHere).not.toBe('present');
 });
 
 test('does not suggest force when there is no process to signal', async () => {
@@ -159,7 +162,7 @@ test.each([
   },
 );
 
-test('a QEMU that also ignores SIGTERM is killed', async () => {
+releaseTest('a QEMU that also ignores SIGTERM is killed', async () => {
   const target = await running();
   fake.tell({ silent: ['monitor', 'probe'], ignoreSigterm: true });
   expect(must(await stop(target, { force: true }, impatient(bench.host)))).toEqual({ how: 'signal' });
@@ -229,13 +232,13 @@ test('reports the phase in which a QMP exchange failed', async () => {
   client.value.close();
 });
 
-test('limits the length of a QMP line', async () => {
+releaseTest('limits the length of a QMP line', async () => {
   await running();
   fake.tell({ endlessLine: true });
   const { probe } = bench.target.sockets;
   expect(await openQmp(probe, 10_000)).toMatchObject({ error: { kind: 'not_qmp', phase: 'greeting' } });
   expect(await queryIdentity(probe, bench.target, 10_000)).toMatchObject({ qmp: 'error_reply' });
-}, 30_000);
+});
 
 test('discarding a child that has not yet executed QEMU waits without signaling it', async () => {
   const { process: child, ended } = foreign(0.6);

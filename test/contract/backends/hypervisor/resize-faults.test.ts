@@ -102,4 +102,4 @@ test('never resizes a disk with qemu-img while a VM may be using it', async () =
   });
   fake.tell({});
   expect(must(await grow(bench, 2 * gib, target))).toMatchObject({ virtualSizeBytes: 2 * gib });
-}, 60_000);
+});

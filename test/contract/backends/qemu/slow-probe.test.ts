@@ -1,17 +1,32 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import timers from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { probeAccelerator } from '../../../../src/backends/qemu/host/capabilities.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
-const guests = { quick: 'exit 85', slow: 'sleep 3.5; exit 85', hanging: 'exec sleep 60' };
+/** The simulated duration of each probe guest. A timeout ends at once if it is shorter, and otherwise never. */
+const durationsMs = { quick: 0, slow: 3500, hanging: Infinity };
+let running = { durationMs: 0, release: '' };
+
+function simulateTimeout(timeoutMs, value) {
+  if (timeoutMs < running.durationMs) return Promise.resolve(value);
+  writeFileSync(running.release, '');
+  return new Promise(() => undefined);
+}
+
+replaceBuiltin([timers, { setTimeout: simulateTimeout }]);
 
 /** The host uses HVF, which needs no device file. */
 function openHost() {
   const cache = temporaryDirectory('probe-');
   const emulator = join(cache, 'qemu');
+  writeFileSync(emulator, '#!/bin/sh\nuntil rm "$0.release"; do sleep 0.02; done 2>/dev/null; exit 85', {
+    mode: 0o755,
+  });
   async function probe(guest, { bootId = 'boot', build = 'build', accelerators = ['hvf'], ...more } = {}) {
-    writeFileSync(emulator, `#!/bin/sh\n${guests[guest]}`, { mode: 0o755 });
+    running = { durationMs: durationsMs[guest], release: `${emulator}.release` };
     const host = { cache, platform: 'darwin', arch: 'amd64', processes: { self: () => ({ bootId }) } };
     const features = { emulator, build, accelerators, machines: ['pc-q35-7.2'] };
     return (await probeAccelerator({ arch: 'amd64', requested: 'auto', features, ...more }, host)).value;
@@ -22,7 +37,7 @@ function openHost() {
 const works = { accelerator: 'hvf' };
 const timedOutAfter = (seconds) => ({ accelerator: 'tcg', reason: expect.stringContaining(`within ${seconds} s`) });
 
-describe('a slow accelerator probe', { timeout: 60_000 }, () => {
+describe('a slow accelerator probe', () => {
   test('is repeated after a minute, or on request', async () => {
     const { probe, file } = openHost();
     expect(await probe('hanging')).toMatchObject(timedOutAfter(3));

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
 
-test('a carrier is set only when it may differ, and until the VM has confirmed it', { timeout: 300_000 }, async () => {
+test('a carrier is set only when it may differ, and until the VM has confirmed it', async () => {
   const { lab, fake, env, close } = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'));
   onTestFinished(close);
   const tell = (control: object) => fake.tell({ banner: 'SSH-2.0-fake', kvm: 'refuses', ...control });

@@ -5,7 +5,7 @@ import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
 import { isFull } from '../../../setup/sampling.ts';
 
-test('a lab has one working switch from its first node to its last', { timeout: 300_000 }, async () => {
+test('a lab has one working switch from its first node to its last', async () => {
   const { lab, env, close } = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'));
   onTestFinished(close);
   const run = async (...args: string[]) => {

@@ -25,16 +25,16 @@ beforeAll(async () => {
   it = await openFakeLab(manifest);
   const up = await it.lab.run(['up'], it);
   expect(up.exit, up.stderr).toBe(0);
-}, 60_000);
+});
 
 afterAll(() => it.close());
 
 beforeEach(async () => {
   it.fake.tell(usual);
   await it.lab.run(['stop'], it);
-  // Long enough for another command to find the lab locked.
-  it.fake.tell({ ...usual, launchDelayMs: 1200 });
-}, 60_000);
+  // The next start holds the lock until `waiter` has found the lab locked.
+  it.fake.tell({ ...usual, holdLaunch: true });
+});
 
 const ownerOf = () => it.lab.state().fence.owner;
 
@@ -49,7 +49,8 @@ async function holder(env: NodeJS.ProcessEnv = {}): Promise<RunningCommand> {
 async function waiter(holding: RunningCommand, env: NodeJS.ProcessEnv = {}): Promise<RunningCommand> {
   const command = it.lab.start(['stop', '--json'], { env: { ...it.env, ...env } });
   const phrase = `waiting for start (pid ${holding.child.pid})`;
-  await until('stop to wait for start', () => command.stderr().includes(phrase), 10_000);
+  await until('stop to wait for start', () => command.stderr().includes(phrase));
+  it.fake.tell(usual);
   return command;
 }
 

@@ -8,11 +8,6 @@ import { parseState } from '../../../lab/parse-state.ts';
 
 const start = useLockHolders();
 
-async function until(holds: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 500 && !holds(); tries += 1) await new Promise((resolve) => setTimeout(resolve, 20));
-  if (!holds()) throw new Error('timed out waiting for the condition');
-}
-
 function newest(home: string): LabState {
   const file = readdirSync(join(home, 'state')).sort().at(-1) ?? '';
   return parseState(readFileSync(join(home, 'state', file), 'utf8'));
@@ -35,12 +30,12 @@ describe('the lab lock across processes', () => {
   it('passes to a waiter when its holder is killed, without waiting for the stale queue slot to expire', async () => {
     const home = temporaryHome();
     const owner = start(home, 'keep');
-    await until(() => owner.output().includes('owner 1'));
+    await expect.poll(owner.output).toContain('owner 1');
     const waiter = start(home, 'release');
-    await until(() => waiter.output().includes(`waiting for keep (pid ${owner.child.pid})`));
+    await expect.poll(waiter.output).toContain(`waiting for keep (pid ${owner.child.pid})`);
     expect(waiter.output()).not.toContain('owner');
     owner.child.kill('SIGKILL');
-    await until(() => waiter.output().includes('owner 2'));
+    await expect.poll(waiter.output).toContain('owner 2');
     expect(backoffMs(waiter)).toBeLessThan(1000);
     expect(await waiter.exited).toBe(0);
   });
@@ -48,10 +43,10 @@ describe('the lab lock across processes', () => {
   it('stays with a suspended holder', async () => {
     const home = temporaryHome();
     const owner = start(home, 'keep');
-    await until(() => owner.output().includes('owner 1'));
+    await expect.poll(owner.output).toContain('owner 1');
     owner.child.kill('SIGSTOP');
     const waiter = start(home, 'release');
-    await until(() => waiter.output().includes('waiting for'));
+    await expect.poll(waiter.output).toContain('waiting for');
     await new Promise((resolve) => setTimeout(resolve, 3000));
     expect(waiter.output()).not.toContain('owner 2');
     expect(newest(home).fence.epoch).toBe(1);

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMirror } from '../../../fakes/image-mirror.ts';
 import { startProxy } from '../../../fakes/proxies.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { hex, openFixture, useSecureMirror } from './fixture.ts';
 
 const status =
@@ -12,8 +13,7 @@ const status =
     response.writeHead(code, headers).end();
 const body = (content) => (_, response) => response.end(content);
 const pullArgs = ['image', 'pull', 'u24', '--arch', 'amd64'];
-const untilStalled = (f) =>
-  expect.poll(() => f.partials().map((file) => statSync(file).size), { timeout: 60_000 }).toEqual([1000]);
+const untilStalled = (f) => expect.poll(() => f.partials().map((file) => statSync(file).size)).toEqual([1000]);
 
 /** Leaves a partial download of 1000 bytes. */
 async function interrupt(f) {
@@ -72,7 +72,7 @@ describe('resuming', () => {
     expect(f.partials()).toEqual([]);
   });
 
-  it('continues after stalls and a dropped connection', async () => {
+  releaseTest('continues after stalls and a dropped connection', async () => {
     const f = await openFixture({ stallTimeoutMs: 1500 });
     f.mirror.script(
       f.path,
@@ -178,27 +178,29 @@ describe('the host', () => {
     expect(f.ranges()).toHaveLength(1);
   });
 
-  it('reports a disk that fills up during the download, and resumes later', { tags: ['optional'] }, async ({
-    skip,
-  }) => {
-    skip(spawnSync('unshare', ['-rm', 'true']).status !== 0, 'needs a mount namespace');
-    const f = await openFixture();
-    mkdirSync(f.cache);
-    let finish;
-    f.mirror.script(f.path, (request, response) => {
-      f.stall(request, response);
-      finish = () => response.end(f.bytes.subarray(1000));
-    });
-    const script = `mount -t tmpfs -o size=70m none cache || exit
+  releaseTest(
+    'reports a disk that fills up during the download, and resumes later',
+    { tags: ['optional'] },
+    async ({ skip }) => {
+      skip(spawnSync('unshare', ['-rm', 'true']).status !== 0, 'needs a mount namespace');
+      const f = await openFixture();
+      mkdirSync(f.cache);
+      let finish;
+      f.mirror.script(f.path, (request, response) => {
+        f.stall(request, response);
+        finish = () => response.end(f.bytes.subarray(1000));
+      });
+      const script = `mount -t tmpfs -o size=70m none cache || exit
       "$@" --json >first.json &
       while kill -0 $! && ! test -s cache/images/.partial-*; do sleep 0.1; done
       head -c 71M /dev/zero >cache/filler; echo full; wait; rm cache/filler; "$@"`;
-    const child = f.run(pullArgs, { under: ['unshare', '-rm', 'sh', '-c', script, 'sh'] });
-    child.stdout.once('data', () => finish());
-    expect((await child).exitCode).toBe(0);
-    expect(readFileSync(join(f.folder, 'first.json'), 'utf8')).toContain('"disk_full"');
-    expect(f.ranges()).toEqual([undefined, expect.stringMatching(/^bytes=\d{4,}-$/)]);
-  });
+      const child = f.run(pullArgs, { under: ['unshare', '-rm', 'sh', '-c', script, 'sh'] });
+      child.stdout.once('data', () => finish());
+      expect((await child).exitCode).toBe(0);
+      expect(readFileSync(join(f.folder, 'first.json'), 'utf8')).toContain('"disk_full"');
+      expect(f.ranges()).toEqual([undefined, expect.stringMatching(/^bytes=\d{4,}-$/)]);
+    },
+  );
 });
 
 describe('mirrors and proxies', () => {
@@ -210,7 +212,7 @@ describe('mirrors and proxies', () => {
     return { secure, tunnels: proxy.requests };
   }
 
-  it('tunnels through the proxy, and lets only the image be redirected to HTTP', async () => {
+  releaseTest('tunnels through the proxy, and lets only the image be redirected to HTTP', async () => {
     const f = await openFixture();
     const { secure, tunnels } = await behindProxy(f);
     for (const path of secure.files.keys()) secure.script(path, status(302, { location: f.mirror.url + path }));

@@ -269,7 +269,7 @@ describe('the image store', needs('qemu-img', present), () => {
   });
 
   it('registers nothing when a build is aborted', async () => {
-    recipe('qemu-img create -q -f qcow2 "$1" 8M; echo ready; sleep 30');
+    recipe('qemu-img create -q -f qcow2 "$1" 8M; echo ready; sleep 600');
     const stop = new AbortController();
     const built = await store.build('tiny', {
       onLine: () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { firstRows, fullTest, releaseTest } from '../../../setup/tiers.ts';
 import { writeProject } from '../../../lab/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
@@ -61,13 +61,15 @@ beforeEach(() => {
   for (const name of ['project', 'tmp']) mkdirSync(join(root, name));
 });
 
-describe.each([
-  ['host', /^a red dba 127.0.0.1 2200 login\nb red dba 127.0.0.1 2201 login\nbuilder red\nlocalhost red\n$/u],
-  [
-    'control',
-    /^a red dba 10.10.10.10 22 paddock_control\nb red dba 10.10.10.11 22 paddock_control\nbuilder red\nlocalhost red\n$/u,
-  ],
-])('with run_on: %s', (runOn, reached) => {
+describe.each(
+  firstRows(1, [
+    ['host', /^a red dba 127.0.0.1 2200 login\nb red dba 127.0.0.1 2201 login\nbuilder red\nlocalhost red\n$/u],
+    [
+      'control',
+      /^a red dba 10.10.10.10 22 paddock_control\nb red dba 10.10.10.11 22 paddock_control\nbuilder red\nlocalhost red\n$/u,
+    ],
+  ]),
+)('with run_on: %s', (runOn, reached) => {
   test('an inventory adds groups and variables, but neither routes nor hosts', async () => {
     write('my hosts.ini', inventory);
     const tasks = ['a', 'b', 'short', 'long', 'builder', 'localhost'].map((name) => ({
@@ -138,7 +140,7 @@ describe.each([
     300_000,
   );
 
-  test('extra_vars have the types that Ansible gives them, and leave no file', async () => {
+  releaseTest('extra_vars have the types that Ansible gives them, and leave no file', async () => {
     write('vars.yml', 'shared: from-file');
     const content = '{{ [merged, flag, nested, text, block, jinja, literal, shared] | to_json }}';
     const tasks = [{ copy: { content, dest: join(root, 'result') }, delegate_to: 'localhost' }];
@@ -154,13 +156,13 @@ describe.each([
 
   const localPlay = () => ({ hosts: 'localhost', tasks: [{ raw: `echo local >>${root}/result` }] });
 
-  test('the step installs its roles first, and can skip the plays for localhost', async () => {
+  releaseTest('the step installs its roles first, and can skip the plays for localhost', async () => {
     write('my roles.yml', packRole(root, join(root, 'result')));
     const options = `localhost: false\n        galaxy: install -r 'my roles.yml' -p roles`;
     const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'a', roles: ['greeter'] });
     expect(status, output).toBe(0);
     expect(result()).toBe('hello\n');
-  }, 90_000);
+  });
 
   for (const localhost of [true, false])
     fullTest(

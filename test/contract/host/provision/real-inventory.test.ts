@@ -99,7 +99,7 @@ describe.each(
       ...refused.map((name) => `refused ${name}`),
       ...[`dba ${toA}`, `dba ${toB}`, 'git outside.invalid 22', `dba ${toB}`],
     ]);
-  }, 180_000);
+  });
 
   fullTest("a play sees the file and the ports of the project's inventory", async () => {
     const text =

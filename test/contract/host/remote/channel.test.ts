@@ -1,7 +1,5 @@
-import { once } from 'node:events';
 import { PassThrough, Transform } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { openChannel } from '../../../../src/host/remote/channel.ts';
 
 const functions = {
@@ -55,8 +53,9 @@ test.each([
 });
 
 test('silence closes the channel, unless the peer sends a heartbeat', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] });
   const [silent, beating] = [connect({ silenceLimitMs: 400 }), connect({ silenceLimitMs: 400, heartbeatMs: 20 })];
-  await once(silent.server.closed, 'abort');
-  await sleep(400);
+  await vi.advanceTimersByTimeAsync(2000);
+  expect(silent.server.closed.aborted).toBe(true);
   expect(await beating.client.call('echo', 1)).toEqual({ answer: 1 });
 });

@@ -35,7 +35,7 @@ function program(name: string, body: string): void {
 function run(script: string, changes: Partial<ScriptRequest> = {}): Promise<Result<ScriptResult>> {
   bench.script(script);
   const signal = new AbortController().signal;
-  const request = { script: 'report', arguments: [], timeoutMs: 20_000, signal, ...changes } as const;
+  const request = { script: 'report', arguments: [], timeoutMs: 120_000, signal, ...changes } as const;
   return runGuestScript(bench.world, fixtureTarget, request);
 }
 
@@ -86,16 +86,18 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
   });
 
   it('is killed on timeout', async () => {
-    expect(await run('sleep 60\n', { timeoutMs: 1000 })).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
+    expect(await run('sleep 600\n', { timeoutMs: 1000 })).toMatchObject({
+      failures: [{ reason: 'guest_script_late' }],
+    });
   });
 
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
     program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
-    const late = await run(`sh -c '(sleep 10; touch ${directory}/ran) & sleep 10; touch ${directory}/ran'\n`, {
+    const late = await run(`sh -c '(sleep 600; touch ${directory}/ran) & sleep 600; touch ${directory}/ran'\n`, {
       timeoutMs: 1000,
     });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
-    // The next script waits for the lock, which a surviving child would hold until it has created the file.
+    // The next script waits for the lock, which a surviving child would still hold.
     program('timeout', 'shift 3; exec "$@"');
     expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
     expect(readdirSync(directory)).not.toContain('ran');
@@ -115,14 +117,15 @@ except subprocess.TimeoutExpired:
     child.wait()
     sys.exit(124)' "$@"`,
     );
-    const late = await run(`sleep 4; touch ${directory}/ran\n`, { timeoutMs: 1000 });
+    const late = await run(`sleep 600; touch ${directory}/ran\n`, { timeoutMs: 1000 });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
+    expect(await run('exit 0\n')).toMatchObject({ value: { exitStatus: 0 } });
     expect(readdirSync(directory)).not.toContain('ran');
   });
 
   it('has an unknown outcome when the connection breaks', async () => {
-    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | head -n 2; exit 255');
-    expect(await run('sleep 0.2; echo done\n')).toMatchObject({
+    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | sed "/paddock: end/d"; exit 255');
+    expect(await run('echo done\n')).toMatchObject({
       failures: [{ reason: 'guest_script_cut_off', connectionLost: true }],
     });
   });

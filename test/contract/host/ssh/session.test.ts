@@ -34,7 +34,7 @@ interface VisitOptions {
 
 function visit(script: string, options: VisitOptions = {}): Promise<Result<ReadyGuest>> {
   bench.script(script);
-  const { timeoutMs = 20_000, signal = new AbortController().signal, scriptTimeoutMs = 20_000 } = options;
+  const { timeoutMs = 120_000, signal = new AbortController().signal, scriptTimeoutMs = 120_000 } = options;
   const input = options.input ?? (() => Promise.resolve('input\n'));
   const work: OnReadyScript = { script: 'report', timeoutMs: scriptTimeoutMs, input };
   return checkAndRunScript(bench.world, fixtureTarget, { timeoutMs, signal, work });
@@ -79,26 +79,26 @@ describe('a guest session', needs('Linux and flock', linux), () => {
     ['echo "Host key verification failed." >&2; exit 255', 'guest_identity', /./u],
     ['exit 1', 'guest_not_ready', /no instance id yet/u],
     ['exit 0', 'guest_not_ready', /no instance id yet/u],
-    ['sleep 60', 'guest_not_ready', /did not finish in time/u],
+    ['sleep 600', 'guest_not_ready', /did not finish in time/u],
   ])('reports a failed login (%s) as a failed inspection', async (ssh, reason, phrase) => {
     bench.program('ssh', ssh);
-    const visited = await visit('exit 0\n', { timeoutMs: 1000 });
+    const visited = await visit('exit 0\n', ssh.startsWith('sleep') ? { timeoutMs: 100 } : {});
     expect(visited).toMatchObject({ ok: false, failures: [{ reason }] });
     expect(JSON.stringify(visited)).toMatch(phrase);
   });
 
   it.each([
-    ['waits longer for a login that the server has accepted', 'touch "$socket"', true],
-    ['gives up a login that the server has not accepted', ':', false],
+    ['waits longer for a login that the server has accepted', 'touch "$socket"; sleep 2', true],
+    ['gives up a login that the server has not accepted', 'exec sleep 600', false],
   ])('%s', async (_, accept, ok) => {
     bench.program(
       'ssh',
       `for word; do case $word in -O) exit ;; ControlPath=\\"*) eval "socket=\${word#*=}" ;; esac; done
-${accept}; sleep 2; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
+${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
     );
     const world = { ...bench.world, socketPrefix: () => join(bench.folder, 'vm') };
     const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
-    const options = { timeoutMs: 1000, graceMs: 20_000, signal: new AbortController().signal, work };
+    const options = { timeoutMs: 1000, graceMs: 120_000, signal: new AbortController().signal, work };
     expect(await checkAndRunScript(world, fixtureTarget, options)).toMatchObject({ ok });
   });
 
@@ -113,7 +113,7 @@ ${accept}; sleep 2; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
   });
 
   it('uses the script timeout even if the inspection timeout is shorter', async () => {
-    expect(await visit('sleep 60\n', { timeoutMs: 10_000, scriptTimeoutMs: 1000 })).toMatchObject({
+    expect(await visit('sleep 600\n', { timeoutMs: 120_000, scriptTimeoutMs: 1000 })).toMatchObject({
       ok: true,
       value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },
     });
@@ -136,7 +136,7 @@ ${accept}; sleep 2; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
   });
 
   it('can be aborted before or during the script', async () => {
-    bench.program('ssh', `printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'; exec sleep 60`);
+    bench.program('ssh', `printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'; exec sleep 600`);
     const stop = new AbortController();
     const input = () => {
       setTimeout(() => {

@@ -1,6 +1,5 @@
 import { appendFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createLogFiles } from '../../../../src/host/state/logs.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -56,11 +55,11 @@ describe('follow', () => {
   });
 
   it('joins a character split across writes and ends when the file is deleted', async () => {
-    writeFileSync(path, '');
+    writeFileSync(path, 'begun\n');
     const chunks = logs.follow(path, { lines: 1, signal: new AbortController().signal })[Symbol.asyncIterator]();
+    expect((await chunks.next()).value).toBe('begun\n');
     const next = chunks.next();
     const [first, second] = [Buffer.from('gr\u00fc').subarray(0, 3), Buffer.from('\u00fc').subarray(1)];
-    await sleep(300);
     appendFileSync(path, first);
     expect((await next).value).toBe('gr');
     appendFileSync(path, second);

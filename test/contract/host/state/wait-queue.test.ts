@@ -45,10 +45,7 @@ describe('the wait queue', () => {
     const slot = await queue(home).tryEnter(4);
     expect(slot?.compromised()).toBe(false);
     rmdirSync(join(home, 'waiting/4.lock'));
-    for (let tries = 0; tries < 100 && slot?.compromised() === false; tries += 1) {
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-    expect(slot?.compromised()).toBe(true);
+    await expect.poll(() => slot?.compromised()).toBe(true);
     await slot?.leave();
   });
 

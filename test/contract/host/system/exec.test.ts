@@ -67,7 +67,7 @@ describe('run', () => {
     const stop = new AbortController();
     const clock = createClock();
     const waits = Array.from({ length: 20 }, () => clock.sleep(60_000, stop.signal));
-    const running = Array.from({ length: 20 }, () => sh('sleep 60', { signal: stop.signal, timeoutMs: 60_000 }));
+    const running = Array.from({ length: 20 }, () => sh('sleep 600', { signal: stop.signal, timeoutMs: 60_000 }));
     await clock.sleep(50);
     stop.abort();
     await Promise.all(waits);
@@ -84,7 +84,7 @@ describe('run', () => {
 
   it('stops on an abort, before and during the run', async () => {
     const controller = new AbortController();
-    const running = sh('sleep 30', { signal: controller.signal });
+    const running = sh('sleep 600', { signal: controller.signal });
     setTimeout(() => {
       controller.abort();
     }, 100);

@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createSocket } from 'node:dgram';
-import { closeSync, fstatSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ afterEach(() => {
 });
 
 async function until<T>(look: () => T, holds: (value: T) => boolean): Promise<T> {
-  for (let tries = 0; tries < 200; tries += 1) {
+  for (let tries = 0; tries < 6000; tries += 1) {
     const value = look();
     if (holds(value)) return value;
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -83,13 +83,16 @@ describe.each([
 
     it('detects an unreaped zombie', async () => {
       // The shell is stopped before it can reap its child.
-      const pid = await start('sh', ['-c', 'sleep "2.97" & echo; kill -STOP $$; wait']);
+      const seconds = `1000.${process.pid}`;
+      const pid = await start('sh', ['-c', `sleep "${seconds}" & kill -STOP $$; wait`]);
       const processes = createProcesses();
       const [child] = await until(
-        () => processes.findByArguments(['sleep', '2.97']),
+        () => processes.findByArguments(['sleep', seconds]),
         (found) => found.length === 1,
       );
       expect(pid).not.toBe(child?.identity.pid);
+      await expect.poll(() => readFileSync(`/proc/${pid}/stat`, 'utf8')).toContain(') T ');
+      process.kill(child.identity.pid);
       const seen = await until(
         () => processes.inspect(child?.identity.pid ?? 0),
         (each) => each.kind !== 'present',

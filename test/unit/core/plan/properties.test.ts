@@ -6,10 +6,10 @@ import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
 import type { Plan } from '../../../../src/core/plan/model.ts';
 import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
 import type { LabState } from '../../../../src/core/state/model.ts';
+import { byTier } from '../../../setup/tiers.ts';
 import { arbitraryDocument, arbitraryLab } from './arbitrary-lab.ts';
 import { Interrupted, ModelHost } from './model-host.ts';
 import { converged, planOf, buildNode } from './model-lab.ts';
-import { isFull } from '../../../setup/sampling.ts';
 
 const labAndDocument = fc
   .tuple(arbitraryLab, arbitraryLab)
@@ -26,7 +26,7 @@ function stepsOf(grant: Authorized<Grant>, state: LabState): readonly string[] {
 
 const mildOutcomes = new Set(['unchanged', 'resize', 'recreate']);
 
-const numRuns = isFull ? 200 : 50;
+const numRuns = byTier({ default: 20, release: 50, full: 200 });
 
 describe('planning and authorization', () => {
   test('never grant anything for a node that is absent from the manifest', () => {

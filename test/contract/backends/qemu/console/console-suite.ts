@@ -58,7 +58,7 @@ export function consoleContract(kind: string, make: () => BackendFixture): void 
     test('a second client is told that the console is in use', async () => {
       const first = terminal();
       const attached = attach(first);
-      await expect.poll(async () => (await attach(terminal())).ok, { timeout: 5_000 }).toBe(false);
+      await expect.poll(async () => (await attach(terminal())).ok).toBe(false);
       expect(await attach(terminal())).toMatchObject({ failures: [{ reason: 'console_busy' }] });
       first.input.write('\u001d');
       await attached;
@@ -72,8 +72,9 @@ export function consoleContract(kind: string, make: () => BackendFixture): void 
       const aborted = attach(terminal(), controller.signal);
       controller.abort();
       expect(await aborted).toEqual({ ok: true, value: 'aborted' });
-      const watching = attach(terminal());
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      const watched = terminal();
+      const watching = attach(watched);
+      await expect.poll(() => watched.input.readableFlowing).toBe(true);
       must(await bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), bench.target));
       expect(await watching).toEqual({ ok: true, value: 'vm_ended' });
       expect(await attach(terminal())).toMatchObject({ failures: [{ reason: 'vm_unreachable' }] });

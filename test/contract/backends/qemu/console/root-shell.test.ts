@@ -14,7 +14,6 @@ import { temporaryDirectory } from '../../../../fakes/temporary-directory.ts';
 const idlePort = { label: 'root-shell', filename: 'disconnected:unix:', 'frontend-open': true };
 const terminal = { kind: 'terminal', rows: 31, columns: 97, type: 'xterm' };
 const ready = '\0paddock:ready;';
-const wait = { timeout: 20_000 };
 
 /** Runs the guest's side of each session on this host, with a socket in place of the port, unless `serve` replaces it. */
 function openShell({ mode = { kind: 'script' }, chardevs = [idlePort], serve, timeoutMs, lacks } = {}) {
@@ -59,38 +58,39 @@ test('an empty script succeeds, and an oversized script is refused', async () =>
 
 test('a background process outlives a finished script', async () => {
   const shell = openShell();
-  expect(await shell.run('{ sleep 0.3; touch late; } &')).toEqual(ok(0));
-  await expect.poll(() => existsSync(join(shell.folder, 'late')), wait).toBe(true);
+  expect(await shell.run('{ until [ -e go ]; do sleep 0.1; done; touch late; } &')).toEqual(ok(0));
+  writeFileSync(join(shell.folder, 'go'), '');
+  await expect.poll(() => existsSync(join(shell.folder, 'late'))).toBe(true);
 });
 
 test('an interruption hangs up the script', async () => {
   const shell = openShell();
-  shell.input.end("trap 'touch hung-up' HUP; sleep 30 & echo started; wait");
-  await expect.poll(shell.shown, wait).toBe('started\n');
+  shell.input.end("trap 'touch hung-up' HUP; sleep 600 & echo started; wait");
+  await expect.poll(shell.shown).toBe('started\n');
   shell.abort.abort();
   expect(await shell.ended).toEqual(ok('aborted'));
-  await expect.poll(() => existsSync(join(shell.folder, 'hung-up')), wait).toBe(true);
+  await expect.poll(() => existsSync(join(shell.folder, 'hung-up'))).toBe(true);
 });
 
 test.each(['python3', 'script'])('a terminal has its size, Ctrl-C and an exit status without %s', async (lacks) => {
   const shell = openShell({ mode: terminal, lacks });
-  await expect.poll(shell.shown, wait).toMatch(/# $/u);
-  shell.input.write(`sh -c 'echo $TERM $(stty size); exec sleep 60'\r`);
-  await expect.poll(shell.shown, wait).toContain('xterm 31 97');
+  await expect.poll(shell.shown).toMatch(/# $/u);
+  shell.input.write(`sh -c 'echo $TERM $(stty size); exec sleep 600'\r`);
+  await expect.poll(shell.shown).toContain('xterm 31 97');
   shell.input.write('\u{3}');
-  await expect.poll(shell.shown, wait).toMatch(/\^C[^]*# $/u);
+  await expect.poll(shell.shown).toMatch(/\^C[^]*# $/u);
   shell.input.write('exit 9\r');
   expect(await shell.ended).toEqual(ok(9));
 });
 
 test('the escape key ends the shell', async () => {
   const shell = openShell({ mode: terminal });
-  await expect.poll(shell.shown, wait).toMatch(/# $/u);
+  await expect.poll(shell.shown).toMatch(/# $/u);
   shell.input.write("trap ': >ended' EXIT; echo $((6 * 7))done\r");
-  await expect.poll(shell.shown, wait).toContain('42done');
+  await expect.poll(shell.shown).toContain('42done');
   shell.input.write('\u{1d}');
   expect(await shell.ended).toEqual(ok('left'));
-  await expect.poll(() => existsSync(join(shell.folder, 'ended')), wait).toBe(true);
+  await expect.poll(() => existsSync(join(shell.folder, 'ended'))).toBe(true);
 });
 
 test('skips the output of an earlier session, and reads a message that arrives in pieces', async () => {

@@ -58,7 +58,7 @@ const foreignEntries: readonly (readonly [string, (path: string) => void | Promi
 ];
 
 describe.each(foreignEntries)('a %s in place of the newest version', (kind, make) => {
-  it('is reported, hides no older version, and can be superseded only by a rebuild', { timeout: 10_000 }, async () => {
+  it('is reported, hides no older version, and can be superseded only by a rebuild', async () => {
     const home = await homeWith(2);
     const store = openFileStore(home, { keep: 2 });
     await make(file(home, 3));
@@ -85,7 +85,7 @@ describe.each(foreignEntries)('a %s in place of the newest version', (kind, make
     ]);
   });
 
-  it('makes a commit stale if it appears after the read', { timeout: 10_000 }, async () => {
+  it('makes a commit stale if it appears after the read', async () => {
     const home = await homeWith(2);
     const store = openFileStore(home);
     const base = await store.read();
@@ -95,7 +95,7 @@ describe.each(foreignEntries)('a %s in place of the newest version', (kind, make
     expect(await store.commit(base.value, modelDocument())).toMatchObject({ failures: [{ reason: 'state_stale' }] });
   });
 
-  it('is also reported in place of a lab subdirectory', { timeout: 10_000 }, async () => {
+  it('is also reported in place of a lab subdirectory', async () => {
     const home = temporaryHome();
     mkdirSync(home);
     const nodes = join(home, 'nodes');

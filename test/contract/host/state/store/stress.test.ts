@@ -33,5 +33,5 @@ describe('concurrent commits', () => {
     expect(newest.fence.epoch).toBe(commits);
     expect(drafts).toEqual([]);
     expect(files).toEqual([-3, -2, -1, 0, 1].map((offset) => fileOf(commits + offset)));
-  }, 120_000);
+  });
 });
