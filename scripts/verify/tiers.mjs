@@ -20,15 +20,14 @@ export const allSuites = [
 
 /** The default tier omits these files of its suites. Each comment names the tests that cover the area there. */
 const furtherCases = [
-  // crash/every-point
-  'unit/engine/recovery/interrupted-resize',
   // sequence/plans and unit/engine/recovery/suggestions
   'unit/cli/suggestion-order',
   // compat/stored-data and unit/core/plan
   'compat/planner',
-  // contract/vagrant: blocks, command and common-labs
+  // contract/vagrant: blocks and command
   'contract/vagrant/ansible',
   'contract/vagrant/boxes',
+  'contract/vagrant/common-labs',
   'contract/vagrant/finding-levels',
   'contract/vagrant/machine-behavior',
   'contract/vagrant/machines',
@@ -36,43 +35,79 @@ const furtherCases = [
   'contract/vagrant/recorder',
   'contract/vagrant/search',
   'contract/vagrant/shell',
-  // contract/host/images: download, image-store and publishers
+  // contract/host/images: download and image-store
   'contract/host/images/commands',
   'contract/host/images/compressed',
   'contract/host/images/distant/download',
   'contract/host/images/hosted',
   'contract/host/images/import-firmware',
+  'contract/host/images/proxy',
+  'contract/host/images/publishers',
+  'contract/host/images/recipes',
   // contract/inventory and unit/core/manifest
+  'unit/core/manifest/diagnostic-limit',
   'contract/core/manifest/ansible',
+  'contract/core/manifest/host-patterns',
   'contract/inventory/oracle',
+  // contract/guest-scripts: setup-disks, setup-nics and run-step
+  'contract/guest-scripts/apply-settings',
+  'contract/guest-scripts/grow-disks',
+  'contract/guest-scripts/mount-at-boot',
+  'contract/guest-scripts/mount-options',
+  'contract/guest-scripts/provision-guest',
+  'contract/guest-scripts/setup-names',
+  'contract/guest-scripts/setup-user-data',
+  'contract/guest-scripts/step-options',
+  // contract/host/provision: playbook-inputs, playbook-options and real-inventory
+  'contract/host/provision/playbook',
+  'contract/host/provision/tree',
+  // contract/host/ssh: guest and session
+  'contract/host/ssh/banner',
+  'contract/host/ssh/ssh-options',
+  // contract/host/state/store: commit-faults, file-store and upgrade
+  'contract/host/state/store/damaged',
+  'contract/host/state/store/stress',
   // contract/engine/lock/processes
   'contract/engine/lock/clocks',
   'contract/engine/lock/obstructed-queue',
-  // contract/backends/switch/supervisor
+  'crash/held-lock',
+  // compat/switch and contract/backends/switch/learning-switch
   'contract/backends/switch/carriers',
+  'contract/backends/switch/supervisor',
   // contract/cli/built-command and contract/scripts/package
   'contract/cli/access-hints',
+  'contract/cli/follow-log',
+  'contract/cli/inventory-hints',
   'contract/load-program',
   'contract/scripts/notices',
-  // smoke/backends, which runs the same contracts on real QEMU
+  // smoke/backends and contract/backends/hypervisor/faults
   'contract/backends/hypervisor/fake',
+  'contract/backends/hypervisor/resize-faults',
   'contract/backends/qemu/console/fake',
   'contract/backends/qemu/qmp/fake',
-  // sequence/ownership
-  'sequence/ownership-random',
-  // sequence/random and sequence/checkpoints
+  'contract/engine/destroy-unresponsive',
+  // sequence/random, sequence/ownership and unit/engine/commands/checkpoints
   'sequence/added-disks',
+  'sequence/checkpoints',
   'sequence/faults',
+  'sequence/image-override',
+  'sequence/ownership-random',
   'sequence/raw-disks',
   'sequence/rebuilds',
+  'sequence/regressions',
   'sequence/removed-disks',
+  'sequence/reports',
   // crash/every-point and crash/every-command/recreate
+  'unit/engine/recovery/interrupted-resize',
   'crash/every-command/lifetime',
   'crash/every-command/power',
   'crash/faults-switch',
+  'crash/finish-recreate',
   'crash/killed-recovery',
   'crash/process',
-  // crash/takeover/recreate and crash/held-lock
+  'crash/suspend',
+  'crash/wake',
+  // crash/takeover/recreate
   'crash/interleavings',
   'crash/takeover/lifetime',
   'crash/takeover/power',

@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import { firstRows } from '../setup/tiers.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
-import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runWithoutVm } from './released.ts';
+import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runCompat } from './released.ts';
 
 // An archive has format 3 only if it holds a closed node, and format 4 only with the options of 0.6. The default tier
 // takes the first release of each format, and 0.3 wrote format 1.
@@ -24,7 +24,7 @@ test.each([
   )) {
     const { lab, json } = openArchiveLab(name);
     writeFileSync(join(lab.folder, 'lab.tar.gz'), Buffer.from(text, 'base64'));
-    const { lines, observe } = observeCommands((...args) => runWithoutVm(lab, args));
+    const { lines, observe } = observeCommands((...args) => runCompat(lab, args));
     await observe('no lab', ['import lab.tar.gz --no-start']);
     accessPatterns(lab, 'read');
     const plan = await json('plan');
@@ -46,7 +46,7 @@ function openArchiveLab(name: string) {
   const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, name);
   onTestFinished(() => lab.close());
   const json = async (command: string) => {
-    const { exit, stdout, stderr } = await runWithoutVm(lab, ['--json', ...command.split(' ')]);
+    const { exit, stdout, stderr } = await runCompat(lab, ['--json', ...command.split(' ')]);
     expect(exit, `${command}: ${stdout}${stderr}`).toBe(0);
     return JSON.parse(stdout);
   };

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
-import { expectReleased, openCompatLab, packageRoot, runWithoutVm } from './released.ts';
+import { expectReleased, openCompatLab, packageRoot, runCompat } from './released.ts';
 
 const { lab, run, json, close } = await openCompatLab();
 afterAll(close);
@@ -94,7 +94,7 @@ test('commands keep their exit codes and JSON keys through a life cycle', async 
 
 /** Lists a command, its flags and those of its subcommands, as the help shows them. */
 async function flagsOf(command: string[]): Promise<string[]> {
-  const { exit, stdout } = await runWithoutVm(lab, [...command, '--help']);
+  const { exit, stdout } = await runCompat(lab, [...command, '--help']);
   const name = ['paddock', ...command].join(' ');
   expect(exit, name).toBe(0);
   const lines = [name];

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
-import { expectReleased, expectReleasedBy, fixtures, openCompatLab, runWithoutVm } from './released.ts';
+import { expectReleased, expectReleasedBy, fixtures, openCompatLab, runCompat } from './released.ts';
 
 const { lab, close } = await openCompatLab();
 afterAll(close);
@@ -58,7 +58,7 @@ function openUserHome() {
     return [`<inode:birthtimeNs of ${project}>`, `${ino}:${birthtimeNs}`] as const;
   });
   const run = (directory: string, command: string, env: Record<string, string> = {}) =>
-    runWithoutVm(lab, [...command.split(' '), '--json'], {
+    runCompat(lab, [...command.split(' '), '--json'], {
       cwd: join(home, directory),
       env: { HOME: home, PADDOCK_HOME: undefined, ...env },
     });

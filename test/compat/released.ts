@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { openFakeLab } from '../crash/fake-lab.ts';
 import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
@@ -75,8 +75,8 @@ function recordingVersion(): string {
 
 const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
 
-/** Runs a command that starts no VM. A process for each command is slow, and is needed only to record a release. */
-export function runWithoutVm(lab: Lab, args: readonly string[], { cwd = lab.folder, env = {} } = {}) {
+/** Runs the CLI under test. A process for each command is slow, and is needed only to record a release. */
+export function runCompat(lab: Lab, args: readonly string[], { cwd = lab.folder, env = {} } = {}) {
   if (recordWith !== undefined) return lab.run(args, { cwd, env });
   return runInProcess(args, lab.folder, { cwd, env: { ...lab.env, ...env } });
 }
@@ -84,7 +84,11 @@ export function runWithoutVm(lab: Lab, args: readonly string[], { cwd = lab.fold
 /** A lab on the fake QEMU that runs the build under test. */
 export async function openCompatLab() {
   const { lab, env, close } = await openFakeLab(readFileSync(manifestPath('lab'), 'utf8'), recordWith);
-  const run = (...args: string[]) => lab.run(args, { env });
+  const run = (...args: string[]) => {
+    // The SSH adapter searches the PATH of its process.
+    vi.stubEnv('PATH', env.PATH);
+    return runCompat(lab, args, { env }).finally(() => vi.unstubAllEnvs());
+  };
   const json = async (...args: string[]): Promise<unknown> => {
     const { exit, stdout, stderr } = await run('--json', ...args);
     expect(exit, stdout + stderr).toBe(0);

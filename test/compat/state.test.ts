@@ -7,7 +7,7 @@ import { decodeStateFile, encodeStateFile } from '../../src/core/state/serialize
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { valuesOf } from './json-lines.ts';
-import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab, runWithoutVm } from './released.ts';
+import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState, stateFile } from './state-files.ts';
 
 const { lab, json, close } = await openCompatLab();
@@ -72,7 +72,7 @@ async function inspectState(text: string, commands: Record<string, RegExp> = {})
   const home = homeWithState(text);
   // There is no manifest in this directory, so plan uses the saved one.
   const run = async (command: string): Promise<unknown> =>
-    JSON.parse((await runWithoutVm(lab, [...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
+    JSON.parse((await runCompat(lab, [...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
 
   const read = await openFileStore(home).read();
   expect(read).toMatchObject({ ok: true });

@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, readFileSync, rmSync, symlinkSync, writeF
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { fixtures, manifestPath, openCompatLab, openRealCompatLab, runWithoutVm } from './released.ts';
+import { fixtures, manifestPath, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState } from './state-files.ts';
 import { writeStepFiles } from './step-files.ts';
 
@@ -25,7 +25,7 @@ test.each([
     copyFileSync(manifestPath('steps'), join(project, 'paddock.yml'));
     writeStepFiles(project);
     edit((name) => join(project, name));
-    const { stdout } = await runWithoutVm(lab, ['plan', '--json', '--home', homeWithState(text)], { cwd: project });
+    const { stdout } = await runCompat(lab, ['plan', '--json', '--home', homeWithState(text)], { cwd: project });
     const { nodes, steps } = JSON.parse(stdout);
     expect(nodes, stdout).toMatchObject([{ outcome: 'unchanged' }]);
     expect(steps).toHaveLength(JSON.parse(text).nodes.meta.provisioning.results.length);

@@ -4,7 +4,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { valuesOf } from './json-lines.ts';
-import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab, runWithoutVm } from './released.ts';
+import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab, runCompat } from './released.ts';
 
 const { lab, close } = await openCompatLab();
 afterAll(close);
@@ -13,7 +13,7 @@ const manifests = ['defaults', 'images', 'variables', 'lab', 'named-hosts', 'net
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {
   const args = ['-f', manifestPath(name), '--home', temporaryDirectory('paddock-compat-')];
-  const json = async (command: string) => JSON.parse((await runWithoutVm(lab, [command, '--json', ...args])).stdout);
+  const json = async (command: string) => JSON.parse((await runCompat(lab, [command, '--json', ...args])).stdout);
   await expectReleased(`spec-${name}.txt`, [
     ...valuesOf(await json('validate'), /^\.(envelope|nodes)/u),
     ...valuesOf(await json('plan'), /\.(specHash|control)$/u),
@@ -28,7 +28,7 @@ test('a released image cache keeps its images', async () => {
       const bytes = name.endsWith('.qcow2') ? gunzipSync(Buffer.from(content, 'base64')) : content;
       writeFileSync(join(cache, 'images', name), bytes);
     }
-    const { stdout } = await runWithoutVm(lab, ['image', 'list', '--json'], { env: { PADDOCK_CACHE: cache } });
+    const { stdout } = await runCompat(lab, ['image', 'list', '--json'], { env: { PADDOCK_CACHE: cache } });
     const { images } = JSON.parse(stdout.replaceAll(cache, 'CACHE')) as { images: unknown };
     await expectReleasedBy(version, 'image-list.txt', valuesOf({ images }, /./u));
   }

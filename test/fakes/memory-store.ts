@@ -69,7 +69,7 @@ class Memory implements MemoryStore {
     const version = (base?.version ?? 0) + 1;
     if (!isDeepStrictEqual(this.history.at(-1) ?? null, base)) return fail(failure('state_stale', { version }));
     const state: LabState = { ...next, schema: stateSchemaVersion, version, writtenBy: this.#version };
-    if (version % validationStride === 0 || state.operation === null) assertParses(state);
+    if ((version - 1) % validationStride === 0 || state.operation === null) assertParses(state);
     this.history.push(state);
     return fault === undefined ? ok(state) : fail(fault);
   }

@@ -1,6 +1,5 @@
 // Sequences that once broke an invariant. The random sample need not contain them.
 import { afterAll, expect, test } from 'vitest';
-import { firstRows } from '../setup/tiers.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 
 const rig = await openRig();
@@ -16,26 +15,24 @@ const stop = { kind: 'power', lab: 'a', node: null, verb: 'stop' };
 const rename = { kind: 'changeStep', step: 0, verb: 'rename' };
 const inClone = (...commands) => commands.map((command) => ({ ...command, lab: 'b' }));
 
-test.each(
-  firstRows(2, [
-    [
-      'cloning a snapshot that is larger than the disk',
-      [up, save, resize, { ...save, snapshot: 's2' }, restore, { ...clone, snapshot: 's2' }],
-    ],
-    ['restoring in a moved lab directory', [up, save, { kind: 'move', directory: 'home' }, restore]],
-    [
-      'restoring after a step was renamed and later edited',
-      [up, save, rename, up, { ...rename, verb: 'edit' }, restore, up],
-    ],
-    ['giving a new step the name of a renamed step', [up, save, { kind: 'addStep', takesNameOf: 0 }, up, restore, up]],
-    [
-      'adopting a node whose resize a restore has undone',
-      [up, save, resize, { ...resize, disk: '/' }, restore, adopt, up, resize],
-    ],
-    ['adopting a stopped clone that has never run', [up, stop, clone, ...inClone(adopt, up)]],
-    ['adopting a clone that has only continued from memory', [up, clone, ...inClone(stop, adopt, up)]],
-  ]),
-)('%s', async (_name, commands) => {
+test.each([
+  [
+    'cloning a snapshot that is larger than the disk',
+    [up, save, resize, { ...save, snapshot: 's2' }, restore, { ...clone, snapshot: 's2' }],
+  ],
+  ['restoring in a moved lab directory', [up, save, { kind: 'move', directory: 'home' }, restore]],
+  [
+    'restoring after a step was renamed and later edited',
+    [up, save, rename, up, { ...rename, verb: 'edit' }, restore, up],
+  ],
+  ['giving a new step the name of a renamed step', [up, save, { kind: 'addStep', takesNameOf: 0 }, up, restore, up]],
+  [
+    'adopting a node whose resize a restore has undone',
+    [up, save, resize, { ...resize, disk: '/' }, restore, adopt, up, resize],
+  ],
+  ['adopting a stopped clone that has never run', [up, stop, clone, ...inClone(adopt, up)]],
+  ['adopting a clone that has only continued from memory', [up, clone, ...inClone(stop, adopt, up)]],
+])('%s', async (_name, commands) => {
   const { problem, log } = await runSequence(rig, commands);
   expect(problem, log.join('\n')).toBeNull();
 });

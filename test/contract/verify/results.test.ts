@@ -56,7 +56,7 @@ function project(sources) {
 
 const passes = "test('works', () => {});";
 
-test('a resumed suite repeats every kind of failure, and no passed file', async () => {
+releaseTest('a resumed suite repeats every kind of failure, and no passed file', async () => {
   const failing = {
     empty: '',
     differs: "test('compares', () => expect({ state: 'stopped' }).toEqual({ state: 'running' }));",

@@ -8,7 +8,7 @@ import type { LabState } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
 import { parseState } from '../../../../lab/parse-state.ts';
-import { fullTest, releaseTest, sampleRows } from '../../../../setup/tiers.ts';
+import { fullTest, sampleRows } from '../../../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -183,7 +183,7 @@ test.each([
   for (const [file, text] of whole) writeFileSync(file, text);
 });
 
-releaseTest('reads an older state format unchanged, and upgrades it with a notice on the first write', async () => {
+test('reads an older state format unchanged, and upgrades it with a notice on the first write', async () => {
   const newest = stateFiles().at(-1) ?? '';
   writeFileSync(newest, inSchema1(toStored(newestDocument())));
   const bytes = readFileSync(newest, 'utf8');
