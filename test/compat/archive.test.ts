@@ -1,6 +1,6 @@
 // The disks are real qcow2 files on an empty image, so the archive is small and no guest boots.
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
@@ -36,6 +36,7 @@ test.each([
     });
     lines.push(...valuesOf(plan, /\.specHash$/u), ...valuesOf(await json('groups'), /^\.groups/u));
     await observe('imported', ['plan', 'groups', 'import lab.tar.gz', 'export again.tar.gz', 'clone copy']);
+    expectReadOnlyLayers(lab.named('copy'));
     await observe('imported', ['disk export db /data data.qcow2', 'disk import db /data data.qcow2 --yes']);
     accessPatterns(lab, 'read');
     await expectReleasedBy(version, `${name}.txt`, lines);
@@ -51,6 +52,13 @@ function openArchiveLab(name: string) {
     return JSON.parse(stdout);
   };
   return { lab, json };
+}
+
+/** Other labs can have links to these files. */
+function expectReadOnlyLayers({ home }: Lab) {
+  const layers = readdirSync(join(home, 'bases')).filter((name) => name.endsWith('.qcow2'));
+  expect(layers.length).toBeGreaterThan(3);
+  expect(layers.filter((name) => statSync(join(home, 'bases', name)).mode & 0o222)).toEqual([]);
 }
 
 /** Writes or verifies a different pattern at the end of each disk. A mismatch throws. */

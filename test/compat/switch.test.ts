@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { requiredLevel } from '../../src/backends/switch/protocol.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { isDefaultTier } from '../setup/sampling.ts';
 import { expectReleased, fixtures, openCompatLab, packageRoot } from './released.ts';
@@ -62,6 +63,19 @@ test('commands configure a released switch, and replace it only for a cut that i
     expect(portLines(await request({}))).toContain('meta: cutFrom = ["db"]');
     await json('network', 'heal');
   }
+});
+
+// A released switch ignores the fields of a higher level, so a command must know when to replace it.
+test.each([
+  [{}, 1],
+  [{ network: 'red' }, 2],
+  [{ hostMonitor: '/monitor' }, 2],
+  [{ gateway: 'allowed' }, 3],
+  [{ gateway: 'refused' }, 3],
+  [{ cutFrom: ['db'] }, 4],
+  [{ cutOneWayFrom: ['db'] }, 4],
+])('a port with %j needs a switch of level %i', (fields, level) => {
+  expect(requiredLevel([{ socket: '/plain' }, { socket: '/port', ...fields }])).toBe(level);
 });
 
 /** Sends one line to the lab's switch, and returns the ports in its reply. */

@@ -1,0 +1,27 @@
+// The real ssh resolves the options that qemu/ansible/ssh.sh passes on. With -G, it connects nowhere.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { checkout } from '../../../lab/checkout.ts';
+
+const work = temporaryDirectory('paddock-routes-');
+const ssh = join(work, 'transport', 'ssh');
+const route =
+  "paddock_options='-F none' paddock_port=22 paddock_address=10.10.10.10 paddock_user=dba paddock_socket=own";
+mkdirSync(join(work, 'transport'));
+symlinkSync(join(checkout, 'qemu/ansible/ssh.sh'), ssh);
+writeFileSync(join(work, 'path'), `${process.env.PATH}\n`);
+writeFileSync(join(work, 'routes.sh'), `find_route() { ${route}; }\n`);
+
+test.each([
+  ['-o ControlPath=/sockets/own', '/sockets/own'],
+  ['-o ControlPath=/sockets/production', undefined],
+  ['-o controlpath=/sockets/production', undefined],
+  ['-S /sockets/production', undefined],
+])('with %s, a connection shares no socket but that of its node', (options, socket) => {
+  const settings = execFileSync('sh', [ssh, '-GT', ...options.split(' '), 'web'], { encoding: 'utf8' });
+  expect(settings).toContain('hostname 10.10.10.10\n');
+  expect(/^controlpath (.*)/mu.exec(settings)?.[1]).toBe(socket);
+});
