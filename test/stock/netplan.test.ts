@@ -16,7 +16,12 @@ withRealQemu(() => {
       const lab = await openStockLab({ manifest: nicManifest(vars), variant: 'debian' });
       onTestFinished(() => lab.close());
       const route = await openRouteChecks(lab, 'systemctl restart systemd-networkd');
-      await runNicScenario(lab, vars, routerScenario(lab, networkd, route));
+      const router = routerScenario(lab, networkd);
+      await runNicScenario(lab, vars, {
+        ...router,
+        afterFirstBoot: () => router.afterFirstBoot().then(route.expectBoot),
+        secondReboot: route.restartWithoutCloudInit,
+      });
       await route.expectRouteToReturn();
       expect(await lab.guest('router', 'command -v netplan', { sudo: true })).toContain('netplan');
     });
