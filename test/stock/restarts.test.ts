@@ -43,16 +43,23 @@ withRealQemu(() => {
       await route.expectRouteToReturn();
     });
 
-    test('from release 0.4 gets the current NIC files without drift, and restarts under BIOS', async () => {
-      const { program } = buildRelease('0.4.0');
+    // The netplan test restarts Debian with these NICs.
+    test('like Debian boots under BIOS with renamed and bare NICs', async () => {
       const lab = await openStockLab({ manifest: router(), boot: 'bios' });
+      onTestFinished(() => lab.close());
+      await expectNicsAfter(lab, 'up', 'bios');
+    });
+
+    test('a node of release 0.4 gets the current NIC files without drift', async () => {
+      const { program } = buildRelease('0.4.0');
+      const lab = await openStockLab({ manifest: router() });
       onTestFinished(() => lab.close());
       const options = { cwd: lab.folder, env: lab.env, timeoutMs: 30 * 60_000 };
       checkExit('up', await spawnCommand([...lab.enterNetwork, process.execPath, program, 'up'], options).finished);
 
       expect((await lab.json('plan')).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
       expect((await lab.json('up')).nodes).toMatchObject([{ warnings: [] }]);
-      await expectNicsAfter(lab, 'restart', 'bios');
+      await lab.check('restart');
       await expectSuccessfulWait(lab, networkd.waitUnit);
       expect(await lab.guest('router', 'cat /var/tmp/runs')).toBe('ran\n');
     });
