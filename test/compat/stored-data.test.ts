@@ -6,17 +6,16 @@ import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { valuesOf } from './json-lines.ts';
 import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab, runCompat } from './released.ts';
 
-const { lab, close } = await openCompatLab();
+const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
 const manifests = ['defaults', 'images', 'variables', 'lab', 'named-hosts', 'networks', 'closed', 'real-servers'];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {
   const args = ['-f', manifestPath(name), '--home', temporaryDirectory('paddock-compat-')];
-  const json = async (command: string) => JSON.parse((await runCompat(lab, [command, '--json', ...args])).stdout);
   await expectReleased(`spec-${name}.txt`, [
-    ...valuesOf(await json('validate'), /^\.(envelope|nodes)/u),
-    ...valuesOf(await json('plan'), /\.(specHash|control)$/u),
+    ...valuesOf(await json('validate', ...args), /^\.(envelope|nodes)/u),
+    ...valuesOf(await json('plan', ...args), /\.(specHash|control)$/u),
   ]);
 });
 

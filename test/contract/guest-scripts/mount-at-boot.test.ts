@@ -60,12 +60,12 @@ describe('at boot a data disk', needs('root and loop devices', present), () => {
 
   it('waits for a running setup', async () => {
     const finished = join(bench.root, 'setup-finished');
-    // The setup ends when the mount helper has opened the lock file.
+    // The setup ends a second after the mount helper has opened the lock file, so that the helper finds it locked.
     const isWaiting = 'ls -l /proc/[0-9]*/fd 2>/dev/null | grep -q "9 -> ${0%/*}/run-paddock.lock"';
     const setup = [
       'sh',
       '-c',
-      `echo held; until ${isWaiting} || [ ! -d "\${0%/*}" ]; do sleep 0.1; done; touch "$0"`,
+      `echo held; until ${isWaiting} || [ ! -d "\${0%/*}" ]; do sleep 0.1; done; sleep 1; touch "$0"`,
       finished,
     ];
     const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), ...setup]);
