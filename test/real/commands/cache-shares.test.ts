@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
+import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 function openProject() {
@@ -13,7 +14,7 @@ function openProject() {
   onTestFinished(() => base.close(() => rmSync(cache, { recursive: true })));
   const cwd = join(base.folder, 'project');
   mkdirSync(cwd);
-  const lab = base.with({ cwd, trim: true, timeoutMs: 400_000 });
+  const lab = base.with({ cwd, env: skippingClock, trim: true, timeoutMs: 400_000 });
   const path = (name: string) => join(cwd, name);
   const write = (name: string, text: string) => writeFileSync(path(name), text);
   const read = (name: string) => readFileSync(path(name), 'utf8');
@@ -33,7 +34,7 @@ const stepsRun = ({ provisioning }) =>
 
 const vagrantfile = `Vagrant.configure("2") do |config|
   config.vm.box = "debian/bookworm64"
-  config.vm.provision "install", type: "shell", inline: "cd /vagrant; cat conf/app.ini >/installed; cat *.txt; sleep 20"
+  config.vm.provision "install", type: "shell", inline: "cd /vagrant; cat conf/app.ini >/installed; cat *.txt; ${slowWork}"
   config.vm.provision "finish", type: "shell", inline: "echo one >/finished"
 end
 `;
@@ -113,7 +114,7 @@ withRealQemu(() => {
       withStep('cd /vagrant; cp -p same /tmp; cp -p /tmp/same same');
       expect((await lab.json('up --cache')).cache).toMatchObject({ notSaved: 'share_modified' });
 
-      withStep('setsid sleep 900 </vagrant/same >/dev/null 2>&1 & sleep 20');
+      withStep(`exec 3</vagrant/same; setsid sleep 900 >/dev/null 2>&1 & ${slowWork}`);
       const { stdout, stderr } = await lab.check('recreate --yes --cache --json');
       expect(JSON.parse(stdout).cache).toMatchObject({ result: 'prefix', notSaved: 'save_failed' });
       expect(stderr).toContain('uses /vagrant/same');

@@ -6,6 +6,7 @@ import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type CommandOptions, type Lab, type LabOptions, openLab } from '../../lab/open-lab.ts';
+import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Only a guest that continues from the saved memory has this file. */
@@ -121,12 +122,12 @@ withRealQemu(() => {
 
   describe('checkpoints', { timeout: 600_000 }, () => {
     useNewCache();
-    const slow = { name: 'slow', run: 'sleep 40; echo once >>slow' };
+    const slow = { name: 'slow', run: `${slowWork}; echo once >>slow` };
     const withLast = (run: string) => manifestOf([...firstSteps, slow, { name: 'last', run }], { peer: true });
 
     test('survive a failed build, and the edited step continues from the memory with a correct clock', async () => {
       const failed = open(withLast('false'), {}, '1G');
-      await up(failed, { exit: 1 });
+      await up(failed, { exit: 1, env: skippingClock });
       const saved = await read(failed, token, 'peer');
       await failed.json('purge --yes');
 

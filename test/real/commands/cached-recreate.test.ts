@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Only a guest that continues from a checkpoint after the first step repeats this value. */
@@ -10,7 +11,7 @@ const token = '/dev/shm/token';
 
 function manifestOf(last: string): string {
   const vm_provision = [
-    { name: 'token', run: `mkdir -p /dev/shm; cat /proc/sys/kernel/random/uuid >${token}; sleep 20`, sudo: true },
+    { name: 'token', run: `mkdir -p /dev/shm; cat /proc/sys/kernel/random/uuid >${token}; ${slowWork}`, sudo: true },
     { name: 'last', run: last },
   ];
   const hosts = {
@@ -34,7 +35,10 @@ withRealQemu(() => {
     beforeAll(() => {
       cache = mkdtempSync('/tmp/paddock-cache-');
       copyMiniImages(prepareMiniImage(), cache);
-      lab = openLab({ manifest: manifestOf('false'), cache, isolateNetwork: true }).with({ timeoutMs: 300_000 });
+      lab = openLab({ manifest: manifestOf('false'), cache, isolateNetwork: true }).with({
+        env: skippingClock,
+        timeoutMs: 300_000,
+      });
     });
     afterAll(() => lab.close(() => rmSync(cache, { recursive: true, force: true })));
 
@@ -50,7 +54,7 @@ withRealQemu(() => {
 
     test('rebuilds the lab from the checkpoint before the edited step', async () => {
       await sh('meta', 'sudo touch junk /data/junk');
-      writeFileSync(lab.manifest, manifestOf('sleep 20; echo fixed >last'));
+      writeFileSync(lab.manifest, manifestOf(`${slowWork}; echo fixed >last`));
       const report = await lab.json('recreate --cache --delete-persistent --yes');
       expect(report).toMatchObject({ cache: { result: 'prefix', saved: expect.any(String) }, retained: [] });
       expect([await sh('meta', `cat ${token}`), await sh('peer', `cat ${token}`)]).toEqual(first.tokens);

@@ -5,6 +5,7 @@ import { acceptsKeyOf } from '../../lab/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 // The step sleeps, because a checkpoint follows it only if it takes longer than a save.
@@ -15,7 +16,7 @@ sed 's/^/no-agent-forwarding /' authorized_keys >/home/app/.ssh/authorized_keys
 [ ! -e paddock_control ] || { cp paddock_control /home/app/.ssh/id_ed25519; cp paddock_known_hosts /home/app/.ssh/known_hosts; }
 chown -R app:app /home/app
 name=$(hostname).corp; hostname $name; echo $name >/etc/hostname
-sleep 40`;
+${slowWork}`;
 const logins =
   'sudo -u dba -i ssh -n -o BatchMode=yes app@b hostname; sudo -u app -i ssh -n -o BatchMode=yes b hostname';
 
@@ -40,7 +41,7 @@ withRealQemu(() => {
       copyMiniImages(prepareMiniImage(), cache);
       const lab = openLab({ manifest: manifest([use('first')]), cache, isolateNetwork: true });
       source = lab.with({ ...rootShell, timeoutMs: 600_000 });
-      const { checkpoints, saved } = (await source.json('up --cache')).cache;
+      const { checkpoints, saved } = (await source.json('up --cache', { env: skippingClock })).cache;
       expect([checkpoints.at(-1).steps, saved]).toEqual([1, expect.any(String)]);
       first = { ...source, home: join(source.folder, 'first') };
       cpSync(join(source.home, 'keys'), join(first.home, 'keys'), { recursive: true });

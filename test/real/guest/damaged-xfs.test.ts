@@ -7,10 +7,6 @@ import { buildChangedMini, xfsTools } from '../../lab/build-changed-mini.ts';
 import { damagedXfs, fillImage, hashGuestData, unknownXfs } from '../../lab/disks/disk-contents.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-if (!isFull)
-  process.stdout.write('skipped: damaged XFS needs a guest with xfsprogs; npm run verify -- --full runs it\n');
-
 const minute = 60_000;
 
 const manifest = `all:
@@ -31,7 +27,7 @@ withRealQemu(() => {
   let lab: Lab | null = null;
   afterAll(() => lab?.close());
 
-  test.runIf(isFull)(
+  test(
     'damaged XFS is reformatted once and can be restored, and XFS with unknown features is left unchanged',
     async () => {
       const it = (lab = openLab({ manifest }));

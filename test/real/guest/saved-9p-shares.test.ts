@@ -15,11 +15,13 @@ import {
 import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const vars = { vm_image: 'local-whole', vm_mem: '256MiB', vm_disk: '1GiB' };
-const detach = (command: string) => `setsid ${command} >/dev/null 2>&1 & echo $! >/run/user; sleep 1`;
-const endProgram = 'kill "$(cat /run/user)"; sleep 1';
+const detach = (command: string) =>
+  `setsid ${command} >/dev/null 2>&1 & echo $! >/run/user; until grep -qx sleep /proc/$!/comm; do sleep 0.1; done`;
+const endProgram = 'pid=$(cat /run/user); kill $pid; while [ -e /proc/$pid ]; do sleep 0.1; done';
 
 withRealQemu(() => {
   describe('saved memory with 9p shares, for an ordinary user', { timeout: 20 * 60_000 }, () => {
@@ -103,10 +105,10 @@ withRealQemu(() => {
       manifest.all.vars.vm_provision.push({
         name: 'serve',
         sudo: true,
-        run: `cd /src; ${detach('sleep 600')}; sleep 30`,
+        run: `cd /src; ${detach('sleep 600')}; ${slowWork}`,
       });
       writeFileSync(lab.manifest, JSON.stringify(manifest));
-      const { cache } = await lab.json('recreate --cache --yes');
+      const { cache } = await lab.json('recreate --cache --yes', { env: skippingClock });
       writeFileSync(lab.manifest, original);
       await lab.guest('meta', endProgram, rootShell);
       expect(cache).toMatchObject({ saved: null, notSaved: 'save_failed' });

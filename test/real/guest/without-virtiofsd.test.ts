@@ -10,7 +10,6 @@ import { oneNode } from '../../lab/two-nodes.ts';
 import { needs } from '../../setup/needs.ts';
 
 const isRoot = process.getuid?.() === 0;
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
 
 const minute = 60_000;
 
@@ -54,7 +53,7 @@ withRealQemu(() => {
     expect(lab.vms()).toEqual([]);
   });
 
-  test.runIf(isFull)(
+  test(
     'an ordinary user writes through 9p with the uid of the host',
     async () => {
       const sharing = oneNode
@@ -79,7 +78,7 @@ withRealQemu(() => {
     10 * minute,
   );
 
-  test.runIf(isFull)(
+  test(
     'shares fall back to 9p, show host edits, enforce read-only for root and survive a restart',
     async () => {
       const env = await buildChangedMini(lab, { name: 'whole', changes: fullKernel });

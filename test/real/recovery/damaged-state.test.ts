@@ -8,6 +8,7 @@ import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
 import { writeState } from '../../lab/write-state.ts';
+import { fullTest } from '../../setup/tiers.ts';
 
 /** One node. A full run has a protected node and an unprotected node. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
@@ -121,7 +122,7 @@ withRealQemu(() => {
     await expectRecovered(before);
   });
 
-  test.runIf(isFull)('state from another lab is reported, and this lab can be stopped and recovered', async () => {
+  fullTest('state from another lab is reported, and this lab can be stopped and recovered', async () => {
     const before = lab.state();
     const others = [before.lab?.id, ...Object.values(before.nodes).map(({ uuid }) => uuid)];
     writeState(lab, (labState) => {

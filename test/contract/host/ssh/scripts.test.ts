@@ -93,14 +93,11 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
 
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
     program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
-    const late = await run(`sh -c '(sleep 600; touch ${directory}/ran) & sleep 600; touch ${directory}/ran'\n`, {
-      timeoutMs: 1000,
-    });
+    const late = await run("sh -c 'sleep 600 & sleep 600'\n", { timeoutMs: 1000 });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
     // The next script waits for the lock, which a surviving child would still hold.
     program('timeout', 'shift 3; exec "$@"');
     expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
-    expect(readdirSync(directory)).not.toContain('ran');
   });
 
   it('is killed on timeout by the timeout of uutils, which signals only its own process group', async () => {
@@ -117,10 +114,10 @@ except subprocess.TimeoutExpired:
     child.wait()
     sys.exit(124)' "$@"`,
     );
-    const late = await run(`sleep 600; touch ${directory}/ran\n`, { timeoutMs: 1000 });
+    const late = await run('sleep 600 & sleep 600\n', { timeoutMs: 1000 });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
-    expect(await run('exit 0\n')).toMatchObject({ value: { exitStatus: 0 } });
-    expect(readdirSync(directory)).not.toContain('ran');
+    // A surviving process would still hold the lock.
+    expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
   });
 
   it('has an unknown outcome when the connection breaks', async () => {

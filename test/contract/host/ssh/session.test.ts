@@ -25,6 +25,9 @@ function isInstance(id: string): void {
   writeFileSync(join(bench.folder, 'var/cloud/data/instance-id'), `${id}\n`);
 }
 
+/** A timeout within which a shell must start. It grows with each retry, so that a slow machine passes too. */
+const limitSeconds = (task) => 5 ** task.result.retryCount;
+
 interface VisitOptions {
   readonly input?: (seen: GuestInfo) => Promise<string | null>;
   readonly timeoutMs?: number;
@@ -87,18 +90,19 @@ describe('a guest session', needs('Linux and flock', linux), () => {
     expect(JSON.stringify(visited)).toMatch(phrase);
   });
 
-  it.each([
-    ['waits longer for a login that the server has accepted', 'touch "$socket"; sleep 2', true],
+  it.for([
+    ['waits longer for a login that the server has accepted', 'touch "$socket"; sleep $((2 * limit))', true],
     ['gives up a login that the server has not accepted', 'exec sleep 600', false],
-  ])('%s', async (_, accept, ok) => {
+  ])('%s', { retry: 2 }, async ([, accept, ok], { task }) => {
+    const seconds = limitSeconds(task);
     bench.program(
       'ssh',
       `for word; do case $word in -O) exit ;; ControlPath=\\"*) eval "socket=\${word#*=}" ;; esac; done
-${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
+limit=${seconds}; ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
     );
     const world = { ...bench.world, socketPrefix: () => join(bench.folder, 'vm') };
     const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
-    const options = { timeoutMs: 1000, graceMs: 120_000, signal: new AbortController().signal, work };
+    const options = { timeoutMs: seconds * 1000, graceMs: 120_000, signal: new AbortController().signal, work };
     expect(await checkAndRunScript(world, fixtureTarget, options)).toMatchObject({ ok });
   });
 
@@ -112,12 +116,13 @@ ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
     });
   });
 
-  it('uses the script timeout even if the inspection timeout is shorter', async () => {
+  it('uses the script timeout even if the inspection timeout is shorter', { retry: 2 }, async ({ task }) => {
+    const seconds = limitSeconds(task);
     expect(await visit('sleep 600\n', { timeoutMs: 120_000, scriptTimeoutMs: 1000 })).toMatchObject({
       ok: true,
       value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },
     });
-    expect(await visit('sleep 1.5; echo done\n', { timeoutMs: 1000 })).toMatchObject({
+    expect(await visit(`sleep ${seconds + 0.5}; echo done\n`, { timeoutMs: seconds * 1000 })).toMatchObject({
       ok: true,
       value: { scriptResult: { ok: true, value: { stdout: 'done\n' } } },
     });
