@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { checkAndRunScript } from '../../../../src/host/ssh/readiness.ts';
 import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
+import { limitSeconds } from '../../../setup/growing-limit.ts';
 import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
 import { needs } from '../../../setup/needs.ts';
 
@@ -24,9 +25,6 @@ function isInstance(id: string): void {
   spawnSync('mkdir', ['-p', join(bench.folder, 'var/cloud/data')]);
   writeFileSync(join(bench.folder, 'var/cloud/data/instance-id'), `${id}\n`);
 }
-
-/** A timeout within which a shell must start. It grows with each retry, so that a slow machine passes too. */
-const limitSeconds = (task) => 5 ** task.result.retryCount;
 
 interface VisitOptions {
   readonly input?: (seen: GuestInfo) => Promise<string | null>;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { RelayRequest } from '../../../../src/ports/host.ts';
+import { limitSeconds } from '../../../setup/growing-limit.ts';
 
 const programs = createPrograms();
 
@@ -45,8 +46,9 @@ describe('relay', () => {
     expect(peakBuffered).toBeLessThan(80 * 2 ** 20);
   });
 
-  it('kills the program on timeout or abort and reports the cause', async () => {
-    const late = await relay('sleep 600', { timeoutMs: 1000 });
+  it('kills the program on timeout or abort and reports the cause', { retry: 2 }, async ({ task }) => {
+    const late = await relay('echo begun; sleep 600', { timeoutMs: limitSeconds(task) * 1000 });
+    expect(late.stdout).toBe('begun\n');
     expect(late.result).toMatchObject({ failures: [{ reason: 'command_failed', command: { timedOut: true } }] });
     const stop = new AbortController();
     const aborted = await relay('echo begun; sleep 600', {
