@@ -1,8 +1,7 @@
 // Edits of the manifest of one running mini guest. Each test continues from the last.
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -85,8 +84,11 @@ withRealQemu(() => {
 
   test('a session suggests start only if the guest does not answer', async () => {
     expect((await paddock(['ssh', 'a', 'exit 255'], 255)).stderr).not.toContain('start a');
-    await inGuest('(sleep 2; kill -STOP $(pidof dropbear sshd)) </dev/null >/dev/null 2>&1 &');
-    await setTimeout(5000);
-    expect((await paddock('ssh a true', 255)).stderr).toContain('start a');
+    // This command stops its own server, so it never ends.
+    const stopper = lab.start(['exec', 'a', '--', 'sudo', 'sh', '-c', 'kill -STOP $(pidof dropbear sshd)'], { cwd });
+    onTestFinished(() => void stopper.child.kill());
+    await expect
+      .poll(() => lab.run(['ssh', 'a', 'true'], { cwd, timeoutMs: 400_000 }), { timeout: 400_000, interval: 1000 })
+      .toMatchObject({ exit: 255, stderr: expect.stringContaining('start a') });
   });
 });

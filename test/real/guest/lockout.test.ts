@@ -71,7 +71,8 @@ withRealQemu(() => {
     });
 
     test('with a closed port ends the wait of a restore, and vm_ssh_port repairs it', async () => {
-      setSteps("sed -i 's/dropbear -F/& -p 2222/' /etc/inittab; kill -HUP 1; sleep 2");
+      const moved = 'until netstat -ltn | grep -q ":2222 " && ! netstat -ltn | grep -q ":22 "; do sleep 0.2; done';
+      setSteps(`sed -i 's/dropbear -F/& -p 2222/' /etc/inittab; kill -HUP 1; ${moved}`);
       await expectOutput('up', 0, /port is closed.*vm_ssh_port/u);
       await lab.check('snapshot save closed');
       await expectOutput('snapshot restore closed --yes', 1, /port is closed.*vm_ssh_port/u);

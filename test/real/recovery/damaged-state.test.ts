@@ -8,10 +8,10 @@ import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
 import { writeState } from '../../lab/write-state.ts';
+import { isFull } from '../../setup/sampling.ts';
 import { fullTest } from '../../setup/tiers.ts';
 
 /** One node. A full run has a protected node and an unprotected node. */
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
 const names = isFull ? ['meta', 'node-1'] : ['meta'];
 const last = isFull ? 'node-1' : 'meta';
 const manifest = `all:
