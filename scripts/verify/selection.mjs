@@ -32,10 +32,9 @@ export function selectSuites({ tier: requested, suites, shard, paths }) {
     shard,
   );
   for (const suite of selected) suite.files = suite.files.filter((file) => own.has(file));
-  return {
-    suites: selected.filter(({ files }) => files.length > 0),
-    hasStaticChecks: shard.index === 1 && (isUnfiltered || suites.includes('static')),
-  };
+  const hasStaticChecks = shard.index === 1 && (isUnfiltered || suites.includes('static'));
+  if (own.size === 0 && !hasStaticChecks) throw new UsageError('these options select no test file');
+  return { suites: selected.filter(({ files }) => files.length > 0), hasStaticChecks };
 }
 
 /** Gives each file, the most expensive first, to the shard with the least work. */

@@ -48,3 +48,7 @@ test.each([
 ])('%s is refused', (arg) => {
   expect(() => select(...arg.split(' '))).toThrow(UsageError);
 });
+
+test.each(['--release --suite kvm', 'test/real/mini.test.ts --shard 2/2'])('%s selects nothing, and fails', (line) => {
+  expect(() => selectSuites(parseOptions(line.split(' ')))).toThrow('no test file');
+});
