@@ -3,7 +3,7 @@
 
 guest_packages='systemd-sysv systemd-resolved systemd-timesyncd libpam-systemd dbus udev kmod
   linux-image-cloud-amd64 initramfs-tools lz4 syslinux syslinux-common systemd-boot-efi mtools dosfstools
-  cloud-init cloud-guest-utils openssh-server sudo acl
+  cloud-init cloud-guest-utils openssh-server sudo acl cron python3-apt
   e2fsprogs xfsprogs fdisk
   iproute2 iputils-ping netbase ca-certificates curl rsync less nano bash-completion procps psmisc'
 
