@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for ssh, scp and sftp during a playbook step. run-playbook.sh links it into two directories:
+# Stands in for ssh, scp and sftp while Ansible runs. run-ansible.sh links it into two directories:
 #   transport/   for Ansible's own connections, which reach a node or fail
 #   commands/    on PATH for local tasks, which also reach hosts outside the inventory
 #
@@ -15,10 +15,14 @@ paddock_options='' paddock_port='' paddock_guest_ports='' paddock_address='' pad
 paddock_kept='' paddock_route='' paddock_control_path=none paddock_request='' paddock_asked_port=''
 
 main() {
+  if [ ! -e "$paddock_work/inventory-names" ]; then
+    echo "paddock: refused to connect, because Paddock's plugin has not read the inventory" >&2
+    exit 255
+  fi
   # The proxy command of a remote lab also needs the real ssh.
   IFS= read -r PATH <"$paddock_work/path" || exit 255
   case ${0##*/} in scp | sftp) exec "${0##*/}" -S "${0%/*}/ssh" "$@" ;; esac
-  # shellcheck disable=SC1091 # Generated for each step.
+  # shellcheck disable=SC1091 # Generated for each run.
   . "$paddock_work/routes.sh"
   connect_to_node "$@"
   if [ "${0%/*}" = "$paddock_work/commands" ]; then

@@ -34,6 +34,7 @@ export { dropPrivileges, type RootShell, rootShell } from '../host/system/privil
 
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
+export { describeAnsible } from '../host/provision/ansible.ts';
 export { listLinks } from '../host/files/links.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';

@@ -1,7 +1,7 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
-import { dirname, resolve } from 'node:path';
-import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { resolve } from 'node:path';
+import { failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { DynamicInventory } from '../core/guest/ansible.ts';
 import { checkSshPath, absoluteSshFiles } from '../core/guest/ssh.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
@@ -12,9 +12,9 @@ import { lastManifestPath, loadManifest } from './manifest.ts';
 import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
-import { type OwnershipEvidence, readHistory } from './selection/ownership.ts';
+import { requireOwnProject } from './selection/playbook-guard.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
-import { ownershipOf, selectLab } from './selection/select-lab.ts';
+import { selectLab } from './selection/select-lab.ts';
 import { rejectOnStall } from './stall.ts';
 
 export interface InventoryReport {
@@ -80,10 +80,7 @@ async function readRemoteHosts(
   const context = openContext(ok(null), environment);
   const applied = await operations['manifest path']({}, context);
   if (!applied.ok) return blockAll(applied.failures);
-  const own = await requireOwnProject(lab, { ...environment, file }, async () => ({
-    history: context.remote === undefined ? [] : await readHistory(context.remote, null),
-    data: null,
-  }));
+  const own = await requireOwnProject(lab, { ...context, file });
   const inventory = own.ok ? await operations.inventory({ file }, context) : own;
   if (!inventory.ok) return blockAll(inventory.failures);
   const { hosts, ...files } = inventory.value;
@@ -108,22 +105,4 @@ async function readOwnState(
   if (!usable.ok) return usable;
   const own = await requireOwnProject(lab, location);
   return own.ok ? state : own;
-}
-
-/** Also refuses a directory outside every project, because the script cannot see which inventory Ansible reads. */
-async function requireOwnProject(
-  lab: SelectedLab,
-  location: Location,
-  readEvidence?: () => Promise<OwnershipEvidence>,
-): Promise<Result<void>> {
-  const { name, project, selectedBy } = lab;
-  if (selectedBy !== 'directory' || name === null || project === null) return ok(undefined);
-  const { cwd, file } = location;
-  for (const start of file === null ? [cwd] : [dirname(file), cwd]) {
-    const ownership = await ownershipOf(lab, location, { cwd: start, manifest: null }, readEvidence);
-    if (ownership.kind === 'owner' || (ownership.kind === 'checkout' && ownership.directory === project))
-      return ok(undefined);
-  }
-  const problem = `lab ${name} belongs to ${project}. To create a lab for this project, run "paddock up --lab .". To use lab ${name} from here, set PADDOCK_LAB=${name}`;
-  return fail(failure('usage_error', { problem }));
 }

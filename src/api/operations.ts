@@ -6,6 +6,7 @@ import type { CallName } from '../core/traits.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
 import { attachConsole } from './operations/console.ts';
+import * as ansible from './operations/ansible.ts';
 import * as apply from './operations/apply.ts';
 import * as archive from './operations/archive.ts';
 import * as changes from './operations/changes.ts';
@@ -90,6 +91,7 @@ const table = {
   cp: access.copy,
   provision,
   'provision --script': access.provision,
+  'run ansible': ansible.runLocally,
   port: port.findPort,
   forwards: port.listForwards,
   proxy: access.serveProxy,
@@ -110,6 +112,8 @@ const table = {
   overview: access.overview,
   'ssh hosts': connections.listSshHosts,
   'ansible hosts': connections.listAnsibleHosts,
+  'ansible targets': ansible.findTargets,
+  'check logins': ansible.checkLogins,
   'open forwards': port.listOpenForwards,
   'remove if empty': removeIfEmpty,
 } satisfies Partial<Record<CallName, unknown>>;

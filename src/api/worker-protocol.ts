@@ -24,6 +24,7 @@ export type WorkerOperation =
   | 'cp'
   | 'port'
   | 'inventory'
+  | 'run ansible'
   | 'clone'
   | `snapshot ${'save' | 'list' | 'restore' | 'delete'}`
   | `network ${'partition' | 'delay' | 'heal'}`;

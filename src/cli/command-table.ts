@@ -3,6 +3,7 @@ import { traits } from '../core/traits.ts';
 import { aliasesOf } from './aliases.ts';
 import type { Command } from './command.ts';
 import { consoleCommand, cpCommand, execCommand, sshCommand } from './commands/access.ts';
+import { ansibleCommands } from './commands/ansible.ts';
 import { portCommand, tunnelCommand } from './commands/port.ts';
 import { provisionCommand } from './commands/provision.ts';
 import {
@@ -71,6 +72,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
   'Connect to nodes': [
     sshCommand,
     execCommand,
+    ...ansibleCommands,
     consoleCommand,
     cpCommand,
     portCommand,

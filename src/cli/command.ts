@@ -27,6 +27,8 @@ export interface Command {
   readonly ignoresManifest?: (input: Pick<Invocation, 'options'>) => boolean;
   /** The arguments after the node name or `--all` are a guest command and are not parsed as options. */
   readonly takesGuestCommand?: true;
+  /** Every argument after the command's name belongs to another program. */
+  readonly passesArguments?: true;
   /** Overrides the exit status of every failure. `ssh` and `exec` use 255. */
   readonly failureExit?: number;
   readonly run: (invocation: Invocation) => CommandResult | Promise<CommandResult>;

@@ -14,6 +14,7 @@ const everydayCommands = [
   'status',
   'ssh',
   'exec',
+  'ansible-playbook',
   'logs',
   'provision',
   'reload',

@@ -17,12 +17,17 @@ export function equivalentCommands(operands: readonly string[]): readonly string
   return key === undefined ? null : (synonyms[key] ?? null);
 }
 
-/** Explains what replaces an option of Vagrant. Null for any other option. */
+/** Explains what replaces an option of Vagrant or Ansible. Null for any other option. */
 export function optionHint(command: string, option: string): string | null {
   const [flag = ''] = option.split('=');
   const found = foreignOptions.find((each) => each.commands.includes(command) && each.flags.includes(flag));
-  return found?.hint ?? null;
+  if (found !== undefined || !ansibleOption.test(flag) || !['', 'provision', 'up'].includes(command))
+    return found?.hint ?? null;
+  return `To pass it to Ansible, use paddock ansible-playbook PLAYBOOK ${flag}, or paddock provision --step NAME -- ${flag}`;
 }
+
+const ansibleOption =
+  /^-[bCDeiJKltu]$|^--(?:(?:skip-)?tags?|check|diff|limit|extra-vars?|inventory|start-at-task|syntax-check|become|forks|(?:ask|list|vault)-[a-z-]+)$/u;
 
 interface ForeignOption {
   readonly commands: readonly string[];
@@ -36,6 +41,11 @@ const foreignOptions: readonly ForeignOption[] = [
     commands: ['destroy', 'purge', 'snapshot restore', 'snapshot delete'],
     flags: ['-f', '--force'],
     hint: 'To skip the confirmation, use --yes',
+  },
+  {
+    commands: ['provision', 'up'],
+    flags: ['--playbook'],
+    hint: 'To run any playbook, use paddock ansible-playbook FILE',
   },
   { commands: ['logs'], flags: ['--tail'], hint: 'To show the last lines, use -n COUNT' },
   { commands: ['stop'], flags: ['-f'], hint: 'To skip the guest shutdown, use --force' },
@@ -88,6 +98,7 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   deploy: ['up'],
   launch: ['up'],
   run: ['up', 'exec'],
+  playbook: ['ansible-playbook'],
   boot: ['start'],
   hibernate: ['suspend'],
   reboot: ['restart'],

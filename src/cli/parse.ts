@@ -51,7 +51,7 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
   return { kind: 'run', ...selected, global: readGlobalOptions(root) };
 }
 
-/** Inserts `--` before a guest command, so that the `-a` in `exec meta uname -a` is not parsed as an option. */
+/** Inserts `--` before the arguments of another program, such as the `-a` in `exec meta uname -a`. */
 export function separateGuestCommand(argv: readonly string[], commands: readonly Command[]): readonly string[] {
   let command: Command | undefined;
   let hasTarget = false;
@@ -62,8 +62,9 @@ export function separateGuestCommand(argv: readonly string[], commands: readonly
       if (takesNextArgument(arg, [...globalOptions, ...(command?.options ?? [])])) index += 1;
       hasTarget ||= arg === '--all';
     } else if (command === undefined) {
-      command = commands.find(({ name, takesGuestCommand }) => name === arg && takesGuestCommand === true);
-      if (command === undefined) return argv;
+      command = commands.find(({ name }) => name === arg);
+      if (command?.passesArguments === true && argv[index + 1] !== '--') return argv.toSpliced(index + 1, 0, '--');
+      if (command?.takesGuestCommand !== true) return argv;
     } else if (hasTarget) return [...argv.slice(0, index), '--', ...argv.slice(index)];
     else hasTarget = true;
   }
@@ -252,12 +253,12 @@ function parseFailure(error: CommanderError, context: ParseContext): Failure {
   }
   const problem = error.message.replace(/^error: /, '').replaceAll(/\s*\n\s*/g, ' ');
   const command = findCommand(context.root.args, context.commands);
-  if (command === undefined) return failure('usage_error', { problem });
   if (error.code === 'commander.unknownOption') {
     const [, flag = ''] = /option '([^']*)'/.exec(error.message) ?? [];
-    const hint = optionHint(command.name, flag);
+    const hint = optionHint(command?.name ?? '', flag);
     return failure('usage_error', { problem: hint === null ? problem : `unknown option '${flag}'. ${hint}` });
   }
+  if (command === undefined) return failure('usage_error', { problem });
   const isExcess = error.code === 'commander.excessArguments' && command.arguments.length > 0;
   if (error.code !== 'commander.missingArgument' && !isExcess) return failure('usage_error', { problem });
   // Commander names the last unfilled argument even if the user omitted an earlier one.

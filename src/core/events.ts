@@ -69,7 +69,14 @@ export type Event =
         | 'not_started';
       readonly detail: string | null;
     }
-  | { readonly kind: 'provision_step'; readonly node: NodeName; readonly step: string; readonly phase: StepPhase }
+  | {
+      readonly kind: 'provision_step';
+      readonly node: NodeName;
+      readonly step: string;
+      readonly phase: StepPhase;
+      /** The output of the step takes the place of the live view. */
+      readonly terminal?: true;
+    }
   /** One line, with secrets hidden. A playbook has several nodes. */
   | {
       readonly kind: 'provision_output';

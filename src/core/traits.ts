@@ -153,6 +153,9 @@ export const traits = {
   'ssh hosts': query,
   inventory: { ...query, manifest: 'definitions', runsOn: 'both' },
   'ansible hosts': { ...query, manifest: 'definitions' },
+  'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' },
+  'ansible targets': query,
+  'check logins': query,
   hosts: { ...query, manifest: 'definitions' },
 
   doctor: { ...hostQuery, runsOn: 'both' },
@@ -165,6 +168,8 @@ export const traits = {
   attach: clientChange,
   forget: clientChange,
   ssh: session,
+  ansible: session,
+  'ansible-playbook': session,
   logs: query,
   update: hostChange,
   'network connect': clientChange,

@@ -17,6 +17,7 @@ const list: Rule = [
 
 const rules = {
   approve: callback,
+  args: list,
   argv: list,
   cache: flag,
   cwd: text,

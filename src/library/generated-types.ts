@@ -172,6 +172,8 @@ export interface ManifestVariables {
   readonly vm_root_login?: boolean | string;
   /** IPv4 address of the node, for a host whose key or ansible_host is that of a real server. Default: the host key if it is an address, else ansible_host. */
   readonly vm_address?: string;
+  /** Inventories for paddock ansible and ansible-playbook, if Ansible has none. Valid only in all.vars. Default: none. */
+  readonly vm_inventory?: OneOrMany<string>;
   readonly [name: string]: unknown;
 }
 

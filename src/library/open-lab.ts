@@ -21,7 +21,7 @@ const commands = {
   up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
-  provision: { accepts: ['nodes', 'step', 'markDone', 'parallel'], readsManifest: true },
+  provision: { accepts: ['nodes', 'step', 'args', 'markDone', 'parallel'], readsManifest: true },
   recreate: {
     accepts: ['nodes', 'provision', 'cache', 'deletePersistent', 'expectPlan', 'yes', 'approve', 'parallel'],
     readsManifest: true,
@@ -38,6 +38,7 @@ const commands = {
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
   port: { accepts: ['protocol'], concurrent: true },
   inventory: { accepts: [], readsManifest: true, concurrent: true },
+  'run ansible': { accepts: [], readsManifest: true, concurrent: true },
   'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
   'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'diskOnly', 'keepClock', 'wait', 'parallel'] },
@@ -91,6 +92,8 @@ function labMethods(session: Session): Public.Lab {
     reload: (options) => run(session, 'reload', options),
     recreate: (options) => run(session, 'recreate', options),
     provision: (options) => run(session, 'provision', options),
+    ansiblePlaybook: async (args, options) =>
+      run(session, 'run ansible', options, { program: 'ansible-playbook', args: checked('args', args) }),
     start: (options) => run(session, 'start', options),
     stop: (options) => run(session, 'stop', options),
     restart: (options) => run(session, 'restart', options),

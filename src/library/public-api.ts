@@ -90,6 +90,8 @@ export interface CacheOptions {
 export interface ProvisionOptions extends NodeOptions, ParallelOptions {
   /** Runs only this step, even if it has run before. */
   readonly step?: string | undefined;
+  /** Further arguments for the playbook of `step`. Such a run leaves the step's record unchanged. */
+  readonly args?: readonly string[] | undefined;
   /** Records `step` as done without running it. */
   readonly markDone?: boolean | undefined;
 }
@@ -140,6 +142,8 @@ export interface Lab extends AsyncDisposable {
   recreate(options?: RecreateOptions): Promise<Operation>;
   /** Runs the pending steps of the manifest. */
   provision(options?: ProvisionOptions): Promise<Operation>;
+  /** Runs `ansible-playbook` with these arguments against the lab. A nonzero exit code is not an error. */
+  ansiblePlaybook(args: readonly string[], options?: CallOptions): Promise<ExecResult & PlaybookReport>;
   start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
   stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
   restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
@@ -303,6 +307,30 @@ export interface Step {
     /** In a plan: whether `up` would run the step. */
     readonly willRun?: boolean;
   }[];
+  /** In an operation: what the step's playbook did. */
+  readonly playbook?: PlaybookReport | undefined;
+  /** False if the step ran with `args`, so that the statuses are those of earlier runs. */
+  readonly recorded?: false | undefined;
+}
+
+export interface PlaybookReport {
+  /** Ansible's recap. */
+  readonly hosts: readonly {
+    /** The host's name in the inventory. */
+    readonly name: string;
+    /** Null for `localhost`. */
+    readonly node: string | null;
+    readonly ok: number;
+    readonly changed: number;
+    readonly failed: number;
+    readonly unreachable: number;
+    readonly skipped: number;
+    readonly rescued: number;
+    readonly ignored: number;
+    readonly failure?: { readonly task: string; readonly message: string };
+  }[];
+  /** The ways in which the run differed from a run on real servers. */
+  readonly warnings: readonly string[];
 }
 
 export interface Status {

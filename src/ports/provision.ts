@@ -5,6 +5,7 @@ import type { FactScope } from '../core/provision/facts.ts';
 import type { StepEnd } from '../core/provision/launch.ts';
 import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
 import type { FileTree } from '../core/provision/trees.ts';
+import type { RelayRequest } from './host.ts';
 
 export interface StepHost {
   /** A file loses its byte order mark and its last line break. `directory` is the base of a relative path. */
@@ -17,6 +18,8 @@ export interface StepHost {
   requireAnsible(): Result<void>;
   /** Runs ansible-playbook with the user's environment. If this process dies, only the current task finishes. */
   runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
+  /** Runs the user's own command with the protection of a step. */
+  runAnsible(command: AnsibleCommand): Promise<Result<{ readonly exitCode: number; readonly report: string }>>;
   /** The files of qemu/ansible by name, for the control node. */
   readAnsibleScripts(): Promise<Variables>;
   /** Does nothing if the log cannot be written. */
@@ -25,16 +28,33 @@ export interface StepHost {
 
 export type Secret = { readonly value: string } | { readonly problem: string };
 
-export interface PlaybookRequest {
+export interface AnsibleLab {
   readonly inventory: InventorySource;
-  /** Their connections form a second inventory, which outranks the first. */
+  /** Their connections outrank those of every inventory. */
   readonly hosts: readonly AnsibleHost[];
   /** The inventory names of the machines that the playbook must not reach. */
   readonly blockedHosts: readonly string[];
+  readonly facts: FactScope;
+}
+
+export interface AnsibleCommand extends AnsibleLab {
+  readonly program: 'ansible' | 'ansible-playbook';
+  readonly arguments: readonly string[];
+  /** Absolute paths or lists of hosts, which follow the manifest if Ansible has no inventory. */
+  readonly inventories: readonly string[];
+  readonly cwd: string;
+  readonly signal: AbortSignal;
+  readonly output: 'terminal' | RelayRequest['onOutput'];
+}
+
+export interface PlaybookRequest extends AnsibleLab {
   /** The inventory names of the nodes outside the limit whose facts the playbook gets. */
   readonly peers: readonly string[];
-  readonly facts: FactScope;
-  /** The step's `args`. They precede Paddock's connections and options, which therefore win. */
+  /** The user's arguments for this run, which come last. */
+  readonly addedArguments?: readonly string[] | undefined;
+  /** Gives Ansible the terminal, on which it hides these secrets. */
+  readonly terminal?: { readonly secrets: readonly string[] } | undefined;
+  /** The step's `args`. They precede Paddock's options, which therefore win. */
   readonly stepArguments?: readonly string[];
   /** The step's `extra_vars`, as a YAML document. */
   readonly extraVars?: string;
@@ -45,5 +65,6 @@ export interface PlaybookRequest {
   readonly variables: Variables;
   readonly timeoutSeconds: number;
   readonly signal: AbortSignal;
+  /** After Ansible's output, also receives the lines of the plugin's report. */
   readonly onOutput: (text: string) => void;
 }

@@ -138,15 +138,16 @@ export function formatSuggestion(next: NextCommand, options: InvocationOptions):
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab`, `-f` and `--image`. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = commandOf(next)?.split(' ').length ?? 1;
+  const own = next.includes('--') ? next.slice(0, next.indexOf('--')) : next;
   // A command that names its own lab needs no other.
-  const program = next.includes('--lab') || next.includes('--home') ? ['paddock'] : programArgv(options);
+  const program = own.includes('--lab') || own.includes('--home') ? ['paddock'] : programArgv(options);
   const { remote = null } = options;
-  if (remote !== null && !next.includes('--remote')) program.push('--remote', remote);
+  if (remote !== null && !own.includes('--remote')) program.push('--remote', remote);
   const argv = [...program, ...next.slice(0, nameLength)];
   // Stdin cannot be read twice, so show a placeholder.
-  if (options.file !== null && takesManifest(next) && !next.includes('-f'))
+  if (options.file !== null && takesManifest(next) && !own.includes('-f'))
     argv.push('-f', options.file === '-' ? 'FILE' : options.file);
-  if (options.image !== undefined && takesManifest(next) && !next.includes('--image'))
+  if (options.image !== undefined && takesManifest(next) && !own.includes('--image'))
     argv.push('--image', options.image);
   return shellQuote([...argv, ...next.slice(nameLength)]);
 }

@@ -63,7 +63,7 @@ interface Repeated {
 
 export type RetryOptions = {
   readonly [Name in keyof typeof retryFlags | 'wait' | 'parallel' | 'provision' | 'step']?: unknown;
-};
+} & { readonly args?: readonly string[] | undefined };
 
 interface ReportContext extends SuggestionContext, Repeated {
   /** The path of the operation's saved manifest. Present only for commands that read a manifest. */
@@ -192,6 +192,8 @@ function retryCommand(command: string, report: OperationReport, { arguments: nam
   if (command === 'purge' || (command === 'destroy' && options.deletePersistent === true)) return args;
   // The nodes of a snapshot succeed or fail together.
   if (command.startsWith('snapshot ')) return [...args, ...names];
+  // Without its arguments, the retry of a check would make changes.
+  if (options.args !== undefined && options.args.length > 0) return [...args, ...names, '--', ...options.args];
   // The remaining steps must run in order on all nodes. After a step has failed, repeating `recreate` or `reload` would
   // replace or restart nodes for nothing.
   if (report.provisioning !== undefined && (command === 'up' || hasCompleteSteps(report)))

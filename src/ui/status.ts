@@ -191,10 +191,15 @@ function operationSummary(command: string, report: OperationReport): string {
     const label = node.state === 'error' || node.state === 'pending' ? node.state : actionLabel(node.action);
     counts.set(label, (counts.get(label) ?? 0) + 1);
   }
+  const hosts = report.provisioning?.steps.flatMap(({ playbook }) => playbook?.hosts ?? []) ?? [];
+  // The word describes the VM, but after a playbook it would read as a passed idempotence check.
+  if (hosts.length > 0 || (command === 'provision' && stepCount > 0)) counts.delete('unchanged');
   const parts = [...counts].map(([label, count]) =>
     label === 'snapshot deleted' && count > 1 ? `${label} on ${count} nodes` : `${count} ${label}`,
   );
   if (stepCount > 0) parts.push(`${stepCount} ${stepCount === 1 ? 'step' : 'steps'} run`);
+  const changed = hosts.reduce((sum, host) => sum + host.changed, 0);
+  if (hosts.length > 0) parts.push(`${changed} changed ${changed === 1 ? 'task' : 'tasks'}`);
   return [`${command} ${report.status}`, parts.join(', ')].filter((part) => part !== '').join(': ');
 }
 

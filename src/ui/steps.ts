@@ -55,8 +55,28 @@ export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): 
 export function stepReportLines({ steps }: StepsReport, options: InvocationOptions): readonly string[] {
   const shown = steps.filter(({ nodes }) => nodes.some(({ status, ran }) => ran || status !== 'done'));
   if (shown.length === 0) return [];
-  const rows = shown.map(({ name, nodes }) => [name, describeStatuses(nodes)]);
-  return ['', ...formatTable(['STEP', 'STATUS'], rows), ...skippedStepNotes(steps, ['changed'], options)];
+  const rows = shown.map(({ name, nodes, recorded }) => [
+    name,
+    recorded === false ? 'not recorded, because of the added arguments' : describeStatuses(nodes),
+  ]);
+  return [
+    '',
+    ...formatTable(['STEP', 'STATUS'], rows),
+    ...playbookLines(shown),
+    ...skippedStepNotes(steps, ['changed'], options),
+  ];
+}
+
+function playbookLines(steps: StepsReport['steps']): readonly string[] {
+  const rows: string[][] = [];
+  const warnings: string[] = [];
+  for (const { name: step, playbook } of steps) {
+    for (const { name, ok, changed, failed, unreachable } of playbook?.hosts ?? [])
+      rows.push([step, oneLine(name), ...[ok, changed, failed, unreachable].map(String)]);
+    for (const text of playbook?.warnings ?? []) warnings.push(`warning: step ${step}: ${oneLine(text)}`);
+  }
+  const header = ['STEP', 'HOST', 'OK', 'CHANGED', 'FAILED', 'UNREACHABLE'];
+  return [...(rows.length === 0 ? [] : ['', ...formatTable(header, rows)]), ...warnings];
 }
 
 export function countStepsRun(report: StepsReport | undefined): number {

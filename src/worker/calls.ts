@@ -34,6 +34,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   clone: (_operation, _request, cloned, view) => cloneOutcome(null, cloned, view),
   'snapshot list': unchanged,
   exec: unchanged,
+  'run ansible': unchanged,
   'node log': unchanged,
   cp: unchanged,
   port: unchanged,

@@ -101,7 +101,7 @@ function clientProject(
 function clientStepHost(
   { ansible }: ServerCall,
   { client, playbooks }: ClientSession,
-): Omit<StepHost, 'appendLog' | 'readAnsibleScripts'> {
+): Omit<StepHost, 'appendLog' | 'readAnsibleScripts' | 'runAnsible'> {
   return {
     readSecret: async (source) =>
       (await client.call('readSecret', source))?.answer ?? { problem: 'the connection to the client was lost' },

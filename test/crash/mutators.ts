@@ -105,6 +105,7 @@ const changes = {
     requireAnsible: false,
     readAnsibleScripts: false,
     runPlaybook: true,
+    runAnsible: true,
     appendLog: false,
   },
   guest: {

@@ -21,7 +21,6 @@ import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type Protection
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './changes.ts';
 import type { NodesRequest } from './nodes.ts';
-import { addsInventory } from '../../core/provision/playbook-arguments.ts';
 
 export interface ManifestRequest extends ProtectionRequest {
   /** A path, or `-` for stdin. Null or absent to search for the manifest. */
@@ -50,8 +49,6 @@ export interface Applied extends ChangeResult {
   readonly notices: readonly Notice[];
   /** The path of the operation's copy of the manifest, or null if no operation was recorded. */
   readonly savedManifest: string | null;
-  /** The first playbook step with an inventory of its own. Outside that step, Ansible would lack its variables. */
-  readonly inventoryStep?: string | undefined;
 }
 
 interface Validated {
@@ -174,10 +171,7 @@ async function applyManifest(
   const { operationId } = report.value;
   const { scope, source, desired } = planned.value;
   const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));
-  const inventoryStep = desired?.steps?.find(
-    ({ action, args }) => action.kind === 'playbook' && typeof args === 'object' && addsInventory(args),
-  )?.name;
-  return ok({ report: report.value, scope, source, notices: desired?.notices ?? [], savedManifest, inventoryStep });
+  return ok({ report: report.value, scope, source, notices: desired?.notices ?? [], savedManifest });
 }
 
 function isCached({ command, request, manifest: { desired }, prefetch: { state } }: Application): boolean {

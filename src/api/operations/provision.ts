@@ -11,10 +11,17 @@ interface ProvisionRequest extends ManifestRequest, ChangeRequest {
   readonly step?: string | null | undefined;
   /** Records `step` as done instead of running it. */
   readonly markDone?: boolean | undefined;
+  /** Further arguments for the playbook of `step`. */
+  readonly args?: readonly string[] | undefined;
+  /** The playbook of `step` may use the terminal of this process. */
+  readonly terminal?: boolean;
 }
 
 export async function provision(request: ProvisionRequest, context: OperationContext): Promise<Result<Applied>> {
-  const { file = null, nodes = null, step = null, markDone = false, parallel } = request;
+  const { file = null, nodes = null, step = null, markDone = false, parallel, args = [], terminal } = request;
+  if (args.length > 0 && (step === null || markDone))
+    return fail(failure('usage_error', { problem: "Ansible's arguments need --step NAME, without --mark-done" }));
+  const addedArguments = args.length > 0 ? args : undefined;
   if (markDone && step === null) return fail(failure('usage_error', { problem: 'name the step to mark as done' }));
   return withPorts(context, async (ports) => {
     const manifest = await loadManifest(ports, { file, cwd: context.cwd });
@@ -27,7 +34,7 @@ export async function provision(request: ProvisionRequest, context: OperationCon
     const scope = expandGroups(nodes, groups, null);
     if (!scope.ok) return scope;
     const { provisionSteps } = await import('../../engine/commands/guests/provision.ts');
-    const work = { provisioning: provisioning.value, scope: scope.value, step, markDone };
+    const work = { provisioning: provisioning.value, scope: scope.value, step, markDone, addedArguments, terminal };
     const report = await provisionSteps(ports, { ...work, parallel, signal: context.signal });
     return report.ok
       ? ok({ report: report.value, scope: scope.value, source, notices: [], savedManifest: null })

@@ -6,8 +6,9 @@ import type { GuestAccess } from '../../engine/commands/guests/access.ts';
 import { composeState } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
+import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../operations/ansible.ts';
 import type { LabSshConfig } from '../operations/connections.ts';
-import { createSessionPorts } from './adapters.ts';
+import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
 import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
 
@@ -99,4 +100,25 @@ export async function readInventory(
   if (!hosts.ok) return hosts;
   const keys = await fetchKeys(lab);
   return keys.ok ? ok({ hosts: routeHosts(lab, hosts.value), ...absoluteSshFiles(layout) }) : keys;
+}
+
+export async function runAnsibleHere(
+  lab: RemoteLab,
+  request: AnsibleRequest,
+  context: OperationContext,
+): Promise<Result<AnsibleResult>> {
+  const state = composeState(lab.environment);
+  if (!state.ok) return state;
+  return runAnsible(request, context, {
+    stepHost: createClientPorts(lab.environment, state.value.layout).stepHost,
+    events: await lab.events(),
+    findManifest: () => callServer(lab, 'manifest path', {}, context),
+    async findTargets(query) {
+      const targets = await callServer(lab, 'ansible targets', query, context);
+      if (!targets.ok) return targets;
+      const keys = await fetchKeys(lab);
+      return keys.ok ? ok({ ...targets.value, hosts: routeHosts(lab, targets.value.hosts) }) : keys;
+    },
+    checkLogins: (nodes) => callServer(lab, 'check logins', { nodes }, context),
+  });
 }

@@ -11,7 +11,7 @@ import { removeKeys, retireConnection } from './adapters.ts';
 import { callServer } from './call.ts';
 import { connectTo } from './connection.ts';
 import { clone, importLab, up } from './creation.ts';
-import { readInventory, readSshConfig, refreshSshConfig, withRemoteGuests } from './guests.ts';
+import { readInventory, readSshConfig, refreshSshConfig, runAnsibleHere, withRemoteGuests } from './guests.ts';
 import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { serveTunnel } from './tunnel.ts';
 
@@ -31,6 +31,7 @@ const clientOperations: { readonly [Name in OperationName]?: ClientOperation<Nam
   proxy: inSession('proxy'),
   tunnel: serveTunnel,
   inventory: readInventory,
+  'run ansible': runAnsibleHere,
   'ssh-config': (lab, _request, context) => readSshConfig(lab, context),
   'ssh-config install': (lab, request, context) =>
     installSshConfig(request, context, () => readSshConfig(lab, context)),

@@ -31,7 +31,7 @@ interface ProjectCall {
 /** `idle` resolves when no playbook runs. */
 export function serveProject(call: ProjectCall): { functions: ProjectFunctions; idle: () => Promise<unknown> } {
   const { lab, worker, ports, operation } = call;
-  const request: { readonly file?: unknown; readonly script?: unknown } = call.request;
+  const request: Partial<Readonly<Record<'file' | 'script' | 'args' | 'terminal', unknown>>> = call.request;
   const { cwd, signal } = lab.environment;
   /** The manifest of the user's command. The server also asks for the groups and hosts of earlier manifests. */
   let applied: LoadedManifest | undefined;
@@ -94,8 +94,22 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
     runPlaybook(
       id,
-      { hosts, peers, facts, arguments: args, variables, timeoutSeconds, stepArguments, extraVars, galaxy },
+      {
+        hosts,
+        peers,
+        facts,
+        arguments: args,
+        variables,
+        timeoutSeconds,
+        stepArguments,
+        extraVars,
+        galaxy,
+        addedArguments,
+        terminal,
+      },
     ) {
+      if (canonicalJson(addedArguments ?? []) !== canonicalJson(request.args ?? [])) refuse('other arguments');
+      if (terminal !== undefined && request.terminal !== true) refuse('the terminal');
       const options = args.slice(0, -1);
       const settings = {
         ...(stepArguments && { stepArguments }),
@@ -118,10 +132,20 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
         const keys = await fetchKeys(lab);
         if (!keys.ok) return keys;
         return ports.stepHost.runPlaybook({
-          ...{ inventory, blockedHosts, peers, facts, arguments: args, variables, timeoutSeconds },
+          ...{
+            inventory,
+            blockedHosts,
+            peers,
+            facts,
+            arguments: args,
+            variables,
+            timeoutSeconds,
+            addedArguments,
+            terminal,
+          },
           ...settings,
           hosts: routeHosts(lab, hosts),
-          signal: AbortSignal.any([cancel.signal, worker.closed]),
+          signal: AbortSignal.any([cancel.signal, worker.closed, signal]),
           onOutput: (text) => {
             worker.send('playbookOutput', id, text);
           },

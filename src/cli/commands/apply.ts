@@ -5,7 +5,6 @@ import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
 import { changeOutcome, planOutcome, withNotices } from '../../ui/results.ts';
-import { playbookCommand } from '../ansible-hint.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
@@ -206,8 +205,8 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
 
 /** The commands that open a shell and run Ansible. */
 function accessHints(
-  { report: { nodes }, source, inventoryStep }: Applied,
-  { commandOptions, cwd, env, remote }: Invocation,
+  { report: { nodes }, source }: Applied,
+  { commandOptions, remote }: Invocation,
 ): readonly string[] {
   const node = nodes.find(({ state }) => state === 'running');
   if (node === undefined) return [];
@@ -215,9 +214,5 @@ function accessHints(
   if (remote !== undefined && nodes.some(({ ports }) => ports !== undefined))
     shell.push(`Ports:    ${formatCommand(['tunnel'], commandOptions)}`);
   if (source.kind !== 'file') return shell;
-  const command =
-    inventoryStep === undefined
-      ? playbookCommand(source.path, { commandOptions, cwd, env })
-      : formatCommand(['provision', '--step', inventoryStep], commandOptions);
-  return [...shell, `Ansible:  ${command}`];
+  return [...shell, `Ansible:  ${formatCommand(['ansible-playbook', 'PLAYBOOK'], commandOptions)}`];
 }

@@ -25,7 +25,7 @@ export const provisionCommand: Command = {
   name: 'provision',
   summary: 'Run the pending steps of the manifest, or a script',
   details:
-    'The steps are in vm_provision. After a step fails, read its output with logs --source provision, correct it, and run provision again, which continues at that step. A finished step runs again only with --step, or if its rerun setting asks for that. A script that is given with --script runs on the nodes in parallel, and is not recorded.',
+    'The steps are in vm_provision. After a step fails, read its output with logs --source provision, correct it, and run provision again, which continues at that step. A finished step runs again only with --step, or if its rerun setting asks for that. After --, options for Ansible apply to one run of the playbook that --step names, and that run is not recorded. A script that is given with --script runs on the nodes in parallel, and is not recorded.',
   arguments: [nodesArgument],
   options: [
     fileOption,
@@ -43,6 +43,7 @@ export const provisionCommand: Command = {
   examples: [
     'paddock provision',
     'paddock provision --step config standby',
+    'paddock provision --step site -- --tags web --check',
     'paddock provision --script setup.sh',
     'paddock provision --script setup.sh --sudo meta node-1',
   ],
@@ -59,8 +60,14 @@ export const provisionCommand: Command = {
 async function runSteps(invocation: Invocation, parallel: number | undefined): Promise<CommandResult> {
   if (flag(invocation, 'sudo') || textOption(invocation, 'timeout') !== null)
     return usageError('--sudo and --timeout need --script FILE; a step has its own sudo and timeout');
+  // Ansible's arguments start with an option, because node names can also follow `--`.
+  const words = invocation.arguments;
+  const nodeCount = [...words, '-'].findIndex((word) => word.startsWith('-'));
+  const { stdin, stderr } = invocation.environment.streams;
   const request = {
-    nodes: selectedNodes(invocation),
+    nodes: selectedNodes({ ...invocation, arguments: words.slice(0, nodeCount) }),
+    args: words.slice(nodeCount),
+    terminal: invocation.global.format === 'text' && stdin.isTTY === true && stderr.isTTY === true,
     file: textOption(invocation, 'file'),
     step: textOption(invocation, 'step'),
     markDone: flag(invocation, 'markDone'),

@@ -1,4 +1,4 @@
-// Generates Ansible's inventories, which route each managed host to its node, and the play that precedes a playbook step.
+// Generates Ansible's inventories, which route each managed host to its node.
 import { Document, Scalar, visit } from 'yaml';
 import { blockedByDefault, blockedRoute, loopbackRoute } from './ansible-routes.ts';
 import { type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
@@ -7,6 +7,7 @@ import { type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
 export interface AnsibleHost {
   /** The host's name in the inventory, not an SSH key. */
   readonly hostKey: string;
+  readonly name?: string;
   readonly address: string;
   /** Null when the node has not been created. */
   readonly connection: SshConnection | null;
@@ -32,100 +33,8 @@ export function renderConnectionInventory(inventory: ConnectionInventory): strin
   return renderYaml(inventory);
 }
 
-interface StepHosts {
-  readonly hosts: readonly AnsibleHost[];
-  readonly blockedHosts: readonly string[];
-}
-
-/** `paddock_route` tells qemu/ansible/ssh.sh which node a host is. No other connection plugin would consult it. */
-const noRoute = { ansible_connection: 'ssh', paddock_route: 'none' };
-
-/** For a step on the host. */
-export function renderStepInventory({ hosts, blockedHosts }: StepHosts, files: SshFiles): string {
-  const nodes = hosts.map((host) => {
-    const variables = {
-      ...hostVariables(host, files),
-      ansible_ssh_extra_args: '',
-      paddock_route: host.address,
-      paddock_root_login: host.rootLogin,
-    };
-    return [host.hostKey, variables] as const;
-  });
-  return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
-}
-
-/**
- * For a step on the control node. With `routesFrom`, the address of the control node, it also replaces the connection
- * variables of an inventory that the step adds.
- */
-export function renderControlInventory({ hosts, blockedHosts }: StepHosts, routesFrom: string | null): string {
-  const nodes = hosts.map((host) => {
-    const variables = {
-      ...(routesFrom !== null && controlRoute(host, routesFrom)),
-      ...(host.connection && { ansible_control_path: controlPath(host.connection) }),
-      ansible_host: host.address,
-      paddock_route: host.address,
-      paddock_root_login: host.rootLogin,
-      paddock_private_interface: host.privateInterface,
-    };
-    return [host.hostKey, variables] as const;
-  });
-  return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
-}
-
-function controlRoute({ address, connection, rootLogin }: AnsibleHost, controlAddress: string): Variables {
-  const { ansible_connection, ...route } = loopbackRoute;
-  return {
-    ...route,
-    // A local connection is right only for the control node.
-    ...(address !== controlAddress && { ansible_connection }),
-    ...{ ansible_ssh_host: address, ansible_port: 22, ansible_ssh_port: 22 },
-    ...(connection && userVariables(connection, rootLogin)),
-    ansible_ssh_private_key_file: '~/.ssh/paddock_control',
-  };
-}
-
-/**
- * Blocks the hosts of the inventories that a step adds, whose names only Ansible knows. The `constructed` plugin sets
- * host variables on every earlier host, and skips a variable whose expression is undefined.
- */
-export function renderBlockingInventory(hosts: readonly AnsibleHost[]): string {
-  const isOther = `inventory_hostname not in ${JSON.stringify(hosts.map(({ hostKey }) => hostKey))}`;
-  const isRemote =
-    'inventory_hostname not in ["localhost", "127.0.0.1", "::1"] and ' +
-    'ansible_connection | default("") not in ["local", "ansible.builtin.local"]';
-  const compose = Object.entries(noRoute).map(([name, value]) => {
-    const condition = name === 'ansible_connection' ? `${isOther} and ${isRemote}` : isOther;
-    return [name, `${JSON.stringify(value)} if ${condition} else paddock_undefined`] as const;
-  });
-  return renderYaml({ plugin: 'ansible.builtin.constructed', strict: false, compose: Object.fromEntries(compose) });
-}
-
-/** The hosts share one object, which YAML writes once. */
-function block(hostKeys: readonly string[]): Readonly<Record<string, Variables>> {
-  return Object.fromEntries(hostKeys.map((hostKey) => [hostKey, noRoute]));
-}
-
-export const factsTaskName = 'Paddock gathers the facts of another node';
-
-/** Ansible gathers no facts outside `--limit`. A peer that gives none fails only a playbook that needs them. */
-export function renderFactsPlaybook(peers: readonly string[]): string {
-  const tasks = peers.map((hostKey) => ({
-    name: factsTaskName,
-    setup: {},
-    delegate_to: hostKey,
-    delegate_facts: true,
-    ignore_unreachable: true,
-    failed_when: false,
-    // With run_once, an unreachable peer would end the playbook.
-    when: 'inventory_hostname == ansible_play_hosts_all[0]',
-  }));
-  // The limit of a step may leave localhost out.
-  return renderYaml([{ hosts: 'localhost,all', gather_facts: false, tags: ['always'], tasks }]);
-}
-
 /** Renders YAML 1.1, which Ansible reads. Text that resembles a Jinja template is tagged so that it stays literal. */
-function renderYaml(value: object): string {
+export function renderYaml(value: object): string {
   const document = new Document(value, { schema: 'yaml-1.1' });
   visit(document, {
     Scalar(key, scalar) {
@@ -182,7 +91,10 @@ function mayBeTemplate(value: unknown): boolean {
  * Ansible's SSH plugin prefers each `ansible_ssh_*` variable to its short form. Setting the long forms therefore also
  * overrides `host_vars/` files, which outrank every inventory file.
  */
-function hostVariables({ address, connection, privateInterface, rootLogin }: AnsibleHost, files: SshFiles): Variables {
+export function hostVariables(
+  { address, connection, privateInterface, rootLogin }: AnsibleHost,
+  files: SshFiles,
+): Variables {
   // Without an entry, Ansible would dial the inventory address on the real network.
   if (connection === null) return { ...blockedRoute, ansible_host: address };
   const route = sshRoute(connection, files);
@@ -202,13 +114,13 @@ function hostVariables({ address, connection, privateInterface, rootLogin }: Ans
   };
 }
 
-/** Ansible's variables would hide a project's choice of root. In a step, paddock_step.py chooses between the two accounts. */
-function userVariables({ user }: SshConnection, rootLogin = false): Variables {
+/** Ansible's variables would hide a project's choice of root. paddock_variables.py chooses between the two accounts. */
+export function userVariables({ user }: SshConnection, rootLogin = false): Variables {
   return rootLogin ? { paddock_login_user: user } : { ansible_user: user, ansible_ssh_user: user };
 }
 
 /** Every node is 127.0.0.1, so a control_path without the port would give them all one connection. */
-function controlPath(connection: SshConnection): string {
+export function controlPath(connection: SshConnection): string {
   return `%(directory)s/${controlSocketPrefix(connection)}%%r`;
 }
 

@@ -22,6 +22,8 @@ export interface ResolvedLab {
   readonly steps?: readonly ResolvedStep[];
   /** `vm_cache`. Never hashed. */
   readonly cache?: true;
+  /** `vm_inventory`, as written. Never hashed or empty. */
+  readonly inventories?: readonly string[];
   /** The normalized value of `--image`, which has replaced the default image. */
   readonly imageOverride?: string;
   /** Never hashed. Absent if no `vm_image` has a URL. */

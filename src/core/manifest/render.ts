@@ -26,6 +26,7 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
     vm_accel: runtime.accel,
     vm_network: runtime.network,
     ...(lab.cache && { vm_cache: true }),
+    ...(lab.inventories && { vm_inventory: lab.inventories.map(locate) }),
     ...(lab.steps && { vm_provision: writeSteps(lab.steps, locate) }),
   };
   const lines = [

@@ -91,6 +91,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
     })),
   };
   const steps = resolveSteps(globalAssignment(manifest, 'vm_provision')?.value ?? [], members, report);
+  const inventories = globalAssignment(manifest, 'vm_inventory')?.value ?? [];
   return {
     envelope: {
       subnet: subnetOf(first.address),
@@ -105,6 +106,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
     ...members,
     ...(steps.length > 0 && { steps }),
     ...(globalAssignment(manifest, 'vm_cache')?.value === true && { cache: true }),
+    ...(inventories.length > 0 && { inventories }),
     ...collectImageUrls(managed.map(({ vars }) => vars.get('vm_image')?.value)),
     notices: notices(),
   };

@@ -82,6 +82,10 @@ const certificateFiles = valueType(
   (node, context) => readList(node, context, { example: '[company-ca.pem]', item: readPath }),
   (s) => s.oneOrMany(s.text),
 );
+const inventoryPaths = valueType(
+  (node, context) => readList(node, context, { example: '[inventories/production]', item: readPath }),
+  (s) => s.oneOrMany(s.text),
+);
 const nameServers = valueType(
   (node, context) => readList(node, context, { example: '[192.0.2.53]', item: readAddress }),
   (s) => s.oneOrMany(s.address),
@@ -459,6 +463,13 @@ export const variables = {
     example: '10.10.10.11',
     defaultHelp: 'the host key if it is an address, else ansible_host',
     change: 'recreate',
+  }),
+  vm_inventory: variable(inventoryPaths, {
+    help: 'Inventories for paddock ansible and ansible-playbook, if Ansible has none. Valid only in all.vars.',
+    details: ['The paths are relative to the manifest. The default is the inventories of the first step that has any.'],
+    example: '[inventories/production]',
+    default: [],
+    change: 'none',
   }),
 };
 

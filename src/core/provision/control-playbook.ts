@@ -10,7 +10,7 @@ const projectDirectory = 'paddock-project';
 interface ControlPlaybook {
   /** Written into the project. */
   readonly files: Variables;
-  /** The files of qemu/ansible, and routes.sh. */
+  /** The files of qemu/ansible, routes.sh and lab.yml. */
   readonly scripts: Variables;
   readonly nodes: readonly FactOwner[];
   readonly args: readonly string[];
@@ -46,7 +46,8 @@ export function controlPlaybookCommand({ files, scripts, nodes, args, extraVars,
     commands.push('paddock_vars=$(mktemp)', `printf %s ${quote(extraVars)} >"$paddock_vars"`);
     words.unshift('--extra-vars="@$paddock_vars"');
   }
-  commands.push(`sh "$paddock_work/run-playbook.sh" "$paddock_work" "$paddock_state/facts" ${words.join(' ')}`);
+  const run = `sh "$paddock_work/run-ansible.sh" "$paddock_work" "$paddock_state/facts" ansible-playbook ${words.join(' ')}`;
+  commands.push(`{ ${run}; paddock_status=$?; echo; cat "$paddock_work/report" 2>/dev/null; exit $paddock_status; }`);
   return `paddock_vars=; ${commands.join(' && ')}`;
 }
 

@@ -4,17 +4,21 @@
 const maxLineLength = 16 * 1024;
 const mask = '***';
 
+/** The texts to hide. The longest comes first, so that a secret that contains another is hidden completely. */
+export function secretPatterns(secrets: readonly string[]): readonly string[] {
+  const lines = secrets.flatMap((secret) => secret.split(/[\r\n]+/u)).map((line) => line.trim());
+  // Ansible prints JSON, and `set -x` prints shell words.
+  const spellings = lines.flatMap((line) => [line, JSON.stringify(line).slice(1, -1), line.replaceAll("'", `'\\''`)]);
+  return [...new Set(spellings)].filter((text) => text !== '').sort((a, b) => b.length - a.length);
+}
+
 export class MaskedLines {
-  /** Longest first, so that a secret that contains another is hidden completely. */
   readonly #patterns: readonly string[];
   #rest = '';
   #endedInReturn = false;
 
   constructor(secrets: readonly string[]) {
-    const lines = secrets.flatMap((secret) => secret.split(/[\r\n]+/u)).map((line) => line.trim());
-    // Ansible prints JSON, and `set -x` prints shell words.
-    const spellings = lines.flatMap((line) => [line, JSON.stringify(line).slice(1, -1), line.replaceAll("'", `'\\''`)]);
-    this.#patterns = [...new Set(spellings)].filter((text) => text !== '').sort((a, b) => b.length - a.length);
+    this.#patterns = secretPatterns(secrets);
   }
 
   /** Returns the lines that this chunk completes. A carriage return also ends a line, as in a progress bar. */

@@ -8,11 +8,20 @@ import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
 import { listTurns } from './blocks.ts';
 import type { Provisioning, ProvisionStep } from './model.ts';
+import type { PlaybookReport } from './playbook-report.ts';
 import { planStep } from './status.ts';
 import { runsOnControl } from './trees.ts';
 
+/** They apply to a playbook step that the user has named. */
+export interface ForcedOptions {
+  /** Further arguments for Ansible, never empty. Such a run leaves the step's record unchanged. */
+  readonly addedArguments?: readonly string[] | undefined;
+  /** Ansible may use the user's terminal. */
+  readonly terminal?: boolean | undefined;
+}
+
 /** The work that a command was asked to do. */
-export interface Selection {
+export interface Selection extends ForcedOptions {
   readonly provisioning: Provisioning;
   /** The steps to consider, in order. */
   readonly steps: readonly ProvisionStep[];
@@ -22,7 +31,7 @@ export interface Selection {
 }
 
 /** An attempt with its nodes, as they were recorded when this command took it on. */
-export interface Job {
+export interface Job extends ForcedOptions {
   readonly attempt: StepAttempt;
   readonly records: readonly NodeRecord[];
   /** Null if the attempt has already been started, by this command or an earlier one. */
@@ -34,6 +43,7 @@ export interface JobOutcome {
   /** `absent`: nothing ran. `open`: the guest could not be asked, so the attempt stays recorded. */
   readonly status: StepResult['status'] | 'absent' | 'open' | 'rebooted';
   readonly failures: readonly Failure[];
+  readonly playbook?: PlaybookReport;
 }
 
 /** The outcomes of the attempts that count for this command. */
@@ -139,8 +149,9 @@ export function findOpenJobs(state: LabState, nodes: readonly NodeName[]): reado
   return [...jobs.values()];
 }
 
-export function beginJob(state: LabState, { attempt, records, step }: Job): LabState {
-  const begin = (record: NodeRecord): NodeRecord => withAttempt(record, attempt);
+export function beginJob(state: LabState, { attempt, records, step, addedArguments }: Job): LabState {
+  // Without a recorded attempt, no result is recorded either.
+  const begin = (record: NodeRecord): NodeRecord => (addedArguments ? record : withAttempt(record, attempt));
   const begun = records.reduce((next, { name, uuid }) => updateInstance({ node: name, uuid }, begin)(next), state);
   if (step === null || !runsOnControl(step)) return begun;
   const site = Object.values(state.nodes).find(({ uuid }) => uuid === attempt.runsIn);

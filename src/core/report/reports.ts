@@ -5,6 +5,7 @@ import type { Failure } from '../errors/result.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
 import type { StepStatus } from '../provision/model.ts';
+import type { PlaybookReport } from '../provision/playbook-report.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';
@@ -226,6 +227,9 @@ export interface StepsReport {
     readonly name: string;
     /** `ran` is true if this command ran the step, or waited for it. */
     readonly nodes: readonly { readonly name: NodeName; readonly status: StepStatus; readonly ran: boolean }[];
+    readonly playbook?: PlaybookReport;
+    /** False if the step ran with added arguments, so that the statuses are those of earlier runs. */
+    readonly recorded?: false;
   }[];
 }
 

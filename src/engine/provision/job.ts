@@ -4,6 +4,7 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import { lockoutOf, readSudoRefusal } from '../../core/guest/lockout.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
+import type { HostRecap } from '../../core/provision/playbook-report.ts';
 import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
@@ -14,6 +15,7 @@ import { recoverEvidenceKey } from './evidence.ts';
 import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';
 import { StepOutput } from './output.ts';
 
+const maxCauseLength = 400;
 const maxReconnects = 10;
 const maxRebootOutputLength = 4096;
 const pollMs = 1000;
@@ -25,7 +27,8 @@ export async function executeJob(context: JobContext, job: Job): Promise<JobOutc
   const outcome =
     job.attempt.reboot === 'due' ? await reboot(context, job, output) : await runAttempt(context, job, output);
   output.end(outcome.status);
-  return outcome;
+  const playbook = output.playbook();
+  return { ...outcome, ...(playbook && { playbook }) };
 }
 
 async function runAttempt(context: JobContext, job: Job, output: StepOutput): Promise<JobOutcome> {
@@ -102,7 +105,9 @@ async function runInGuest(
 }
 
 function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
-  const about = { step: job.attempt.step, nodes: job.records.map(({ name }) => name) };
+  const failedHosts = output.playbook()?.hosts.filter((host) => host.failure !== undefined) ?? [];
+  const blamed = job.records.filter(({ name }) => failedHosts.some(({ node }) => node === name));
+  const about = { step: job.attempt.step, nodes: (blamed.length > 0 ? blamed : job.records).map(({ name }) => name) };
   const fullDisk = end.fullMountPoint === undefined ? null : `no space is left on ${end.fullMountPoint} in the guest`;
   const failed = (how: string): JobOutcome => {
     const problem = fullDisk === null ? how : `${how}; ${fullDisk}`;
@@ -119,9 +124,8 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   };
   switch (end.kind) {
     case 'exit':
-      if (end.status !== 0) return failed(`failed with exit status ${end.status}`);
-      if (job.step?.action.kind === 'playbook' && output.matchedNoHost())
-        return failed('matched no host; check the hosts of its plays');
+      if (end.status !== 0) return failed(`failed with exit status ${end.status}${explainFailure(job, failedHosts)}`);
+      if (output.matchedNoHost()) return failed('matched no host; check the hosts of its plays');
       return { job, status: 'done', failures: [] };
     case 'late':
       return failed(job.step === null ? 'timed out' : `timed out after ${job.step.timeoutSeconds} s`);
@@ -139,6 +143,17 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
     case 'unknown':
       return { job, status: 'unknown', failures: [] };
   }
+}
+
+/** Returns the words that follow the exit status of a playbook. */
+function explainFailure({ step, terminal, addedArguments = [] }: Job, [host]: readonly HostRecap[]): string {
+  if (host?.failure !== undefined) {
+    const message = host.failure.message.replaceAll(/\s+/gu, ' ').slice(0, maxCauseLength);
+    return ` at the task "${host.failure.task}" on ${host.name}${message === '' ? '' : `: ${message}`}`;
+  }
+  if (step?.action.kind !== 'playbook' || (terminal === true && step.action.runOn === 'host')) return '';
+  const asks = [step.args ?? [], addedArguments].flat().some((word) => /^--ask-|^-[JkK]$|@prompt$/u.test(word));
+  return asks ? '; Ansible can ask for a password only with provision --step on a terminal, and with run_on: host' : '';
 }
 
 /** The step stays pending. */

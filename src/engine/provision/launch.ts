@@ -1,23 +1,19 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
-import {
-  type AnsibleHost,
-  renderBlockingInventory,
-  renderControlInventory,
-  renderFactsPlaybook,
-} from '../../core/guest/ansible.ts';
+import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { controlPlaybookCommand } from '../../core/provision/control-playbook.ts';
 import { copyCommand } from '../../core/provision/copy-command.ts';
-import type { FactOwner } from '../../core/provision/facts.ts';
+import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
 import { executeCommand, labVariables, shellStep, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
-import { addsInventory, playbookSettings } from '../../core/provision/playbook-arguments.ts';
+import { addsInventory, extractLimit, playbookSettings } from '../../core/provision/playbook-arguments.ts';
+import { renderControlLab, renderFactsPlaybook } from '../../core/provision/playbook-lab.ts';
 import { renderControlRoutes } from '../../core/provision/playbook-routes.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
-import { canonicalJson, namesOf } from '../../core/spec/spec.ts';
+import { namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import type { Secrets } from './preflight.ts';
@@ -55,6 +51,8 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
   const hasNoResult = records.every(
     (record) => findResult(provisioning, step, record.name, record.provisioning) === undefined,
   );
+  // The guest must not take a run with added arguments for the step itself.
+  const name = job.addedArguments ? `${step.name} -- arguments` : step.name;
   return ok({
     ...rest,
     sudo,
@@ -69,7 +67,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
       ...stepVariables(context, step),
     },
     timeoutSeconds: step.timeoutSeconds,
-    key: evidenceKey({ ...step, sudo }, { records, site }, context.ports.identifiers.sha256),
+    key: evidenceKey({ ...step, name, sudo }, { records, site }, context.ports.identifiers.sha256),
     isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
     hasSecrets: secrets.byStep.has(step.name) || nodeSecrets !== undefined || provisioning.proxyPasswords.length > 0,
   });
@@ -120,28 +118,17 @@ async function controlPlaybook(
   const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
   const { stepArguments = [], ...settings } = playbookSettings(job.step);
   const hosts = await ansibleHosts(context, job.step);
-  const hasInventory = addsInventory(stepArguments);
-  const routesFrom = hasInventory ? site.address : null;
-  const inventories = {
-    ...(hasInventory && { '.paddock-other-hosts.yml': renderBlockingInventory(hosts) }),
-    '.paddock-interfaces.yml': renderControlInventory({ hosts, blockedHosts }, routesFrom),
-  };
-  const files = {
-    ...inventories,
-    ...facts,
-    ...(path === null && { [manifest]: text }),
-  };
+  const { addedArguments = [] } = job;
+  const routesFrom = addsInventory([...stepArguments, ...addedArguments]) ? site.address : null;
+  const files = { ...facts, ...(path === null && { [manifest]: text }) };
   const playbooks = [...Object.keys(facts), playbook.slice(directory.length + 1)].map((name) => `./${name}`);
-  const args = [
-    '-i',
-    `./${manifest}`,
-    ...stepArguments,
-    ...Object.keys(inventories).flatMap((name) => ['-i', name]),
-    ...playbookOptions(context, job),
-    ...playbooks,
-  ];
+  const options = playbookOptions(context, job);
+  const args = ['-i', `./${manifest}`, ...stepArguments, ...options, ...playbooks, ...addedArguments];
+  const step = { limit: extractLimit(options).limit ?? '' };
+  const lab = { hosts, skipped: blockedHosts, manifest, inventories: [], step, confinesPlays: false };
   const scripts = {
     ...(await context.ports.stepHost.readAnsibleScripts()),
+    'lab.yml': renderControlLab(lab, routesFrom),
     'routes.sh': renderControlRoutes(hosts, site.address, guestNames(context.state)),
   };
   const nodes = factOwners(context, job);
@@ -169,7 +156,7 @@ function factOwners({ ports, run: { provisioning }, state }: JobContext, { recor
     const record = state.nodes[name]?.phase === 'destroyed' ? undefined : state.nodes[name];
     return {
       hostKey,
-      instance: ports.identifiers.sha256(canonicalJson(record === undefined ? [] : [record.uuid, record.spec])),
+      instance: factInstance(record, ports.identifiers.sha256),
       results: record?.provisioning?.results ?? [],
       hasPlayed: playbooks.some((step) => findResult(provisioning, step, name, record?.provisioning) !== undefined),
       isDue: records.some((due) => due.name === name),
@@ -195,6 +182,8 @@ export async function runPlaybookOnHost(
     facts: { run: { digest: job.attempt.digest, at: ports.clock.now() }, nodes: factOwners(context, job) },
     ...playbookSettings(step),
     arguments: [...playbookOptions(context, job), step.action.path],
+    addedArguments: job.addedArguments,
+    terminal: job.terminal === true ? { secrets: run.secrets.masked } : undefined,
     variables: stepVariables(context, step),
     timeoutSeconds: step.timeoutSeconds,
     signal: run.signal,

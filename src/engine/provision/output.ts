@@ -1,21 +1,16 @@
 // Shows and logs the output of one attempt, with secrets hidden.
 import type { StepPhase } from '../../core/events.ts';
-import { factsTaskName } from '../../core/guest/ansible.ts';
 import { MaskedLines } from '../../core/provision/masking.ts';
+import { type PlaybookReport, ReportReader } from '../../core/provision/playbook-report.ts';
 import type { Job, JobOutcome } from '../../core/provision/progress.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { JobContext } from './launch.ts';
 
+const color = /\p{Cc}\[[\d;]*m/gu;
 const tailLines = 20;
 const maxTailLineLength = 400;
 /** Logs are truncated only between steps. */
 const maxLoggedCharacters = 32 * 2 ** 20;
-
-const ansibleMessages = {
-  unknownPattern: 'Could not match supplied host pattern',
-  skippedPlay: 'skipping: no hosts matched',
-  task: 'TASK [',
-} as const;
 
 export class StepOutput {
   readonly #context: JobContext;
@@ -24,7 +19,7 @@ export class StepOutput {
   #tail: readonly string[] = [];
   #loggedCharacters = 0;
   #receivedCharacters = 0;
-  readonly #seen = new Set<string>();
+  readonly #report = new ReportReader();
 
   constructor(context: JobContext, job: Job) {
     this.#context = context;
@@ -37,7 +32,13 @@ export class StepOutput {
   }
 
   readonly add = (text: string): void => {
-    this.#show(this.#lines.add(text));
+    const shown: string[] = [];
+    for (const line of this.#lines.add(text)) {
+      const onTerminal = this.#report.read(line);
+      if (onTerminal === null) shown.push(line);
+      else if (onTerminal !== '') this.#logOutput(onTerminal);
+    }
+    this.#show(shown);
   };
 
   /** Returns the receiver for one guest session. Each session sends the output from its beginning. */
@@ -62,13 +63,17 @@ export class StepOutput {
   /** The last lines. Call it after the step has ended. */
   tail(): string {
     this.#show(this.#lines.end());
-    return this.#tail.map((line) => line.slice(0, maxTailLineLength)).join('\n');
+    return this.#tail.map((line) => line.replaceAll(color, '').slice(0, maxTailLineLength)).join('\n');
   }
 
-  /** True if Ansible reported an unknown host pattern and ran no task. It exits with 0 in that case. */
   matchedNoHost(): boolean {
-    const { unknownPattern, skippedPlay, task } = ansibleMessages;
-    return this.#seen.has(unknownPattern) && this.#seen.has(skippedPlay) && !this.#seen.has(task);
+    return this.#report.matchedNoHost;
+  }
+
+  /** Undefined if Ansible has reported nothing. */
+  playbook(): PlaybookReport | undefined {
+    const report = this.#report.finish(this.#job.records);
+    return report.hosts.length + report.warnings.length === 0 ? undefined : report;
   }
 
   end(status: JobOutcome['status']): void {
@@ -80,7 +85,8 @@ export class StepOutput {
   #announce(phase: StepPhase): void {
     const { events, clock } = this.#context.ports;
     const { step } = this.#job.attempt;
-    for (const { name: node } of this.#job.records) events.emit({ kind: 'provision_step', node, step, phase });
+    const view = this.#job.terminal === true && ({ terminal: true } as const);
+    for (const { name: node } of this.#job.records) events.emit({ kind: 'provision_step', node, step, phase, ...view });
     this.#log(`--- ${clock.now()} step ${step}: ${phase}\n`);
   }
 
@@ -90,11 +96,12 @@ export class StepOutput {
     const nodes = records.map(({ name }) => name);
     for (const text of lines)
       this.#context.ports.events.emit({ kind: 'provision_output', nodes, step: attempt.step, text });
-    for (const message of Object.values(ansibleMessages))
-      if (lines.some((line) => line.includes(message) && !line.includes(factsTaskName))) this.#seen.add(message);
     this.#tail = [...this.#tail, ...lines.filter((line) => line.trim() !== '')].slice(-tailLines);
+    this.#logOutput(`${lines.join('\n')}\n`);
+  }
+
+  #logOutput(text: string): void {
     if (this.#loggedCharacters > maxLoggedCharacters) return;
-    const text = `${lines.join('\n')}\n`;
     this.#loggedCharacters += text.length;
     this.#log(this.#loggedCharacters > maxLoggedCharacters ? `${text}--- further output is not logged\n` : text);
   }

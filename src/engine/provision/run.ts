@@ -162,7 +162,7 @@ function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes, 
   const names = next.group.filter(({ digests }) => digests.size > 0).map((step) => step.name);
   const [name = next.step.name] = names;
   const hasBegun = names.some((step) => run.nodes.some((node) => tally.of(step, node).length > 0));
-  if (hasBegun || run.between?.wantsPause(name) !== true) return newJobs(ports, state, next, booted);
+  if (hasBegun || run.between?.wantsPause(name) !== true) return newJobs(ports, state, next, { run, booted });
   const booting = Object.values(state.nodes).filter((record) => isRunning(record) && !booted.has(record.uuid));
   return booting.length > 0 ? { kind: 'cloud_init', records: booting } : { kind: 'pause', step: name };
 }
@@ -179,7 +179,7 @@ function newJobs(
   ports: EnginePorts,
   state: LabState,
   { step, records }: Extract<NextStep, { kind: 'run' }>,
-  booted: Progress['booted'],
+  { run, booted }: Pick<Progress, 'run' | 'booted'>,
 ): Round {
   const { action } = step;
   const control = state.nodes[state.lab?.control ?? ''];
@@ -198,6 +198,8 @@ function newJobs(
   const unmounted = [...guests].flatMap((record) => findUnmountedShares(ports, state, { step, record, booted }));
   if (unmounted.length > 0) return { kind: 'stop', failures: unmounted };
   const groups = action.kind === 'playbook' ? [records] : records.map((record) => [record]);
+  const { addedArguments, terminal } = run;
+  const options = action.kind === 'playbook' && run.forced === step.name ? { addedArguments, terminal } : {};
   const jobs = groups.map((group): Job => {
     const [first] = group;
     const playbookSite = isOnControl ? control : undefined;
@@ -209,7 +211,7 @@ function newJobs(
       reboot: step.reboot ? 'after' : 'no',
       owner: ports.processes.self(),
     };
-    return { attempt, records: group, step };
+    return { attempt, records: group, step, ...options };
   });
   return { kind: 'jobs', jobs };
 }

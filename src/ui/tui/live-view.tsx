@@ -22,9 +22,14 @@ const drawnEvents = new Set<DisplayEvent['kind']>(['operation_opened', 'download
  */
 export function openLiveView(terminal: NodeJS.WriteStream, fallback: Pick<LiveView, 'emit'>): LiveView {
   let drawing: LiveView | undefined;
+  let isReleased = false;
   return {
     emit(event) {
-      if (drawnEvents.has(event.kind)) drawing ??= startDrawing(terminal);
+      if (event.kind === 'provision_step' && event.terminal) {
+        drawing?.close();
+        [drawing, isReleased] = [undefined, true];
+      }
+      if (!isReleased && drawnEvents.has(event.kind)) drawing ??= startDrawing(terminal);
       (drawing ?? fallback).emit(event);
     },
     close: () => drawing?.close(),

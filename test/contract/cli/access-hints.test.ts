@@ -8,8 +8,6 @@ test('up and recreate print the commands for accessing the nodes', async () => {
   for (const args of [['up'], ['recreate', 'db', '--yes']]) {
     const { exit, stdout } = await run(...args);
     expect(exit).toBe(0);
-    expect(stdout).toMatch(
-      /^Shell: +paddock ssh .*\nAnsible: +ansible-playbook -i paddock\.yml -i .*paddock-inventory\S* PLAYBOOK$/m,
-    );
+    expect(stdout).toMatch(/^Shell: +paddock ssh .*\nAnsible: +paddock ansible-playbook PLAYBOOK$/m);
   }
 });

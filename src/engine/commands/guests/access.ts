@@ -155,7 +155,7 @@ export async function findGuests(
   return all(records.map(sshEndpoint));
 }
 
-async function finishSkippedWork(
+export async function finishSkippedWork(
   ports: EnginePorts,
   state: LabState,
   records: readonly NodeRecord[],
@@ -181,7 +181,10 @@ function existingNodes(state: LabState | null): readonly NodeRecord[] {
   return sortedNodeRecords(state).filter((record) => record.phase !== 'destroyed');
 }
 
-function connectionFailures({ state, record, registration }: FoundNode, vm: Evidence | undefined): readonly Failure[] {
+export function connectionFailures(
+  { state, record, registration }: FoundNode,
+  vm: Evidence | undefined,
+): readonly Failure[] {
   if (vm?.kind === 'not_running') return [notRunning(state, record, registration)];
   if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
   const faults = faultFailures(record, 'login', vm);

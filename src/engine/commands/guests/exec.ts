@@ -14,7 +14,7 @@ import { findGuests, findNodes } from './access.ts';
 /** The exit status of a script that the guest killed at its timeout. */
 const timeoutStatus = 124;
 const defaultParallel = 32;
-const maxCapturedCharacters = 2 ** 20;
+export const maxCapturedCharacters = 2 ** 20;
 const defaultReportCharacters = 4 * 2 ** 20;
 
 interface ParallelRequest {
@@ -180,7 +180,7 @@ function connectionLost({ name: node }: GuestTarget, lastError: string): Result<
 }
 
 /** Keeps the last `maxLength` characters of each output stream. */
-class OutputTail {
+export class OutputTail {
   readonly #maxLength: number;
   readonly #output = { stdout: '', stderr: '', truncated: false };
 

@@ -6,14 +6,20 @@ import { fail, failure, type Failure, ok, type Result } from '../../../core/erro
 import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
-import { isRunning, recordResult, type Selection, Tally } from '../../../core/provision/progress.ts';
+import type { PlaybookReport } from '../../../core/provision/playbook-report.ts';
+import {
+  type ForcedOptions,
+  isRunning,
+  recordResult,
+  type Selection,
+  Tally,
+} from '../../../core/provision/progress.ts';
 import { planStep } from '../../../core/provision/status.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
-import { hasInternet } from '../../../core/spec/nics.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
-import { checkSteps, type DueStep } from '../../provision/preflight.ts';
+import { checkSteps, type DueStep, requireClosed } from '../../provision/preflight.ts';
 import type { StepRun, StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { requireState } from '../../runtime/mutation.ts';
@@ -72,7 +78,7 @@ export async function provisionAfter(
   return ok(withSteps(report, selection, result.ok ? result.value : { ...unrun, failures: result.failures }, request));
 }
 
-export interface ProvisionStepsRequest extends RunOptions {
+export interface ProvisionStepsRequest extends RunOptions, ForcedOptions {
   readonly provisioning: Provisioning;
   readonly scope: readonly string[] | null;
   /** Runs only this step, whatever its status. */
@@ -95,10 +101,11 @@ export async function provisionSteps(
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));
   if (busy.length > 0 && !request.markDone) {
-    const open = busy.filter((name) => awaitsClosing(state.value, request.provisioning, name));
-    const changes = [{ kind: 'internet_closed', path: 'vm_internet', from: true, to: false }] as const;
-    const causes = open.map((name) => ({ name, action: 'reload', changes, isBlocked: false }) as const);
-    if (open.length > 0) return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
+    const closed = requireClosed(
+      state.value,
+      request.provisioning.nodes.filter(({ name }) => busy.includes(name)),
+    );
+    if (!closed.ok) return closed;
     const { findGuests } = await import('./access.ts');
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;
@@ -124,14 +131,9 @@ export async function provisionSteps(
   return ok({ ...report, provisioning: { ...report.provisioning, markedDone: request.step } });
 }
 
-/** A step must not run with internet access that its manifest denies. */
-function awaitsClosing(state: LabState, { nodes }: Provisioning, name: NodeName): boolean {
-  return nodes.some((node) => node.name === name && !hasInternet(node)) && hasInternet(state.nodes[name]?.spec ?? {});
-}
-
 function selectSteps(
   state: LabState,
-  { provisioning, scope, step, markDone: isMarking }: ProvisionStepsRequest,
+  { provisioning, scope, step, markDone: isMarking, addedArguments, terminal }: ProvisionStepsRequest,
 ): Result<Selection> {
   const selected = selectNodes(scope, { nodes: provisioning.nodes, skipped: [] });
   if (!selected.ok) return selected;
@@ -146,7 +148,9 @@ function selectSteps(
     return fail(failure('unknown_step', { name: step, nearest: isOnOtherNodes ? null : nearestName(step, names) }));
   }
   const steps = present.filter(({ name, action }) => name === step || (action.kind === 'settings' && !isMarking));
-  return ok({ provisioning, steps, nodes, forced: step });
+  if (addedArguments && steps.every(({ action }) => action.kind !== 'playbook'))
+    return fail(failure('usage_error', { problem: `step ${step} is not a playbook, so it takes no arguments` }));
+  return ok({ provisioning, steps, nodes, forced: step, addedArguments, terminal });
 }
 
 function findDue(state: LabState, selection: Selection): readonly (DueStep & { digest: string })[] {
@@ -221,7 +225,7 @@ function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal)
 
 function withSteps(
   report: OperationReport,
-  { provisioning, nodes, forced }: Selection,
+  { provisioning, nodes, forced, addedArguments }: Selection,
   { state, tally, failures }: StepRunResult,
   { signal }: RunOptions,
 ): OperationReport {
@@ -235,7 +239,8 @@ function withSteps(
       // Removing the last guest setting leaves no step.
       return plan === null && !ran ? [] : [{ name: node, status: plan?.status ?? 'done', ran }];
     });
-    if (statuses.length > 0) steps.push({ name, nodes: statuses });
+    const record = addedArguments && name === forced && ({ recorded: false } as const);
+    if (statuses.length > 0) steps.push({ name, nodes: statuses, ...playbookOf(tally, name, nodes), ...record });
   }
   if (steps.length === 0 && failures.length === 0) return report;
   const isOpen = steps.some((step) => step.nodes.some(({ status }) => status !== 'done' && status !== 'changed'));
@@ -243,13 +248,20 @@ function withSteps(
   return {
     ...report,
     nodes: report.nodes.map((node) => withCurrentPower(node, state)),
-    status: signal.aborted && isOpen ? 'cancelled' : stepStatus,
+    status: signal.aborted && (isOpen || addedArguments) ? 'cancelled' : stepStatus,
     failures: [
       ...report.failures,
       ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),
     ],
     provisioning: { steps },
   };
+}
+
+/** A serial step runs its playbook once for each node. Of several attempts, the last counts. */
+function playbookOf(tally: Tally, step: string, nodes: readonly NodeName[]): { readonly playbook?: PlaybookReport } {
+  const reports = [...new Set(nodes.flatMap((node) => tally.of(step, node).at(-1)?.playbook ?? []))];
+  const warnings = [...new Set(reports.flatMap((report) => report.warnings))];
+  return reports.length === 0 ? {} : { playbook: { hosts: reports.flatMap(({ hosts }) => hosts), warnings } };
 }
 
 /** Another command may have stopped the node during a step. */

@@ -74,9 +74,9 @@ describe.each(
     const path = version === 'current' ? ansibleEnvironment(version).PATH : env.PATH;
     const { status, output } = await runPlaybookStep(root, { onBoth: true, path });
     expect(status, output).toBe(0);
-    expect(output).not.toContain('paddock_history');
-    const warnings = output.replaceAll(/\s+/gu, ' ');
-    expect(warnings).toContain('real addresses: other.');
+    expect(output).not.toContain('paddock_plugin');
+    const warnings = output.replaceAll(/^paddock-report: .*/gmu, '');
+    expect(warnings).toContain('1 host without a node: other\n');
     expect(warnings.match(/manifest puts \S+ in the group \w+/gu)).toEqual([
       'manifest puts a.invalid in the group old',
     ]);

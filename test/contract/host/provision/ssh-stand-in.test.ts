@@ -1,6 +1,6 @@
 // The real ssh resolves the options that qemu/ansible/ssh.sh passes on. With -G, it connects nowhere.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -12,6 +12,7 @@ const route =
   "paddock_options='-F none' paddock_port=22 paddock_address=10.10.10.10 paddock_user=dba paddock_socket=own";
 mkdirSync(join(work, 'transport'));
 symlinkSync(join(checkout, 'qemu/ansible/ssh.sh'), ssh);
+writeFileSync(join(work, 'inventory-names'), '');
 writeFileSync(join(work, 'path'), `${process.env.PATH}\n`);
 writeFileSync(join(work, 'routes.sh'), `find_route() { ${route}; }\n`);
 
@@ -24,4 +25,9 @@ test.each([
   const settings = execFileSync('sh', [ssh, '-GT', ...options.split(' '), 'web'], { encoding: 'utf8' });
   expect(settings).toContain('hostname 10.10.10.10\n');
   expect(/^controlpath (.*)/mu.exec(settings)?.[1]).toBe(socket);
+});
+
+test('no connection is made before the plugin has listed the real servers', () => {
+  rmSync(join(work, 'inventory-names'));
+  expect(() => execFileSync('sh', [ssh, '-GT', 'web'], { stdio: 'pipe' })).toThrow('refused to connect');
 });

@@ -1,0 +1,67 @@
+"""Covers the connections that do not use the ssh program of Ansible's settings."""
+import os
+
+from ansible.errors import AnsibleConnectionFailure
+from ansible.plugins.action import ActionBase
+from ansible.plugins.connection import ConnectionBase
+
+from paddock_run import WORK, node_address, wrap
+
+# These speak SSH without the ssh program.
+SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
+
+
+@wrap(ConnectionBase, '__init__')
+def init_connection(original, connection, *args, **options):
+    name = str(connection.transport).split('.')[-1]
+    if name in SSH_LIBRARIES:
+        raise AnsibleConnectionFailure(
+            'paddock: the connection plugin %s cannot be kept within the lab. Use ansible_connection: ssh' % name)
+    original(connection, *args, **options)
+
+
+@wrap(ActionBase, '__init__')
+def init_action(original_init, action, *args, **options):
+    """Wraps each instance, because Mitogen overrides the method of the class and never calls it."""
+    original_init(action, *args, **options)
+
+    @wrap(action, '_execute_module')
+    def execute_module(original, module_name=None, module_args=None, *args, **options):
+        environment = action._task.environment
+        try:
+            if module_args and '_local_rsync_path' in module_args:
+                route_synchronize(action, module_args, options.get('task_vars') or {})
+            return original(module_name, module_args, *args, **options)
+        finally:
+            action._task.environment = environment
+
+
+def route_synchronize(action, arguments, task_vars):
+    """synchronize ignores the connection. It dials ansible_host with the first ssh on the PATH of its task."""
+    address = node_address(task_vars)
+    is_to_node = address and retarget(action, arguments, task_vars, address)
+    if action._connection.transport == 'local':
+        environment = {}
+        action._compute_environment_string(environment)
+        environment['PATH'] = os.path.join(WORK, 'transport') + ':' + environment.get('PATH', os.environ['PATH'])
+        action._task.environment = [environment]
+    elif is_to_node:
+        # rsync runs on another node, without ssh.sh.
+        for name in ('ssh_args', '_ssh_args'):
+            if arguments.get(name):
+                arguments[name] = '-o ProxyCommand=none -o HostName=%s %s' % (address, arguments[name])
+
+
+def retarget(action, arguments, task_vars, address):
+    """Gives the remote path the node's address and port, and the user of its connection. False if it names another host."""
+    side = 'src' if arguments.get('mode') == 'pull' else 'dest'
+    host = task_vars['hostvars'][task_vars['inventory_hostname']].get('ansible_host', address)
+    login, separator, path = arguments[side].partition('%s]:' % host if ':' in host else '%s:' % host)
+    login = login.lstrip('[')
+    if not separator or '/' in login or login[-1:] not in ('', '@'):
+        return False
+    if login and 'ansible_ssh_user' in task_vars and not action._task.args[side].startswith(login):
+        login = '%s@' % action._templar.template(task_vars['ansible_ssh_user'])
+    arguments.update(dest_port=22, _local_rsync_password=None)
+    arguments[side] = '%s%s:%s' % (login, address, path)
+    return True

@@ -1,0 +1,122 @@
+"""Reports what Ansible did. It takes the events of callback plugins at their source, which no setting can disable."""
+import json
+import os
+import re
+
+from ansible.executor.task_queue_manager import TaskQueueManager
+from ansible.utils.display import Display
+
+from paddock_inventory import is_this_computer
+from paddock_run import lab, node_address, report, warn, wrap
+
+MAX_MESSAGE_LENGTH = 2000
+COLOR = re.compile(r'\x1b\[[\d;]*m')
+
+
+class Callback(object):
+    def __init__(self):
+        self.has_unknown_pattern = self.has_skipped_play = self.has_played = self.has_reached_node = False
+        self.gathers_for_peers = False
+        self.failures = {}
+
+    def v2_playbook_on_play_start(self, queue, play):
+        self.gathers_for_peers = 'paddock_gathers_for_peers' in play.vars
+        if self.gathers_for_peers:
+            # --start-at-task would skip this play.
+            queue._start_at_done = True
+            return
+        hosts = queue._inventory.get_hosts(play.hosts, ignore_restrictions=True)
+        self.has_played |= bool(hosts)
+        self.has_skipped_play |= not hosts
+        self.has_reached_node |= any(node_address(host.vars) for host in hosts)
+        for host in queue._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True):
+            if is_this_computer(host) and host not in hosts and not lab['step']:
+                warn('skipped the plays for %s, which is this computer. To run them, add --limit all,%s' % (host, host))
+
+    def v2_playbook_on_vars_prompt(self, queue, name, *_):
+        if not os.isatty(0):
+            warn('skipped the prompt for %s, because Ansible has no terminal' % name)
+
+    def v2_runner_on_ok(self, queue, result):
+        _, task, values = unpack(result)
+        is_prompt = 'user_input' in values and not {'seconds', 'minutes'}.intersection(task.args)
+        if is_prompt and task.action.split('.')[-1] == 'pause' and not os.isatty(0):
+            warn('skipped the prompt of the task "%s", because Ansible has no terminal' % task.get_name())
+
+    def v2_runner_on_failed(self, queue, result, ignore_errors=False):
+        host, task, values = unpack(result)
+        if not ignore_errors:
+            self.failures[host.name] = {'task': task.get_name(), 'message': describe(values)[:MAX_MESSAGE_LENGTH]}
+
+    v2_runner_on_unreachable = v2_runner_on_failed
+
+    def v2_playbook_on_stats(self, queue, stats):
+        """Follows each playbook, with the totals so far."""
+        if self.gathers_for_peers:
+            queue._start_at_done = False
+            return
+        for name in sorted(stats.processed):
+            host = dict(stats.summarize(name), name=name)
+            host['failed'] = host.pop('failures')
+            if (host['failed'] or host['unreachable']) and name in self.failures:
+                host['failure'] = self.failures[name]
+            known = queue._inventory.hosts.get(name)
+            report('host', host=host, address=node_address(known.vars) if known else None)
+        report('end', reachedNode=self.has_reached_node,
+               matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.has_played)
+
+
+def unpack(result):
+    """The copy obeys no_log."""
+    if hasattr(result, 'as_callback_task_result'):
+        copy = result.as_callback_task_result()
+        return copy.host, copy.task, copy.result
+    copy = result.clean_copy()
+    return copy._host, copy._task, copy._result
+
+
+def describe(values):
+    items = [item for item in values.get('results') or () if isinstance(item, dict) and item.get('failed')]
+    source = items[0] if items else values
+    texts = [(u'%s' % (source[key],)).strip() for key in ('censored', 'msg', 'stderr') if source.get(key)]
+    return ': '.join(text for text in texts if text and not text.startswith('Shared connection to'))
+
+
+callback = Callback()
+
+
+@wrap(TaskQueueManager, 'send_callback')
+def send_callback(original, queue, name, *args, **options):
+    original(queue, name, *args, **options)
+    try:
+        if hasattr(callback, name):
+            getattr(callback, name)(queue, *args, **options)
+    except Exception as error:
+        # As with any callback, the playbook continues.
+        warn('the report is incomplete, because %s failed: %r' % (name, error))
+
+
+def watch_inventory(inventory):
+    @wrap(inventory, '_enumerate_matches')
+    def enumerate_matches(original, pattern):
+        hosts = original(pattern)
+        callback.has_unknown_pattern |= not hosts and not inventory._match_list(inventory.groups, pattern)
+        return hosts
+
+
+def copy_output(secrets):
+    """On a terminal, the output of a step does not pass through Paddock, which would hide its secrets and log it."""
+    main = os.getpid()
+
+    @wrap(Display, 'display')
+    def display(original, screen, msg, *args, **options):
+        for secret in secrets:
+            msg = msg.replace(secret, '***')
+        # Workers pass their messages to the main process.
+        if os.getpid() == main and not options.get('log_only'):
+            report('output', text=COLOR.sub('', msg))
+        original(screen, msg, *args, **options)
+
+
+if 'PADDOCK_SECRETS' in os.environ:
+    copy_output(json.loads(os.environ.pop('PADDOCK_SECRETS')))

@@ -1,0 +1,74 @@
+// Finds the nodes for the user's own Ansible command, and checks their logins afterwards.
+import { describeFailures } from '../../../core/errors/catalog.ts';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { faultFailures } from '../../../core/plan/vm-faults.ts';
+import { commandFacts } from '../../../core/provision/facts.ts';
+import type { ProvisionedHost } from '../../../core/provision/model.ts';
+import { isRunning } from '../../../core/provision/progress.ts';
+import type { NodeRecord } from '../../../core/state/model.ts';
+import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
+import type { AnsibleLab } from '../../../ports/provision.ts';
+import { warnAboutLockouts } from '../../inspect/lockout.ts';
+import { registrationStatus } from '../../inspect/state.ts';
+import { observeNodes } from '../../inspect/vms.ts';
+import { requireClosed } from '../../provision/preflight.ts';
+import { sshEndpoint } from '../../runtime/context.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+import { connectionFailures, findNodes, finishSkippedWork } from './access.ts';
+
+export interface TargetQuery {
+  readonly command: string;
+  /** The nodes of the manifest. */
+  readonly nodes: readonly Pick<ProvisionedHost, 'name' | 'hostKey' | 'internet'>[];
+}
+
+/** A node that is stopped or paused stays a target, because a drill may want an unreachable server. */
+export async function findTargets(
+  ports: EnginePorts,
+  { command, nodes }: TargetQuery,
+  signal: AbortSignal,
+): Promise<Result<Pick<AnsibleLab, 'hosts' | 'facts'>>> {
+  const lab = await findNodes(ports, { scope: null, command });
+  if (!lab.ok) return lab;
+  const { state, records } = lab.value;
+  const created = nodes.flatMap((node) =>
+    records.filter(({ name }) => name === node.name).map((record) => ({ ...node, record })),
+  );
+  if (created.length === 0)
+    return fail(failure('not_created', { nodes: nodes.map(({ name }) => name), next: [['up']] }));
+  const closed = requireClosed(state, created);
+  if (!closed.ok) return closed;
+  const evidence = await observeNodes(ports, records);
+  const running: NodeRecord[] = [];
+  const hosts = created.map(({ name, hostKey, record }) => {
+    const registration = registrationStatus(lab.value, name);
+    const problems = connectionFailures({ ...lab.value, record, registration }, evidence.get(record.uuid));
+    if (problems.length === 0) running.push(record);
+    else ports.events.emit({ kind: 'note', text: `paddock: ${describeFailures(problems)}` });
+    const target = sshEndpoint(record);
+    // The copy of a lab directory has the ports and keys of the original's VMs.
+    const isOwn = problems.length === 0 || evidence.get(record.uuid)?.kind !== 'unknown';
+    return {
+      ...{ name, hostKey, address: record.address, guestSshPorts: guestSshPorts(record) },
+      connection: target.ok && isOwn ? target.value : null,
+      rootLogin: state.lab?.applied[name]?.spec.rootLogin,
+      privateInterface: record.guestSetup.outputs.privateInterface ?? undefined,
+    };
+  });
+  await finishSkippedWork(ports, state, running, signal);
+  return ok({ hosts, facts: commandFacts(created, ports.identifiers.sha256) });
+}
+
+export async function checkLogins(
+  ports: EnginePorts,
+  nodes: readonly string[],
+  signal: AbortSignal,
+): Promise<Result<null>> {
+  const lab = await findNodes(ports, { scope: nodes, command: 'ansible' });
+  if (!lab.ok) return lab;
+  const records = lab.value.records.filter(
+    (record) => isRunning(record) && faultFailures(record, 'script').length === 0,
+  );
+  await warnAboutLockouts(ports, records, signal);
+  return ok(null);
+}
