@@ -13,15 +13,18 @@ import { loadManifest } from './manifest.ts';
 
 export async function convertInventory(
   { env, cwd, ports }: Pick<Environment, 'env'> & { readonly cwd: string; readonly ports: ReadOnlyPorts },
-  request: Omit<InventoryConversionRequest, 'machine'>,
+  request: Omit<InventoryConversionRequest, 'machine' | 'replaced'> & { readonly replaces: boolean },
 ): Promise<Result<InventoryConversion>> {
-  const { manifest, playbook } = request;
-  if (playbook !== undefined && inspectPath(playbook)?.kind !== 'file')
-    return fail(failure('usage_error', { problem: `--playbook ${playbook}: expected a readable file` }));
+  const { manifest, playbooks, replaces } = request;
+  const missing = playbooks?.find((path) => inspectPath(path)?.kind !== 'file');
+  if (missing !== undefined)
+    return fail(failure('usage_error', { problem: `--playbook ${missing}: expected a readable file` }));
   const existing = inspectPath(manifest) === null ? null : await loadManifest(ports, { file: manifest, cwd });
-  if (existing?.ok === false) return fail(failure('manifest_exists', { path: manifest }));
+  if (existing?.ok === false && !replaces) return fail(failure('manifest_exists', { path: manifest }));
   const { resources } = await ports.inspection();
   const machine = { cpus: availableParallelism(), memoryBytes: resources.memory().totalBytes };
   const files = { root: cwd, userHome: userHome(env), inspect: inspectPath, list: listNames };
-  return translateInventory(files, { ...request, machine }, existing?.value.desired ?? null);
+  const lab = existing?.ok === true ? existing.value.desired : undefined;
+  if (replaces) return translateInventory(files, { ...request, machine, replaced: lab }, null);
+  return translateInventory(files, { ...request, machine }, lab ?? null);
 }

@@ -1,11 +1,13 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
-import { dirname } from 'node:path';
+import { dirname, relative, resolve } from 'node:path';
+import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
 import { convertInventory } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
 import type { InventoryConversion } from '../convert/inventory/translate.ts';
 import { exitCodes } from '../core/errors/classes.ts';
-import { ok, type Result } from '../core/errors/result.ts';
+import { all, ok, type Result } from '../core/errors/result.ts';
+import { canonicalJson } from '../core/spec/spec.ts';
 import { type Invocation, usageError } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
@@ -13,21 +15,23 @@ import { repeatedImage } from '../core/manifest/image-override.ts';
 
 /** The paths are absolute. */
 export async function manifestOfInventory(
-  invocation: Invocation,
+  typed: Invocation,
   paths: Readonly<Record<'from' | 'manifest', string>>,
 ): Promise<Result<NewManifest>> {
-  const misplaced = ['provider', 'env'].find((option) => invocation.options[option] !== undefined);
+  const misplaced = ['provider', 'env'].find((option) => typed.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
-  const requested = listOption(invocation, 'image').at(-1)?.toLowerCase() ?? repeatedImage(invocation.env);
+  const earlier = readStamp(paths.manifest);
+  const options = mergeOptions(typed, paths, earlier);
+  if (!options.ok) return options;
+  const invocation = { ...typed, options: options.value };
+  const replaces = earlier !== null && canonicalJson(earlier) !== canonicalJson(options.value);
+  const requested = textOption(invocation, 'image');
   const image = requested ?? downloadedImage;
-  const named = textOption(invocation, 'playbook');
-  const playbook = named === null ? ok(undefined) : resolvePath(invocation, named);
   const [sizes, imageBytes, ports] = [
     sizeOptions(invocation),
     await checkImage(invocation, image),
     invocation.readOnlyPorts(),
   ];
-  if (!playbook.ok) return playbook;
   if (!sizes.ok) return sizes;
   if (!imageBytes.ok) return imageBytes;
   if (!ports.ok) return ports;
@@ -38,20 +42,53 @@ export async function manifestOfInventory(
       ...sizes.value,
       image,
       imageBytes: imageBytes.value,
-      playbook: playbook.value,
+      replaces,
+      playbooks: listOption(invocation, 'playbook').map((path) => resolve(dirname(paths.manifest), path)),
       limit: listOption(invocation, 'limit').join(','),
     },
   );
   if (!converted.ok) return converted;
   const notes =
-    requested === undefined
-      ? [`note: an inventory names no system, so the nodes use ${image}. To change that, edit vm_image`]
+    requested === null
+      ? [`note: an inventory names no system, so the nodes use ${image}. To change that, repeat init with --image`]
       : [];
-  return ok(describe(converted.value, paths.from, notes));
+  const described = describe(converted.value, paths.from, notes);
+  return ok({
+    ...described,
+    text: described.text === null ? null : withStamp(described.text, options.value),
+    replaces,
+  });
+}
+
+/** An omitted option keeps its earlier value, unless that belongs to another inventory. */
+function mergeOptions(
+  invocation: Invocation,
+  paths: Readonly<Record<'from' | 'manifest', string>>,
+  earlier: ConversionOptions | null,
+): Result<ConversionOptions> {
+  const playbooks = all(listOption(invocation, 'playbook').map((path) => resolvePath(invocation, path)));
+  if (!playbooks.ok) return playbooks;
+  const locate = (path: string): string => relative(dirname(paths.manifest), path) || '.';
+  const given = {
+    from: locate(paths.from),
+    image:
+      listOption(invocation, 'image').at(-1)?.toLowerCase() ??
+      earlier?.['image'] ??
+      repeatedImage(invocation.env) ??
+      null,
+    cpu: textOption(invocation, 'cpu'),
+    mem: textOption(invocation, 'mem'),
+    cidr: textOption(invocation, 'cidr'),
+    limit: listOption(invocation, 'limit'),
+    playbook: playbooks.value.map(locate),
+  };
+  const merged = { ...(earlier?.['from'] === given.from && earlier) };
+  for (const [name, value] of Object.entries(given)) if (value !== null && value.length > 0) merged[name] = value;
+  return ok(merged);
 }
 
 function describe(
-  { exists, text, machines, step, findings }: InventoryConversion,
+  { exists, text, machines, steps, findings }: InventoryConversion,
   from: string,
   notes: readonly string[],
 ): NewManifest {
@@ -66,7 +103,8 @@ function describe(
     ...(differences.length === 0 ? [] : ['Review the lines that start with "differs" before you run a playbook.']),
   ];
   if (!exists) {
-    const afterUp = step === undefined ? [] : [['provision', '--step', step]];
+    const afterUp =
+      steps.length === 0 ? [['ansible-playbook', 'PLAYBOOK']] : steps.map((step) => ['provision', '--step', step]);
     return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], afterUp };
   }
   if (text !== '') lines.push('Add these lines to the same sections of the manifest:', ...text.trimEnd().split('\n'));

@@ -19,6 +19,8 @@ const miniImageNote = `note: the image ${miniImage} has no package manager or Py
 export interface NewManifest {
   /** Null if the manifest exists, and stays as it is. */
   readonly text: string | null;
+  /** The file exists, and is an unedited conversion. */
+  readonly replaces?: boolean;
   readonly origin: string;
   readonly exit: number;
   readonly json: object;

@@ -40,10 +40,14 @@ export class Findings {
     return { behavior: report('behavior'), note: report('note') };
   }
 
-  /** Changes of behavior come first. */
+  /** Changes of behavior come first, and among them the tasks that act on this computer. */
   list(): readonly Finding[] {
     return [...this.#found.values()].sort(
-      (a, b) => compareText(a.level, b.level) || compareText(a.at.file, b.at.file) || a.at.line - b.at.line,
+      (a, b) =>
+        compareText(a.level, b.level) ||
+        Number(b.kind === 'local_task') - Number(a.kind === 'local_task') ||
+        compareText(a.at.file, b.at.file) ||
+        a.at.line - b.at.line,
     );
   }
 }

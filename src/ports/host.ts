@@ -338,6 +338,8 @@ export interface Identifiers {
 export interface NewFiles {
   /** Uses the user's umask. Fails with `manifest_exists` if the path exists, even as a dangling symlink. */
   create(path: string, text: string): Promise<Result<void>>;
+  /** Atomically replaces an existing file, and keeps its mode. Follows a link. */
+  replace(path: string, text: string): Promise<Result<void>>;
 }
 
 /** Reads the user's provisioning scripts. */

@@ -27,7 +27,7 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset, an inventory or a Vagrantfile',
   details:
-    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read, and a second run prints the hosts that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',
@@ -64,7 +64,11 @@ export const initCommand: Command = {
       description: 'Hosts or groups of the inventory that get a node, as in Ansible',
       repeatable: true,
     },
-    { flags: '--playbook <path>', description: 'Playbook that becomes a manual step (default: site.yml)' },
+    {
+      flags: '--playbook <path>',
+      description: 'Playbook that becomes a manual step (default: site.yml, or the only playbook)',
+      repeatable: true,
+    },
     { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
     {
       flags: '--env <variable>',
@@ -91,7 +95,7 @@ export const initCommand: Command = {
         ? await (await import('../init-settings.ts')).manifestOfPreset(invocation)
         : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
-    const { text, origin, exit, json, lines, afterUp = [] } = manifest.value;
+    const { text, origin, exit, json, lines, afterUp = [], replaces = false } = manifest.value;
     if (text === null) {
       const summary = `left ${file} unchanged (${origin})`;
       return {
@@ -107,7 +111,9 @@ export const initCommand: Command = {
       home: invocation.global.home,
       lab: invocation.global.lab ?? null,
     };
-    const written = await initProject(location, path.value, () => invocation.newFiles().create(path.value, text));
+    const written = await initProject(location, path.value, () =>
+      invocation.newFiles()[replaces ? 'replace' : 'create'](path.value, text),
+    );
     if (!written.ok) return written;
     const lab = written.value;
     const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
@@ -120,7 +126,7 @@ export const initCommand: Command = {
       exit,
       json: { file: path.value, ...json, next, ...(lab !== null && { lab }) },
       text: [
-        `wrote ${file} (${origin})`,
+        `${replaces ? 'rewrote' : 'wrote'} ${file} (${origin})`,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
         ...lines,
         ...next.map((line) => `next: ${line}`),

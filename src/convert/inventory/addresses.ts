@@ -21,6 +21,8 @@ interface AddressSpace {
   readonly network: string;
   /** The addresses of existing nodes. */
   readonly taken: readonly string[];
+  /** By host: its address in the manifest that is being rewritten. A change would need a recreate. */
+  readonly previous: ReadonlyMap<string, string>;
   /** Addresses that mean something else in the project. They are used only if no other is left. */
   readonly mentioned: ReadonlySet<string>;
 }
@@ -28,13 +30,15 @@ interface AddressSpace {
 /** The lab must be within its limit of nodes, which is below the size of the network. */
 export function assignAddresses(
   servers: readonly RealHost[],
-  { network, taken, mentioned }: AddressSpace,
+  { network, taken, previous, mentioned }: AddressSpace,
 ): ReadonlyMap<RealHost, string> {
   const free = new Set(lastOctets.map((octet) => `${network}.${octet}`).filter((address) => !taken.includes(address)));
   const isOtherKey = (address: string, { key }: RealHost): boolean =>
     address !== key && servers.some((other) => other.key === address);
-  const kept = servers.map((server) =>
-    addressesOf(server).find((address) => !isOtherKey(address, server) && free.delete(address)),
+  const earlier = servers.map(({ key }) => (free.delete(previous.get(key) ?? '') ? previous.get(key) : undefined));
+  const kept = servers.map(
+    (server, index) =>
+      earlier[index] ?? addressesOf(server).find((address) => !isOtherKey(address, server) && free.delete(address)),
   );
   const spare = [...free].sort((a, b) => Number(mentioned.has(a)) - Number(mentioned.has(b)));
   return new Map(

@@ -8,6 +8,7 @@ export interface AnsibleConfig {
   readonly rolePaths: readonly string[];
   readonly remoteUser: string | undefined;
   readonly hasVaultPassword: boolean;
+  readonly vaultPasswordFile: string | undefined;
   /** These apply to the names in an inventory directory. The patterns are regular expressions. */
   readonly ignoredEndings: readonly string[];
   readonly ignoredPatterns: readonly string[];
@@ -39,6 +40,7 @@ export function readAnsibleConfig(
     rolePaths: toPaths(list('roles_path', ':')),
     remoteUser: list('remote_user')[0],
     hasVaultPassword: list('vault_password_file|vault_identity_list').length > 0,
+    vaultPasswordFile: toPaths(list('vault_password_file'))[0],
     ignoredEndings: list('(?:inventory_)?ignore_extensions'),
     ignoredPatterns: list('(?:inventory_)?ignore_patterns'),
   };

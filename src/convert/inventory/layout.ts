@@ -1,5 +1,4 @@
 // Arranges the nodes of an inventory as a manifest.
-import { posix } from 'node:path';
 import { miniImage, settingsFor } from '../../core/manifest/presets.ts';
 import { variables } from '../../core/manifest/variables.ts';
 import { bytesPerUnit, formatSize } from '../../core/spec/units.ts';
@@ -7,7 +6,6 @@ import { isImplicitGroup } from '../../core/state/groups.ts';
 import type { Options } from '../values.ts';
 import type { Inventory } from './model.ts';
 import type { NamedServer } from './names.ts';
-import type { AnsibleProject } from './project.ts';
 
 const memoryStepBytes = 512 * bytesPerUnit.MiB;
 
@@ -37,25 +35,6 @@ export function machineVariables(sizing: Sizing, count: number): Options {
     ...(needsDiskSize && { vm_disk: formatSize(usual.rootDiskBytes) }),
     vm_disks: [],
     vm_default_route: 'inventory',
-  };
-}
-
-/** `directory` is that of the manifest, in which the step runs. */
-export function playbookStep(
-  { playbook, configFile }: AnsibleProject,
-  sources: readonly string[],
-  directory: string,
-): (Options & { readonly name: string }) | undefined {
-  if (playbook === undefined) return undefined;
-  const relative = (path: string): string => posix.relative(directory, path).replace(/^[~-]/u, './$&');
-  return {
-    name: 'site',
-    playbook: relative(playbook),
-    args: sources.flatMap((source) => ['-i', relative(source)]),
-    ...(configFile !== undefined &&
-      relative(configFile) !== 'ansible.cfg' && { env: { ANSIBLE_CONFIG: relative(configFile) } }),
-    manual: true,
-    localhost: false,
   };
 }
 

@@ -3,6 +3,7 @@ import { userNamePattern } from '../../core/manifest/value-readers.ts';
 import { variables } from '../../core/manifest/variables.ts';
 import { standardSshPort } from '../../core/state/ssh-ports.ts';
 import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
 import { mostCommon, type Options } from '../values.ts';
 import { localNames } from './model.ts';
 import type { RealHost } from './servers.ts';
@@ -26,6 +27,7 @@ export function chooseLoginUser(
   for (const server of servers) {
     const { key, at } = server;
     const users = usersOf(server, remoteUsers);
+    const other = users.find((each) => each !== user && each !== 'root');
     if (users.includes(null))
       report.behavior(
         'machine',
@@ -33,15 +35,31 @@ export function chooseLoginUser(
         at,
         `only Ansible can evaluate its user. If that is neither root nor ${user}, set node_admin_username`,
       );
-    else if (users.some((each) => each !== user && each !== 'root'))
+    else if (typeof other === 'string')
       report.behavior(
         'machine',
         key,
         at,
-        `has another user, but the lab's one login user is ${user}. Check the tasks that name that account`,
+        `logs in as ${other}${userNamePattern.test(other) ? '' : ', which is not a lowercase user name that Paddock can create'}. The lab's one login user is ${user}. Check the tasks that name that account`,
       );
   }
   return user;
+}
+
+/** Hardening disables the accounts below 1000. Takes the first uid that the project gives to no other account. */
+export function chooseLoginUid(lines: readonly Line[], user: string): number {
+  const taken = new Set<number>();
+  for (const [index, { text }] of lines.entries()) {
+    for (const [, id] of text.matchAll(/(?:\b|_)[ug]id["']?\s*[=:]\s*["']?(\d+)/gu)) {
+      const names = lines
+        .slice(Math.max(0, index - 5), index + 1)
+        .flatMap((line) => /name\s*[=:]\W*([\w-]+)/u.exec(line.text)?.[1] ?? []);
+      if (![user, 'ansible_user'].includes(names.at(-1) ?? '')) taken.add(Number(id));
+    }
+  }
+  let uid = 1000;
+  while (taken.has(uid)) uid += 1;
+  return uid;
 }
 
 export function loginVariables(server: RealHost, remoteUsers: readonly (string | null)[]): Options {

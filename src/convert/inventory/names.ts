@@ -34,7 +34,7 @@ export function nameServers(
   });
   return named.map(({ server, address, names, node }) => {
     const key = server.key.toLowerCase();
-    const fullNames = [key, server.target ?? key]
+    const fullNames = [key, server.target ?? key, ...server.otherKeys.map((other) => other.toLowerCase())]
       .map((name) => name.replace(/\.$/u, ''))
       .filter((name) => aliasPattern.test(name) && !isPlaceholder(name))
       .filter(claim);

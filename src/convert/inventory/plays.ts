@@ -1,6 +1,6 @@
 // Finds the plays and tasks of a playbook that concern this computer, and the users that they log in as.
 import type { YamlNode } from '../../core/manifest/yaml-tree.ts';
-import type { ProjectFiles } from '../files.ts';
+import type { Location, ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { localNames } from './model.ts';
@@ -11,27 +11,41 @@ const taskLists = ['pre_tasks', 'roles', 'tasks', 'post_tasks', 'handlers', 'blo
 const inertModule = /^(?:add_host|assert|debug|fail|group_by|include_vars|meta|pause|set_fact)$/u;
 const commandLookup =
   /\b(?:lookup|query|q)\(\s*\\?['"](?:ansible\.builtin\.)?(?:pipe|lines)\\?['"]|^\s*with_(?:pipe|lines):/u;
-const runsLocally = 'runs on this computer, with your files, network and logins. Read it before you run the step';
+const runsLocally = 'runs on this computer, with your files, network and logins. Read it before you run the playbook';
 
-/** `lines` are those of the playbook and the files that it uses. Returns each `remote_user`, or null for a template. */
-export function checkPlays(
-  project: ProjectFiles,
-  lines: readonly Line[],
-  report: Reporter,
-): readonly (string | null)[] {
+export interface PlayFacts {
+  /** Each `remote_user`, or null for a template. */
+  readonly remoteUsers: (string | null)[];
+  readonly packageTasks: { readonly module: string; readonly at: Location; readonly isConditional: boolean }[];
+}
+
+/** `lines` are those of the playbook and the files that it uses. */
+export function checkPlays(project: ProjectFiles, lines: readonly Line[], report: Reporter): PlayFacts {
   for (const { text, at } of lines)
     if (commandLookup.test(text)) report.behavior('local_task', 'a lookup of a command', at, runsLocally);
-  const users: (string | null)[] = [];
+  const facts: PlayFacts = { remoteUsers: [], packageTasks: [] };
   for (const file of new Set(lines.map(({ at }) => at.file))) {
     const found = /\.ya?ml$|\/[^./]+$/u.test(file) ? project.inspect(file) : null;
     if (found?.kind !== 'file') continue;
     const yaml = new YamlSource(found.text, file);
-    users.push(...checkList(yaml, yaml.root, report));
+    // A file such as RedHat.yml is included only on that system.
+    checkList(
+      { yaml, report, facts },
+      yaml.root,
+      /redhat|rhel|centos|fedora|debian|ubuntu/iu.test(file.replace(/.*\//u, '')),
+    );
   }
-  return users;
+  return facts;
 }
 
-function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report: Reporter): Generator<string | null> {
+interface Search {
+  readonly yaml: YamlSource;
+  readonly report: Reporter;
+  readonly facts: PlayFacts;
+}
+
+function checkList(search: Search, list: YamlNode | null | undefined, hasCondition: boolean): void {
+  const { yaml, report, facts } = search;
   for (const item of list?.kind === 'list' ? list.items : []) {
     const [entries, keywords] = [yaml.entries(item), yaml.variables(item)];
     const text = (name: string): string => (typeof keywords[name] === 'string' ? keywords[name] : '');
@@ -46,7 +60,7 @@ function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report:
     };
     const hosts = wordsOf(entries.get('hosts')?.value);
     if (hosts.some((host) => localNames.includes(host))) {
-      tell('is meant for this computer, and is skipped there. To run it, remove localhost: false from the step');
+      tell('is meant for this computer, and is skipped there. To run it, add --limit all,localhost');
       if (hosts.length === 1) continue;
     }
     const variable = /\{\{\s*(\w+)\s*\}\}/u.exec(text('hosts'))?.[1];
@@ -65,17 +79,22 @@ function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report:
     const isInert = modules.some((name) => inertModule.test(name));
     const connection = yaml.variables(entries.get('vars')?.value)['ansible_connection'];
     const isLocal =
-      entries.has('local_action') || connection === 'local' || /\blocalhost\b|127\.0\.0\.1/u.test(text('delegate_to'));
+      entries.has('local_action') ||
+      (connection === 'local' && kind === 'task') ||
+      /\blocalhost\b|127\.0\.0\.1/u.test(text('delegate_to'));
     if (isLocal && !isInert) tell(runsLocally);
-    else if (text('connection') === 'local' && !isInert)
+    else if ([connection, text('connection')].includes('local') && !isInert)
       tell(
-        'has connection: local, but a step runs it in the node. If it needs this computer, use delegate_to: localhost',
+        'has connection: local, but Paddock runs it in the node. If it needs this computer, use delegate_to: localhost',
       );
     else if (modules.includes('fetch'))
       tell("writes a node's file on this computer. Check that it replaces no file of a real server");
     const user = text('remote_user') || (kind === 'play' ? text('user') : '');
-    if (user !== '') yield user.includes('{') ? null : user;
-    for (const name of taskLists) yield* checkList(yaml, entries.get(name)?.value, report);
+    if (user !== '') facts.remoteUsers.push(user.includes('{') ? null : user);
+    const isConditional = hasCondition || entries.has('when');
+    for (const module of modules.filter((name) => /^(?:apt|dnf5?|yum)$/u.test(name)))
+      facts.packageTasks.push({ module, at: yaml.locate(item), isConditional });
+    for (const name of taskLists) checkList(search, entries.get(name)?.value, isConditional);
   }
 }
 

@@ -1,51 +1,90 @@
-// Finds the inventory, the configuration and the playbook of an Ansible project.
+// Finds the inventory, the configuration and the playbooks of an Ansible project.
 import { posix } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ProjectFiles } from '../files.ts';
 import { type AnsibleConfig, readAnsibleConfig } from './config.ts';
+import { YamlSource } from './yaml.ts';
 
 /** All paths are absolute. */
 export interface AnsibleProject {
   readonly inventories: readonly string[];
   readonly configFile: string | undefined;
   readonly config: AnsibleConfig;
-  readonly playbook: string | undefined;
+  /** Those that the user named, or else site.yml, or else the only playbook. Each becomes a step. */
+  readonly playbooks: readonly string[];
+  /** The other playbooks, unless the user named any. */
+  readonly candidates: readonly string[];
+  /** The files for ansible-galaxy. */
+  readonly requirements: readonly string[];
+  /** Where the project may have roles that Ansible does not find by itself. */
+  readonly roleDirectories: readonly string[];
 }
 
 const playbookNames = ['site.yml', 'site.yaml', 'playbooks/site.yml', 'playbooks/site.yaml'];
+const playbookDirectories = ['', 'playbooks', 'playbook', 'plays'];
+const requirementNames = ['', 'roles/', 'collections/'].flatMap((directory) => [
+  `${directory}requirements.yml`,
+  `${directory}requirements.yaml`,
+]);
 const inventoryName = /^(?:hosts|inventory)(?:\.(?:ini|ya?ml|json))?$/u;
 /** Reaches the project from inventories/production/hosts. */
 const maxLevelsUp = 3;
 
 /** `from` is an inventory, an ansible.cfg or the directory of a project. */
-export function locateProject(
-  project: ProjectFiles,
-  from: string,
-  playbook: string | undefined,
-): Result<AnsibleProject> {
+export function locateProject(project: ProjectFiles, from: string, chosen: readonly string[]): Result<AnsibleProject> {
   const source = project.inspect(from);
   const isConfig =
     source?.kind === 'file' &&
     (posix.basename(from) === 'ansible.cfg' || (from.endsWith('.cfg') && /^\s*\[defaults\]/mu.test(source.text)));
-  const directories = [source?.kind === 'directory' ? from : posix.dirname(from)];
-  for (const directory of directories) {
-    const isTop =
-      directory === project.root || project.list(directory).some((name) => name === '.git' || name === 'ansible.cfg');
-    if (!isTop && directories.length <= maxLevelsUp) directories.push(posix.dirname(directory));
-  }
-  directories.push(project.root, ...(playbook === undefined ? [] : [posix.dirname(playbook)]));
-  const find = (names: readonly string[]): string | undefined =>
-    directories
-      .flatMap((directory) => names.map((name) => posix.join(directory, name)))
-      .find((path) => path !== from && project.inspect(path)?.kind === 'file');
-  const configFile = isConfig ? from : find(['ansible.cfg']);
+  const own = withParents(project, source?.kind === 'directory' ? from : posix.dirname(from));
+  const directories = [...own, project.root, ...chosen.flatMap((path) => withParents(project, posix.dirname(path)))];
+  const pathsOf = (names: readonly string[]): readonly string[] => [
+    ...new Set(directories.flatMap((directory) => names.map((name) => posix.join(directory, name)))),
+  ];
+  const find = (names: readonly string[]): readonly string[] =>
+    pathsOf(names).filter((path) => path !== from && project.inspect(path)?.kind === 'file');
+  const configFile = isConfig ? from : find(['ansible.cfg'])[0];
   const config = readAnsibleConfig(project, configFile ?? posix.join(project.root, 'ansible.cfg'));
   const names = project.list(from);
   const isProject = names.some((name) => ['ansible.cfg', 'roles', 'playbooks', ...playbookNames].includes(name));
   const usual = names.filter((name) => inventoryName.test(name)).map((name) => posix.join(from, name));
   const named = config.inventories.length > 0 || usual.length > 1 ? config.inventories : usual;
   const inventories = isConfig || isProject ? named : [from];
-  if (inventories.length > 0) return ok({ inventories, configFile, config, playbook: playbook ?? find(playbookNames) });
   const problem = 'no ansible.cfg names the inventory of this project. Pass the inventory itself to --from';
-  return fail(failure('inventory_refused', { file: from, line: 0, problem }));
+  if (inventories.length === 0) return fail(failure('inventory_refused', { file: from, line: 0, problem }));
+  const found = chosen.length > 0 ? [] : pathsOf(playbookDirectories).flatMap((path) => listPlaybooks(project, path));
+  const main = [...find(playbookNames), ...(found.length === 1 ? found : [])].slice(0, 1);
+  return ok({
+    ...{ inventories, configFile, config },
+    playbooks: chosen.length > 0 ? [...new Set(chosen)] : main,
+    candidates: found.filter((path) => !main.includes(path)),
+    requirements: find(requirementNames).filter((path) => readYaml(project, path).root !== null),
+    roleDirectories: pathsOf(['roles']),
+  });
+}
+
+function withParents(project: ProjectFiles, start: string): readonly string[] {
+  const directories = [start];
+  for (const directory of directories) {
+    const isTop =
+      directory === project.root || project.list(directory).some((name) => name === '.git' || name === 'ansible.cfg');
+    if (!isTop && directories.length <= maxLevelsUp) directories.push(posix.dirname(directory));
+  }
+  return directories;
+}
+
+function listPlaybooks(project: ProjectFiles, directory: string): readonly string[] {
+  const paths = project
+    .list(directory)
+    .flatMap((name) => (/^[^.].*\.ya?ml$/u.test(name) ? posix.join(directory, name) : []));
+  return paths.filter((path) => {
+    const yaml = readYaml(project, path);
+    const keys = yaml.root?.kind === 'list' ? yaml.root.items.flatMap((item) => [...yaml.entries(item).keys()]) : [];
+    return keys.some((key) => key === 'hosts' || key.endsWith('import_playbook'));
+  });
+}
+
+function readYaml(project: ProjectFiles, path: string): YamlSource {
+  const file = project.inspect(path);
+  return new YamlSource(file?.kind === 'file' ? file.text : '', path);
 }

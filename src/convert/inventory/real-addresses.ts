@@ -1,5 +1,6 @@
 // Finds the addresses and interfaces in a project's files that still belong to the real servers.
 import { ipv4Octets } from '../../core/spec/units.ts';
+import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { networkOf } from './addresses.ts';
@@ -7,6 +8,8 @@ import type { NamedServer } from './names.ts';
 import { addressesOf, type RealHost } from './servers.ts';
 
 const addressWord = /(?<![\w.]|[a-z]-)\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\w)/giu;
+const prefixWord = /\d{1,3}(?:\.\d{1,3}){3}\/\d\d?\b/gu;
+const maxListedAddresses = 5;
 /** Loopback, link-local and multicast addresses, masks and networks. */
 const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
 const publicResolver =
@@ -38,7 +41,7 @@ export function checkRealAddresses(
     for (const real of addressesOf(server))
       messages.set(
         real,
-        `is the real server, but node ${node} has ${address}. Use ansible_host, or override the value in the step's extra_vars`,
+        `is the real server, but node ${node} has ${address}. Use its ansible_host instead, or pass a value that all hosts share with -e`,
       );
     if (server.key !== address && addressesOf(server).includes(server.key))
       report.behavior(
@@ -50,6 +53,7 @@ export function checkRealAddresses(
   }
   for (const { address } of nodes) messages.delete(address);
   const keys = new Set(hosts.map(({ key }) => key));
+  const outside: { readonly address: string; readonly at: Location }[] = [];
   for (const { text, at } of lines) {
     if (/^\s*(?:;|\/\/)/u.test(text)) continue;
     const device = interfaceSetting.exec(text)?.[1];
@@ -58,9 +62,12 @@ export function checkRealAddresses(
         'network',
         device,
         at,
-        "is an interface of the real server. In the step's extra_vars, use the value of paddock_private_interface",
+        'is an interface of the real server. With -e or extra_vars, use the value of paddock_private_interface',
       );
-    const values = text.replaceAll(connectionSetting, '');
+    const isInventory = isInventoryFile(at.file) || /\/(?:group|host)_vars\//u.test(at.file);
+    const values = (isInventory ? withoutRenumbered(text, { hosts, nodes }) : text)
+      .replaceAll(connectionSetting, '')
+      .replaceAll(prefixWord, (word) => (isSubnet(word) ? '' : word));
     const withoutKeys = values.replaceAll(
       /^\s*(?:-? ?hosts: *)?["']?([\d.]+)|["']([\d.]+)["']:|([\d.]+):(?=\s|$)/gu,
       (whole: string, ...names: readonly unknown[]) =>
@@ -70,10 +77,48 @@ export function checkRealAddresses(
       const isOutside =
         networkOf(address) !== network &&
         !publicResolver.test(address) &&
-        !/version|pass|secret|token/iu.test(text.split(/[=:]/u)[0] ?? '');
-      const message =
-        messages.get(address) ?? (isOutside ? "is outside the lab's subnet, so it can lead to a real machine" : null);
-      if (message !== null) report.behavior('real_address', address, at, message);
+        !/version|pass|secret|token|(?<![a-z])oids?(?![a-z])/iu.test(text.split(/[=:]/u)[0] ?? '');
+      const message = messages.get(address);
+      if (message !== undefined) report.behavior('real_address', address, at, message);
+      else if (isOutside) outside.push({ address, at });
     }
   }
+  reportOutside(outside, report);
+}
+
+function reportOutside(found: readonly { readonly address: string; readonly at: Location }[], report: Reporter): void {
+  const [first] = found;
+  if (first === undefined) return;
+  const others = [...new Set(found.map(({ address }) => address))].slice(1);
+  const rest = others.length > maxListedAddresses ? ` and ${others.length - maxListedAddresses} more` : '';
+  const more =
+    others.length === 0 ? '' : `. The project also names ${others.slice(0, maxListedAddresses).join(', ')}${rest}`;
+  report.behavior(
+    'real_address',
+    first.address,
+    first.at,
+    `is outside the lab's subnet, so it can lead to a real machine${more}`,
+  );
+}
+
+/** Plays get the node's address for an inventory variable whose whole value is the address of its server. */
+function withoutRenumbered(text: string, { hosts, nodes }: Pick<Renumbering, 'hosts' | 'nodes'>): string {
+  return text.replaceAll(
+    /\b(\w+)["']?\s*[=:]\s*["']?(\d+\.[\d.]+)(?=["'\s,}]|$)/gu,
+    (whole, name: string, address: string) => {
+      const server = nodes.find((node) => node.server.target === address)?.server;
+      const isUnambiguous = hosts.every(
+        ({ key, target, port }) => key !== address && (target !== address || port === server?.port),
+      );
+      return server !== undefined && isUnambiguous && hosts.some(({ variable }) => variable(name) === address)
+        ? ''
+        : whole;
+    },
+  );
+}
+
+function isSubnet(word: string): boolean {
+  const [address = '', length] = word.split('/');
+  const value = address.split('.').reduce((sum, octet) => sum * 256 + Number(octet), 0);
+  return Number(length) < 31 && value % 2 ** (32 - Number(length)) === 0;
 }

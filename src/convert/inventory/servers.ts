@@ -9,6 +9,8 @@ import type { VariableLookup } from './variables.ts';
 export interface RealHost {
   /** Ansible's `inventory_hostname`. */
   readonly key: string;
+  /** The hosts with the same address and port, which share its node. */
+  readonly otherKeys: readonly string[];
   readonly at: Location;
   /** The address or name that Ansible dials. Null if that is a template or is encrypted. */
   readonly target: string | null;
@@ -29,7 +31,14 @@ export function listRealHosts(
       variable('ansible_ssh_port', 'ansible_port'),
     ];
     const at = inventory.locations.get(key) ?? { file: '', line: 0 };
-    return { key, at, target: target?.toLowerCase() ?? null, port: Number(port ?? Number.NaN), variable };
+    return {
+      key,
+      otherKeys: [],
+      at,
+      target: target?.toLowerCase() ?? null,
+      port: Number(port ?? Number.NaN),
+      variable,
+    };
   });
 }
 
@@ -46,25 +55,23 @@ export function findServers(hosts: readonly RealHost[], report: Reporter): reado
         'machine',
         key,
         at,
-        'is this computer, so it gets no node and its plays do not run',
+        `is this computer, so it gets no node and its plays do not run${localNames.includes(key) ? '' : '. If it is a server, set its ansible_host'}`,
       );
     else if (foreign !== null)
       report.behavior('machine', key, at, `gets no node and its plays do not run, because ${foreign}`);
     else if (first === undefined) servers.set(endpoint, host);
-    else
-      report.behavior(
-        'machine',
-        key,
-        at,
-        `is the same server as ${first.key}, and plays reach the node only under that name`,
-      );
+    else servers.set(endpoint, { ...first, otherKeys: [...first.otherKeys, key] });
   }
   return [...servers.values()];
 }
 
-/** With another port, a local name stands for a machine behind a forward. */
+/**
+ * A local connection to a host with an address is for a run on that server. With another port, a local name stands for
+ * a machine behind a forward.
+ */
 function isController({ key, target, port, variable }: RealHost): boolean {
-  if (/(?:^|\.)local$/u.test(variable('ansible_connection') ?? '')) return true;
+  if (/(?:^|\.)local$/u.test(variable('ansible_connection') ?? ''))
+    return localNames.includes(key) || target === null || localNames.includes(target) || !target.includes('.');
   return localNames.includes(key) && (target === null || localNames.includes(target)) && port === 22;
 }
 

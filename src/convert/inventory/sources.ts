@@ -77,7 +77,10 @@ function chooseFormat(project: Reader, file: string): string | ((inventory: Inve
   const yaml = new YamlSource(text, file);
   if (typeof yaml.variables(yaml.root)['plugin'] === 'string') return dynamic;
   if ([...yaml.entries(yaml.root).values()].some(({ value }) => value.kind === 'map'))
-    return (inventory) => addYamlInventory(inventory, yaml);
+    return (inventory) => {
+      const problem = addYamlInventory(inventory, yaml);
+      return problem !== null || inventory.hosts.size === 0 ? (yaml.syntaxError ?? problem) : null;
+    };
   const isMeantAsYaml = extension !== '' || /^(?:---|\w+:)\s*$/mu.test(text);
   return (inventory) => {
     const problem = addIniInventory(inventory, text, file);

@@ -5,7 +5,7 @@ import type { ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Line, SourceReader } from '../source-reader.ts';
 import { findUnknownTerm, selectByPattern } from './patterns.ts';
-import { checkPlays } from './plays.ts';
+import { checkPlays, type PlayFacts } from './plays.ts';
 import { type AnsibleProject, locateProject } from './project.ts';
 import { findServers, listRealHosts, type RealHost } from './servers.ts';
 import { readInventories, type StaticInventory } from './sources.ts';
@@ -14,26 +14,25 @@ import { createVariableLookup } from './variables.ts';
 /** The paths are absolute. */
 export interface SurveyRequest {
   readonly from: string;
-  readonly playbook: string | undefined;
+  readonly playbooks?: readonly string[];
   /** A host pattern, or empty for all hosts. */
   readonly limit: string;
 }
 
-export interface ProjectSurvey extends AnsibleProject, StaticInventory {
+export interface ProjectSurvey extends AnsibleProject, StaticInventory, PlayFacts {
   readonly hosts: readonly RealHost[];
   readonly servers: readonly RealHost[];
   readonly lines: readonly Line[];
-  readonly remoteUsers: readonly (string | null)[];
 }
 
 export function surveyProject(
   files: ProjectFiles,
-  { from, playbook, limit }: SurveyRequest,
+  { from, playbooks = [], limit }: SurveyRequest,
   report: Reporter,
 ): Result<ProjectSurvey> {
   const whole = { file: from, line: 0 };
   const refuse = (problem: string): Result<never> => fail(failure('inventory_refused', { ...whole, problem }));
-  const located = locateProject(files, from, playbook);
+  const located = locateProject(files, from, playbooks);
   if (!located.ok) return located;
   const project = { ...located.value, ...readInventories(files, located.value.inventories, located.value.config) };
   const { inventory, problems, sources, config } = project;
@@ -45,7 +44,7 @@ export function surveyProject(
   const unknown = findUnknownTerm(inventory, limit);
   if (unknown !== undefined) return refuse(`--limit ${unknown} matches no host or group`);
 
-  const directories = [...sources, project.playbook ?? posix.join(files.root, 'site.yml')].map((path) =>
+  const directories = [...sources, searchedPlaybooks(project)[0] ?? posix.join(files.root, 'site.yml')].map((path) =>
     files.inspect(path)?.kind === 'directory' ? path : posix.dirname(path),
   );
   const hosts = listRealHosts(inventory, createVariableLookup(files, inventory, [...new Set(directories)]));
@@ -64,25 +63,29 @@ export function surveyProject(
     );
 
   const lines = readLines(files, { ...project, servers }, report);
-  const remoteUsers = [
-    ...checkPlays(files, lines, report),
-    ...(config.remoteUser === undefined ? [] : [config.remoteUser]),
-  ];
-  return ok({ ...project, hosts, servers, lines, remoteUsers });
+  const plays = checkPlays(files, lines, report);
+  const remoteUsers = [...plays.remoteUsers, ...(config.remoteUser === undefined ? [] : [config.remoteUser])];
+  return ok({ ...project, ...plays, hosts, servers, lines, remoteUsers });
+}
+
+/** Without a main playbook, the user may run any. */
+function searchedPlaybooks({ playbooks, candidates }: AnsibleProject): readonly string[] {
+  return playbooks.length > 0 ? playbooks : candidates;
 }
 
 function readLines(
   files: ProjectFiles,
-  { inventory, sources, playbook, config, servers }: AnsibleProject & StaticInventory & Pick<ProjectSurvey, 'servers'>,
+  project: AnsibleProject & StaticInventory & Pick<ProjectSurvey, 'servers'>,
   report: Reporter,
 ): readonly Line[] {
+  const { inventory, sources, config, servers } = project;
   const reader = new SourceReader(files, () => null);
   reader.user = 'ansible';
   for (const source of sources) reader.readInventory(source);
-  if (playbook !== undefined)
+  for (const playbook of searchedPlaybooks(project))
     reader.readPlaybook(playbook, [
       ...config.rolePaths,
-      posix.join(files.root, 'roles'),
+      ...project.roleDirectories,
       posix.join(files.userHome, '.ansible/roles'),
     ]);
   const unsearched = 'searched for local tasks and real addresses';
@@ -100,7 +103,7 @@ function readLines(
       { file, line: 0 },
       `is not among the project's roles, so it was not ${unsearched}`,
     );
-  const keys = new Set(servers.map(({ key }) => key));
+  const keys = new Set(servers.flatMap(({ key, otherKeys }) => [key, ...otherKeys]));
   const groups = ['all', 'ungrouped', ...inventory.groups.keys()].filter((name) =>
     inventory.members(name).some((host) => keys.has(host)),
   );
@@ -110,7 +113,14 @@ function readLines(
   };
   const lines = reader.lines().filter(isUsed);
   const vault = lines.find(({ text }) => text.includes('$ANSIBLE_VAULT;'));
-  const password = config.hasVaultPassword ? '' : '. For the step, set ANSIBLE_VAULT_PASSWORD_FILE';
+  const password = config.hasVaultPassword ? '' : '. Add --ask-vault-pass, or set ANSIBLE_VAULT_PASSWORD_FILE';
+  if (config.vaultPasswordFile !== undefined && files.inspect(config.vaultPasswordFile) === null)
+    report.behavior(
+      'secret',
+      'vault_password_file',
+      { file: config.vaultPasswordFile, line: 0 },
+      'the file does not exist. Create it, or set ANSIBLE_VAULT_PASSWORD_FILE',
+    );
   if (vault !== undefined) report.note('secret', 'vault', vault.at, `encrypted values were not read${password}`);
   for (const file of new Set([...inventory.locations.values()].map((at) => at.file))) {
     const found = files.inspect(file);

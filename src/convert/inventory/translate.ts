@@ -8,10 +8,12 @@ import { describeManifestErrors } from '../check.ts';
 import type { ProjectFiles } from '../files.ts';
 import { type Finding, Findings, type Reporter } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
+import { toLabel } from '../values.ts';
 import { assignAddresses, chooseNetwork, networkOf } from './addresses.ts';
-import { layOutHosts, machineVariables, nodeMemoryBytes, playbookStep, type Sizing } from './layout.ts';
-import { chooseLoginUser, loginVariables } from './logins.ts';
+import { layOutHosts, machineVariables, nodeMemoryBytes, type Sizing } from './layout.ts';
+import { chooseLoginUid, chooseLoginUser, loginVariables } from './logins.ts';
 import { type NamedServer, nameServers } from './names.ts';
+import { checkPackageManager, playbookSteps, relativePath, reportOtherFiles } from './playbooks.ts';
 import { addressesIn, checkRealAddresses } from './real-addresses.ts';
 import { addressesOf } from './servers.ts';
 import { type ProjectSurvey, surveyProject, type SurveyRequest } from './survey.ts';
@@ -23,14 +25,16 @@ export interface InventoryConversionRequest extends SurveyRequest, Sizing {
   readonly manifest: string;
   /** The first three octets of the subnet. Null keeps as many addresses as possible. */
   readonly network: string | null;
+  /** The manifest that the result replaces. */
+  readonly replaced?: ResolvedLab | undefined;
 }
 
 export interface InventoryConversion {
-  /** With an existing manifest, `text` and `machines` have only the hosts and the step that it lacks. */
+  /** With an existing manifest, `text` and `machines` have only the hosts and the steps that it lacks. */
   readonly exists: boolean;
   readonly text: string;
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
-  readonly step: string | undefined;
+  readonly steps: readonly string[];
   /** Their paths are relative to the manifest. */
   readonly findings: readonly Finding[];
 }
@@ -46,8 +50,9 @@ export function translateInventory(
   const surveyed = surveyProject(files, request, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
-  const network =
-    existing === null ? (request.network ?? chooseNetwork(project.servers)) : networkOf(existing.envelope.subnet);
+  const kept = request.replaced?.nodes.find(({ hostKey }) => project.servers.some(({ key }) => key === hostKey));
+  const usual = kept === undefined ? chooseNetwork(project.servers) : networkOf(kept.spec.address);
+  const network = existing === null ? (request.network ?? usual) : networkOf(existing.envelope.subnet);
   const placed = placeNodes(project, { ...request, network }, existing);
   if (!placed.ok) return placed;
   const { added, present } = placed.value;
@@ -64,21 +69,26 @@ export function translateInventory(
       .map((each) => ({ ...each, at: { ...each.at, file: posix.relative(directory, each.at.file) || '.' } }));
   const machines = added.map(({ server, node, address }) => ({ name: server.key, node, address }));
   const hosts = layOutHosts(project.inventory, added);
-  const step = playbookStep(project, project.sources, directory);
+  const steps = playbookSteps(project, directory);
   if (existing !== null) {
-    reportMovedHosts(project, existing, present, report);
-    const lacksStep = step !== undefined && existing.steps?.some(({ action }) => action.kind === 'playbook') !== true;
-    const all = { ...(lacksStep && { vars: { vm_provision: [step] } }), ...(added.length > 0 && hosts) };
-    const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
-    return ok({ exists: true, text, machines, step: undefined, findings: list() });
-  }
-  if (step === undefined)
-    report.note(
-      'provisioner',
-      'playbook',
-      whole,
-      'there is no site.yml, so the manifest has no step. --playbook names another file',
+    reportDifferences(project, existing, present, report);
+    const covered = (existing.steps ?? []).flatMap(({ action }) =>
+      action.kind === 'playbook' ? posix.normalize(action.path) : [],
     );
+    const isWanted = covered.length === 0 || (request.playbooks ?? []).length > 0;
+    const lacking = steps
+      .filter(({ playbook }) => isWanted && !covered.includes(posix.normalize(playbook)))
+      .map((step) =>
+        existing.steps?.some(({ name }) => name === step.name) === true
+          ? { ...step, name: toLabel(step.playbook) }
+          : step,
+      );
+    const all = { ...(lacking.length > 0 && { vars: { vm_provision: lacking } }), ...(added.length > 0 && hosts) };
+    const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
+    return ok({ exists: true, text, machines, steps: [], findings: list() });
+  }
+  reportOtherFiles(project, directory, whole, report);
+  checkPackageManager(project, request.image, report);
   if (nodeMemoryBytes(request, added.length) * added.length > request.machine.memoryBytes)
     report.behavior(
       'machine',
@@ -86,24 +96,26 @@ export function translateInventory(
       whole,
       'the nodes need more memory than this machine has. Select fewer with --limit, or use a remote lab',
     );
+  const user = chooseLoginUser(project.servers, project.remoteUsers, report);
   const vars = {
     ...machineVariables(request, added.length),
-    node_admin_username: chooseLoginUser(project.servers, project.remoteUsers, report),
-    // As on a real server. Hardening disables the accounts below this uid.
-    node_admin_uid: 1000,
-    ...(step && { vm_provision: [step] }),
+    node_admin_username: user,
+    node_admin_uid: chooseLoginUid(project.lines, user),
+    ...(steps.length > 0
+      ? { vm_provision: steps }
+      : { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),
   };
   const body = renderInventory({ all: { vars, ...hosts } });
   for (const message of describeManifestErrors(files, manifest, body))
     report.behavior('manifest', posix.basename(manifest), whole, message);
   const header = renderHeader(posix.relative(directory, from) || '.', list(), maxHeaderFindings);
-  return ok({ exists: false, text: header + body, machines, step: step?.name, findings: list() });
+  return ok({ exists: false, text: header + body, machines, steps: steps.map(({ name }) => name), findings: list() });
 }
 
 /** The nodes of an existing manifest keep their addresses and names. */
 function placeNodes(
   { servers, hosts, inventories, lines, remoteUsers }: ProjectSurvey,
-  { from, manifest, network }: Readonly<Record<'from' | 'manifest' | 'network', string>>,
+  { from, manifest, network, replaced }: InventoryConversionRequest & { readonly network: string },
   existing: ResolvedLab | null,
 ): Result<Readonly<Record<'added' | 'present', readonly NamedServer[]>>> {
   const refuse = (problem: string): Result<never> =>
@@ -128,7 +140,13 @@ function placeNodes(
       `${count} hosts need a node, but a lab has at most ${maxManagedHosts}. Select hosts or groups with --limit`,
     );
   const mentioned = new Set([...hosts.flatMap(addressesOf), ...lines.flatMap(({ text }) => addressesIn(text))]);
-  const addresses = assignAddresses(missing, { network, taken: nodes.map(({ spec }) => spec.address), mentioned });
+  const previous = new Map(replaced?.nodes.map(({ hostKey, spec }) => [hostKey, spec.address]));
+  const addresses = assignAddresses(missing, {
+    network,
+    previous,
+    taken: nodes.map(({ spec }) => spec.address),
+    mentioned,
+  });
   const named = nameServers(
     addresses,
     nodes.flatMap(({ spec }) => [spec.name, fullName(spec), ...spec.aliases]),
@@ -140,13 +158,25 @@ function placeNodes(
   return ok({ added, present });
 }
 
-/** Ansible merges the groups of both files, so a node would stay in a group that its host has left. */
-function reportMovedHosts(
-  { inventory }: ProjectSurvey,
-  { groups }: ResolvedLab,
+/** Names what a new conversion would write differently for the nodes of an existing manifest. */
+function reportDifferences(
+  { inventory, servers, remoteUsers }: ProjectSurvey,
+  { groups, envelope, nodes: resolved }: ResolvedLab,
   present: readonly NamedServer[],
   report: Reporter,
 ): void {
+  const user = chooseLoginUser(servers, remoteUsers, new Findings().about(null));
+  for (const { server, node } of present) {
+    const tell = (message: string): void => {
+      report.note('manifest', server.key, server.at, message);
+    };
+    const hasRootLogin = resolved.some(({ spec }) => spec.name === node && spec.rootLogin === true);
+    if (!servers.some(({ key }) => key === server.key))
+      tell('is not selected, but stays until you remove it from the manifest');
+    else if ('vm_root_login' in loginVariables(server, remoteUsers) && !hasRootLogin) tell('needs vm_root_login: true');
+    else if (user !== envelope.user && remoteUsers.includes(user)) tell(`needs node_admin_username: ${user}`);
+  }
+  // Ansible merges the groups of both files, so a node would stay in a group that its host has left.
   for (const group of inventory.groups.keys()) {
     const members = inventory.members(group);
     const nodes: readonly string[] = groups.get(group) ?? [];

@@ -1,4 +1,6 @@
 // Reads an inventory or a variables file in YAML or JSON.
+import { describeFailure } from '../../core/errors/catalog.ts';
+import { failure } from '../../core/errors/result.ts';
 import { readYamlTree } from '../../core/manifest/yaml.ts';
 import {
   hasCustomTag,
@@ -21,12 +23,16 @@ export class YamlSource {
 
   constructor(text: string, file: string) {
     const tree = readYamlTree(text, file, () => undefined);
-    const [error] = tree.ok ? [] : tree.failures;
+    const errors = tree.ok
+      ? tree.value.lookAlikes
+          .filter(({ isStructural }) => isStructural)
+          .map((each) => failure('look_alike_character', each))
+      : tree.failures;
+    const [error] = errors;
     const line = error !== undefined && 'at' in error && typeof error.at === 'object' ? error.at.line : 0;
+    const cause = error && describeFailure(error).message.replace(/^.*?:\d+:\d+: /u, '');
     this.root = tree.ok ? tree.value.root : null;
-    this.syntaxError = tree.ok
-      ? null
-      : { file, line, problem: 'the YAML is not valid, or is nested or repeated too much' };
+    this.syntaxError = cause === undefined ? null : { file, line, problem: `invalid YAML: ${cause}` };
     this.#locate = tree.ok ? tree.value.locate : () => ({ file, line, column: 0 });
   }
 

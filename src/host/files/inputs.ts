@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
-import { lstat, readdir, realpath, stat, writeFile } from 'node:fs/promises';
+import { chmod, lstat, readdir, realpath, stat, writeFile } from 'node:fs/promises';
 import { homedir, userInfo } from 'node:os';
 import { dirname, extname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
@@ -10,6 +10,7 @@ import { all, fail, failure, type Failure, ok, type Result } from '../../core/er
 import { checkUserData, type UserData, userDataKind } from '../../core/guest/cloud-init.ts';
 import type { VarsFile, VarsOwners } from '../../core/manifest/vars-files.ts';
 import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
+import { replacePrivateFile } from './atomic-write.ts';
 import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded } from './fs.ts';
 
 /** Default manifest file names, in search order. */
@@ -268,6 +269,16 @@ function describeUserDataProblem(read: FailedRead, path: string): string {
 /** Implements the NewFiles port, which writes a starter manifest and never overwrites a file. */
 export function createNewFiles(): NewFiles {
   return {
+    async replace(path, text) {
+      try {
+        const [target, { mode }] = [await realpath(path), await stat(path)];
+        await replacePrivateFile(target, text);
+        await chmod(target, mode);
+        return ok(undefined);
+      } catch (error) {
+        return fail(fileFailure(error, { path, doing: 'write it' }));
+      }
+    },
     async create(path, text) {
       try {
         await writeFile(path, text, { flag: 'wx' });

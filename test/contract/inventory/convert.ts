@@ -8,11 +8,12 @@ import { valueOf } from '../../unit/engine/lab.ts';
 import { writeProject } from '../vagrant/convert.ts';
 
 /** A string stands for the file `hosts`, with ` / ` between its lines. */
-export function translate(files, { from = 'hosts', ...options } = {}) {
+export function translate(files, { from = 'hosts', playbooks = [], ...options } = {}) {
   const { root, home } = writeProject(typeof files === 'string' ? { hosts: files.replaceAll(' / ', '\n') } : files);
   const request = {
     ...{ from: join(root, from), manifest: join(root, 'paddock.yml'), limit: '', network: null },
     ...{ image: 'd13', imageBytes: 0, cpus: null, memoryBytes: null, machine: { cpus: 8, memoryBytes: 16 * 2 ** 30 } },
+    playbooks: playbooks.map((path) => join(root, path)),
     ...options,
   };
   return {
@@ -28,5 +29,5 @@ export function convert(files, options = {}) {
   const ofLevel = (wanted) =>
     findings.filter(({ level }) => level === wanted).map(({ setting, at }) => `${at.file}:${at.line} ${setting}`);
   const nodes = lab.nodes.map(({ spec }) => `${spec.name} ${spec.address}`).join(', ');
-  return { ...parse(text).all, text, lab, nodes, differences: ofLevel('behavior'), notes: ofLevel('note') };
+  return { ...parse(text).all, text, lab, nodes, findings, differences: ofLevel('behavior'), notes: ofLevel('note') };
 }

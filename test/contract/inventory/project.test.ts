@@ -31,8 +31,8 @@ test('no manifest is written into the directory of the real inventory', () => {
 });
 
 test('findings name local tasks and real addresses, and only in the files that the playbook uses', () => {
-  const { differences, notes } = convert({
-    hosts: 'a ansible_host=10.1.1.5\nb ansible_host=203.0.113.5 ip=203.0.113.5',
+  const { differences, notes, findings } = convert({
+    hosts: 'a ansible_host=10.1.1.5\nb ansible_host=203.0.113.5 url=203.0.113.5:80',
     'group_vars/all.yml':
       'peer: 10.1.1.5\ndb: 198.51.100.7\ndns: 8.8.8.8\npods: 10.42.0.0/16\napp_version: 1.2.3.4\n# 203.0.113.5',
     'group_vars/staging.yml': 'db: 198.51.100.8',
@@ -47,16 +47,16 @@ test('findings name local tasks and real addresses, and only in the files that t
     'roles/unused/tasks/main.yml': '- local_action: ping',
   });
   expect(differences).toEqual([
-    'group_vars/all.yml:2 198.51.100.7',
-    'hosts:2 203.0.113.5',
     'roles/web/tasks/main.yml:1 task "Drain it"',
     'roles/web/tasks/main.yml:2 task',
     'roles/web/tasks/main.yml:5 task "Get"',
     'roles/web/tasks/main.yml:6 a lookup of a command',
-    'roles/web/templates/a.j2:1 203.0.113.5',
-    'roles/web/templates/a.j2:2 203.0.113.50',
     'site.yml:1 play',
+    'group_vars/all.yml:2 198.51.100.7',
+    'hosts:2 203.0.113.5',
+    'roles/web/templates/a.j2:1 203.0.113.5',
   ]);
+  expect(findings.find(({ setting }) => setting === '198.51.100.7').message).toContain('203.0.113.50');
   expect(notes).toEqual(['site.yml:0 role absent']);
 });
 
@@ -116,12 +116,29 @@ test('a second run changes nothing, and prints the lines of a new host', () => {
   expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toBe(before);
 });
 
-test('PADDOCK_IMAGE gives the image, and a second run prints the step that the manifest lacks', () => {
-  const { root, run } = openProject({ hosts: 'a', 'deploy.yml': '[]' }, { PADDOCK_IMAGE: 'el9' });
+test('PADDOCK_IMAGE gives the image, and a second run prints the step that an edited manifest lacks', () => {
+  const { root, run } = openProject(
+    { hosts: 'a', 'x/deploy.yml': '- { hosts: all, remote_user: root }' },
+    { PADDOCK_IMAGE: 'el9' },
+  );
   expect(run('init --from hosts').status).toBe(0);
   expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toContain('vm_image: el9');
-  const { additions } = run('init --from hosts --playbook deploy.yml');
-  expect(parse(additions).all.vars.vm_provision).toMatchObject([{ playbook: 'deploy.yml' }]);
+  const edited = readFileSync(join(root, 'paddock.yml'), 'utf8').replace('el9', 'el10');
+  writeFileSync(join(root, 'paddock.yml'), edited);
+  const { additions, findings } = run('init --from hosts --playbook x/deploy.yml');
+  expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toBe(edited);
+  expect(findings).toMatchObject([{ message: expect.stringContaining('vm_root_login') }]);
+  expect(parse(additions).all.vars.vm_provision).toMatchObject([{ playbook: 'x/deploy.yml' }]);
+});
+
+test('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
+  const { root, run } = openProject({ hosts: 'web[1:3]', 'x/deploy.yml': '- { hosts: all, remote_user: root }' });
+  expect(run('init --from hosts --image d13').next).toContain('paddock ansible-playbook PLAYBOOK');
+  expect(run('init --from hosts --limit web2')).toMatchObject({ status: 0, written: true });
+  expect(run('init --from hosts --playbook x/deploy.yml')).toMatchObject({ status: 0, written: true });
+  const { vars, hosts } = parse(readFileSync(join(root, 'paddock.yml'), 'utf8')).all;
+  expect(vars).toMatchObject({ vm_image: 'd13', vm_provision: [{ playbook: 'x/deploy.yml' }] });
+  expect(hosts).toEqual({ web2: { vm_address: '10.10.10.11', vm_root_login: true } });
 });
 
 test('an inventory script in Ruby is not run, and a refusal writes nothing', () => {

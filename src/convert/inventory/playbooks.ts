@@ -1,0 +1,93 @@
+// Turns the playbooks of a project into steps, and reports what they need in order to run.
+import { posix } from 'node:path';
+import { shellQuote } from '../../core/base/text.ts';
+import type { Location } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import { type Options, toLabel } from '../values.ts';
+import type { ProjectSurvey } from './survey.ts';
+
+const defaultRolePaths = ['~/.ansible/roles', '/usr/share/ansible/roles', '/etc/ansible/roles'];
+const maxListedPlaybooks = 10;
+
+export function relativePath(directory: string, path: string): string {
+  return posix.relative(directory, path).replace(/^[~-]/u, './$&');
+}
+
+/** `directory` is that of the manifest, in which the steps run. */
+export function playbookSteps(
+  project: ProjectSurvey,
+  directory: string,
+): readonly (Options & Readonly<Record<'name' | 'playbook', string>>)[] {
+  const { playbooks, sources, requirements } = project;
+  const labels = playbooks.map((path) => toLabel(posix.parse(path).name).slice(0, 40) || 'play');
+  return playbooks.map((playbook, index) => {
+    const label = labels[index] ?? '';
+    const name = labels.indexOf(label) === index ? label : `${label}-${index + 1}`;
+    const env = environmentOf(project, playbook, directory);
+    return {
+      name: playbooks.length === 1 ? 'site' : name,
+      playbook: relativePath(directory, playbook),
+      args: sources.flatMap((source) => ['-i', relativePath(directory, source)]),
+      ...(Object.keys(env).length > 0 && { env }),
+      ...(requirements[0] !== undefined && {
+        galaxy: shellQuote(['install', '-r', relativePath(directory, requirements[0])]),
+      }),
+      manual: true,
+      localhost: false,
+    };
+  });
+}
+
+function environmentOf(
+  { configFile, config, roleDirectories, lines }: ProjectSurvey,
+  playbook: string,
+  directory: string,
+): Readonly<Record<string, string>> {
+  const relative = (path: string): string => relativePath(directory, path) || '.';
+  const known = [posix.join(posix.dirname(playbook), 'roles'), ...config.rolePaths];
+  const added = roleDirectories.filter(
+    (path) => !known.includes(path) && lines.some(({ at }) => at.file.startsWith(`${path}/`)),
+  );
+  // ansible-galaxy installs into the first directory.
+  const rolePaths = [
+    ...(config.rolePaths.length > 0 ? config.rolePaths.map(relative) : defaultRolePaths),
+    ...added.map(relative),
+  ];
+  return {
+    ...(configFile !== undefined && relative(configFile) !== 'ansible.cfg' && { ANSIBLE_CONFIG: relative(configFile) }),
+    ...(added.length > 0 && { ANSIBLE_ROLES_PATH: rolePaths.join(':') }),
+  };
+}
+
+/** Names the playbooks and requirements that no step covers. */
+export function reportOtherFiles(project: ProjectSurvey, directory: string, whole: Location, report: Reporter): void {
+  const { playbooks, candidates, requirements } = project;
+  const names = candidates.map((path) => relativePath(directory, path));
+  const rest = names.length > maxListedPlaybooks ? ` and ${names.length - maxListedPlaybooks} more` : '';
+  const found =
+    names.length === 0
+      ? 'none was found'
+      : `there is no step for ${names.slice(0, maxListedPlaybooks).join(', ')}${rest}`;
+  const unsearched = playbooks.length > 0 ? ', and they were not searched unless the step imports them' : '';
+  if (names.length > 0 || playbooks.length === 0)
+    report.note(
+      'provisioner',
+      'playbook',
+      whole,
+      `${found}${unsearched}. To run any playbook, put paddock in front of your ansible-playbook command`,
+    );
+  for (const file of requirements.slice(playbooks.length > 0 ? 1 : 0))
+    report.note('provisioner', 'galaxy', { file, line: 0 }, 'install these with ansible-galaxy install -r first');
+}
+
+/** A project with tasks for both package managers chooses between them itself. */
+export function checkPackageManager({ packageTasks }: ProjectSurvey, image: string, report: Reporter): void {
+  const task = packageTasks.find(({ isConditional }) => !isConditional);
+  if (task === undefined || new Set(packageTasks.map(({ module }) => module === 'apt')).size > 1) return;
+  const [lacking, suggested] =
+    task.module === 'apt'
+      ? [/^(?:el|f|alma|rocky|centos|fedora)\D*\d/u, 'd13 or u24']
+      : [/^(?:[du]\d|debian|ubuntu|local-debian)/u, 'el9'];
+  if (lacking.test(image))
+    report.behavior('machine', task.module, task.at, `fails on ${image}. Repeat init with --image ${suggested}`);
+}
