@@ -31,6 +31,7 @@ const suites = [
   { groups: ['library'], measure: libraryRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
+  { groups: ['ansible'], measure: ansibleRows, bootsGuests: true },
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
   { groups: ['node-cache', 'purge'], measure: cachedNodeRows, bootsGuests: true },
   { groups: ['rebuild-node'], measure: rebuiltNodeRows, bootsGuests: true },
@@ -222,6 +223,13 @@ async function provisionRows() {
   return [
     ratioRow(`10 short steps, ${guests} nodes`, { samples: steps, baseline: logins, target: targets.steps }),
     ratioRow('up with 10 finished steps', { samples: finished, baseline: noSteps, target: targets.finishedSteps }),
+  ];
+}
+
+async function ansibleRows() {
+  const { wrapped, plain } = await runProgram('ansible', rounds);
+  return [
+    ratioRow('ansible-playbook with one debug task', { samples: wrapped, baseline: plain, target: targets.ansible }),
   ];
 }
 

@@ -23,6 +23,7 @@ export const targets = {
   restoreScale: { goal: 8, limit: 12 },
   steps: { goal: 0.6, limit: 1.25 },
   finishedSteps: { goal: 1.05, limit: 1.25 },
+  ansible: { goal: 2, limit: 2.5 },
   warmCache: { goal: 0.015, limit: 0.05 },
   editedCache: { goal: 0.05, limit: 0.12 },
   firstCache: { goal: 1.05, limit: 1.25 },

@@ -90,6 +90,7 @@ need_full_test_packages() {
   need rpm rpmbuild
   need zsh zsh
   need rsync rsync
+  need ansible-mitogen /usr/lib/python3/dist-packages/ansible_mitogen
   need python3-pytest /usr/lib/python3/dist-packages/pytest
   need python3-testinfra /usr/lib/python3/dist-packages/testinfra
   # The tests load Vagrant as a library of Debian's Ruby.

@@ -40,6 +40,9 @@ def route_synchronize(action, arguments, task_vars):
     """synchronize ignores the connection. It dials ansible_host with the first ssh on the PATH of its task."""
     address = node_address(task_vars)
     is_to_node = address and retarget(action, arguments, task_vars, address)
+    if is_to_node or action._connection.transport == 'local':
+        # The password is that of the real server, and would need sshpass.
+        arguments['_local_rsync_password'] = None
     if action._connection.transport == 'local':
         environment = {}
         action._compute_environment_string(environment)
@@ -62,6 +65,6 @@ def retarget(action, arguments, task_vars, address):
         return False
     if login and 'ansible_ssh_user' in task_vars and not action._task.args[side].startswith(login):
         login = '%s@' % action._templar.template(task_vars['ansible_ssh_user'])
-    arguments.update(dest_port=22, _local_rsync_password=None)
+    arguments['dest_port'] = 22
     arguments[side] = '%s%s:%s' % (login, address, path)
     return True

@@ -12,6 +12,8 @@ from paddock_variables import is_literal, is_local, new_addresses, read_vars_fil
 
 # A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
 PORT_VARIABLES = ('ansible_port', 'ansible_ssh_port')
+# No other connection plugin would consult the route.
+NO_ROUTE = {'paddock_route': 'none', 'ansible_connection': 'ssh'}
 # A sample inventory gives all of its hosts a value such as x.x.x.x or <address>.
 PLACEHOLDER = re.compile(r'[^a-z\d.:-]|(^|\.)x+$|^0\.0\.0\.0$')
 
@@ -64,13 +66,12 @@ def route_hosts(inventory):
         entity.vars = renumber(entity.vars)
     for host in variables:
         host.paddock_is_controller = host not in nodes and is_controller(host, variables[host], endpoints[host])
-        route = nodes[host]['variables'] if host in nodes else {'paddock_route': 'none'}
+        if host.paddock_is_controller:
+            continue
+        route = nodes[host]['variables'] if host in nodes else NO_ROUTE
         for name, value in route.items():
             if not (host.paddock_is_server and name in PORT_VARIABLES):
                 host.set_variable(name, value)
-        # No other connection plugin would consult the route.
-        if host not in nodes and not host.paddock_is_controller:
-            host.set_variable('ansible_connection', 'ssh')
     for path in paths or [os.getcwd()]:
         record_servers(inventory._loader, path, list(variables))
 

@@ -143,7 +143,7 @@ def choose_connection(loader, host, task, variables):
     is_added = 'paddock_route' not in host.vars and 'ansible_connection' in host.vars
     if lab['confinesPlays'] and not is_added and (chosen is None or is_local(chosen)):
         variables['ansible_connection'] = 'ssh'
-    elif is_local(chosen) or not is_local(task.connection):
+    elif is_local(chosen) or not (is_local(task.connection) and 'ansible_connection' in variables):
         return
     if not task.delegate_to and task.action != 'meta':
         warn('ignored a local connection, so its tasks run in the node. For this computer, use delegate_to: localhost')

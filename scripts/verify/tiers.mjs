@@ -122,6 +122,7 @@ const guestTests = [
   'real/commands/cache',
   'real/commands/clone',
   'real/commands/closed-nodes',
+  'real/commands/ansible-commands',
   'real/commands/converted-inventory',
   'real/commands/default-route',
   'real/commands/networks',

@@ -75,6 +75,8 @@ test.each([
   ['another playbook', (client) => client.runPlaybook(0, { ...playbook, arguments: [join(cwd, 'other.yml')] })],
   ['another option', (client) => client.runPlaybook(0, { ...playbook, arguments: ['-vvv', ...playbook.arguments] })],
   ['other arguments', (client) => client.runPlaybook(0, { ...playbook, stepArguments: ['-vvv'] })],
+  ['added arguments', (client) => client.runPlaybook(0, { ...playbook, addedArguments: ['-vvv'] })],
+  ['the terminal', (client) => client.runPlaybook(0, { ...playbook, terminal: { secrets: [] } })],
   ['other roles', (client) => client.runPlaybook(0, { ...playbook, galaxy: ['install', 'other'] })],
   ['other variables', (client) => client.runPlaybook(0, { ...playbook, extraVars: 'a: 1' })],
   ['another environment', (client) => client.runPlaybook(0, { ...playbook, variables: { PATH: '/tmp' } })],

@@ -17,7 +17,7 @@ test('three commands run the playbook of a project for real servers', async () =
     'site.yml': [{ hosts: 'all', gather_facts: false, tasks: [{ raw }] }],
   });
   await lab.check('init --from production --image local-mini');
-  expect(await lab.output('up')).toContain('provision --step site');
+  expect(await lab.output('up')).toContain('ansible-playbook PLAYBOOK');
   await lab.check('provision --step site');
   expect(await lab.guest('web', 'cat /tmp/seen')).toBe('production red 10.10.10.10 22 deploy\n');
   expect(await lab.guest('db', 'cat /tmp/seen')).toBe('production red 10.10.10.11 2222 root\n');

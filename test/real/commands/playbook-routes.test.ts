@@ -1,10 +1,12 @@
-// Playbook steps of a project whose settings lead to real servers. A listener stands for those servers.
+// Playbook steps and Ansible commands of a project whose settings lead to real servers. A listener stands for those servers.
 /** @module-tag root */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { ansibleEnvironment, ansibleVersions, openRealServers, writeProject } from '../../lab/ansible-project.ts';
 import { openLab } from '../../lab/open-lab.ts';
+import { isFull } from '../../setup/sampling.ts';
+import { fullTest, sampleRows } from '../../setup/tiers.ts';
 
 const real = '192.0.2.5';
 const jump = '-o ProxyJump=192.0.2.9';
@@ -81,7 +83,7 @@ const rows = {
     ],
   },
   synchronize: {
-    hostVars: { ansible_port: 22, ansible_user: 'ops', ansible_ssh_common_args: jump },
+    hostVars: { ansible_port: 22, ansible_user: 'ops', ansible_password: 'real', ansible_ssh_common_args: jump },
     tasks: [
       synchronize(),
       { set_fact: { ansible_host: real } },
@@ -152,7 +154,7 @@ function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], ar
     'ansible.cfg': config,
     'facts/web': realFacts,
     'plays/host_vars/web.yml': hostVars,
-    'plays/site.yml': [{ hosts: 'web', gather_facts: false, vars, tasks }],
+    'plays/site.yml': [{ hosts: 'all', gather_facts: false, vars, tasks }],
     ...files,
   });
 }
@@ -173,16 +175,72 @@ afterEach(() => {
   expect(readFileSync(join(cwd, 'facts/web'), 'utf8')).toBe(realFacts);
 });
 
-describe.each(ansibleVersions)('with the %s Ansible', (version) => {
-  test.each(Object.entries(rows))('%s', async (_, { tasks = [record()], under = [], ...row }) => {
-    writeRow({ ...row, tasks: [{ set_fact: { cached: true, cacheable: true } }, ...tasks] });
-    const { exit, stderr } = await paddock.run('provision --step site', { env: ansibleEnvironment(version), under });
+const outside = { hosts: `web ansible_host=${real}\nother ansible_host=192.0.2.8\n` };
+
+/** These run for `all`, as a playbook and as an ad hoc command. */
+const commandRows = {
+  'an address in -e': { args: ['-e', `ansible_host=${real}`] },
+  '--ssh-common-args': { args: [`--ssh-common-args=${jump}`] },
+  'a list of hosts': { args: ['-i', `${real},web,`] },
+  'a list with the address of a node': { args: ['-i', '10.10.10.10,'] },
+  'a list without a node': { args: ['-i', `${real},`], reached: '' },
+  '-c paramiko': { args: ['-c', 'paramiko'] },
+  'abbreviated options': {
+    files: outside,
+    args: ['--inventory-f', 'hosts', '--lim=all', `--ssh-co=${jump}`, '--extra', `ansible_ssh_host=${real}`],
+  },
+  'a host without a node, and localhost': {
+    files: { hosts: `${outside.hosts}localhost ansible_connection=local` },
+    args: ['-vi', 'hosts'],
+  },
+  'two names of one server': {
+    files: { hosts: `${outside.hosts}mail ansible_host=${real}` },
+    args: ['-i', 'hosts', '-l', 'mail'],
+  },
+  '-c local': { args: ['-c', 'local'], tasks: [refused({ ...record(), delegate_to: real }), record()] },
+  'a local connection in -e': { args: ['-e', 'ansible_connection=local'] },
+  'a local connection in the inventory and in a play': {
+    files: { hosts: `${outside.hosts}[all:vars]\nansible_connection=local` },
+    vars: { ansible_connection: 'local' },
+    args: ['-i', 'hosts'],
+    tasks: [refused({ ...record(), delegate_to: 'other' }), record()],
+  },
+};
+
+async function expectRoute(commands, { tasks = [record()], under = [], ...row }, env) {
+  writeRow({ ...row, tasks: [{ set_fact: { cached: true, cacheable: true } }, ...tasks] });
+  for (const command of commands) {
+    const { exit, stdout, stderr } = await paddock.run(command, { env, under });
     const reached = await paddock.guest('web', 'cat reached; : >reached');
-    expect({ exit, reached, dialed: servers.takeDialed() }, stderr).toEqual({
+    expect({ exit, reached, dialed: servers.takeDialed() }, stdout + stderr).toEqual({
       exit: 0,
       reached: row.reached ?? 'dba@web\n',
       dialed: row.dialed ?? [],
     });
+  }
+}
+
+const playbookCommand = ({ args = [] }) => ['ansible-playbook', 'plays/site.yml', ...args];
+
+describe.each(ansibleVersions)('with the %s Ansible', (version) => {
+  // The release tier runs each row once with each version: as a step, and as a command.
+  const waysOf = (row) =>
+    ['provision --step site', playbookCommand(row)].filter((_, index) => isFull || ansibleVersions[index] === version);
+
+  test.each(Object.entries(rows))('%s', (_, row) => expectRoute(waysOf(row), row, ansibleEnvironment(version)));
+
+  test.each(sampleRows(2, Object.entries(commandRows)))('a command with %s', (_, row) => {
+    const adHoc = ['ansible', 'all', '-m', 'raw', '-a', record().raw, ...row.args];
+    return expectRoute([playbookCommand(row), adHoc], row, ansibleEnvironment(version));
+  });
+});
+
+fullTest('synchronize stays in the lab under Mitogen', () => {
+  const row = { ...rows.synchronize, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
+  return expectRoute(['provision --step site', playbookCommand(row)], row, {
+    ...ansibleEnvironment('installed'),
+    ANSIBLE_STRATEGY: 'mitogen_linear',
+    ANSIBLE_STRATEGY_PLUGINS: '/usr/lib/python3/dist-packages/ansible_mitogen/plugins/strategy',
   });
 });
 
@@ -206,6 +264,17 @@ test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node
   writeRow({ tasks: [{ assert: { that: 'color is undefined' } }] });
   await paddock.check('provision --step site', { env });
   expect(servers.takeDialed()).toEqual([]);
+});
+
+test('commands share cached facts until a restore', async () => {
+  writeRow({
+    tasks: [{ debug: { msg: 'was {{ size | default("unset") }}' } }, { set_fact: { size: 'set', cacheable: true } }],
+  });
+  await paddock.check('snapshot save commands');
+  expect(await paddock.output(playbookCommand({}))).toContain('was unset');
+  expect(await paddock.output(playbookCommand({}))).toContain('was set');
+  await paddock.check('snapshot restore commands --yes');
+  expect(await paddock.output(playbookCommand({}))).toContain('was unset');
 });
 
 test('purge deletes the cached facts', async () => {

@@ -53,6 +53,14 @@ test('steps send no secret file, and block skipped hosts', async () => {
   await shell('test ! -e facts && grep -rq color ~/.paddock/facts');
 });
 
+test('a command and a step with arguments run on the client, with the same protection', async () => {
+  await inGuest('rm refused');
+  expect((await check('ansible-playbook site.yml')).stdout).toContain('changed=1');
+  expect(await inGuest('cat refused; rm refused')).toBe('True\n');
+  await check('provision --step host -- --check --tags none');
+  expect(await inGuest('ls')).not.toContain('refused');
+});
+
 test('vm_cache leaves an existing lab alone', async () => {
   expect(await json('up')).not.toHaveProperty('cache');
   expect(await json('plan')).not.toHaveProperty('cache');

@@ -5,7 +5,9 @@ import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 const parse = (line: string) => parseCommandLine(line.split(' '), commands);
 
-const hostCommands = commands.filter(({ takesGuestCommand }) => takesGuestCommand !== true);
+const hostCommands = commands.filter(
+  ({ takesGuestCommand, passesArguments }) => !takesGuestCommand && !passesArguments,
+);
 
 test.each(hostCommands)('$name accepts --yes and -y', ({ name, arguments: args }) => {
   const line = [name, ...args.filter(({ required }) => required).map(() => 'x')].join(' ');
@@ -18,6 +20,21 @@ test.each(['exec', 'ssh'])('%s leaves --yes and aliases to the guest command', (
   expect(parse(`${name} disk rm x`).input.arguments).toEqual(['disk', 'rm', 'x']);
   expect(parse(`${name} meta --yes`).kind).toBe('invalid');
 });
+
+test.each(['ansible', 'ansible-playbook'])('every argument after %s belongs to Ansible', (name) => {
+  const args = '-v --help --json --lab other -y help -- rm';
+  expect(parse(`--lab trial ${name} ${args}`)).toMatchObject({
+    global: { lab: 'trial', format: 'text', verbose: false },
+    input: { arguments: args.split(' ') },
+  });
+});
+
+test.each(['provision --step site --tags web', 'up --check', '-e a=1 ansible-playbook site.yml'])(
+  '%s gets a hint',
+  (line) => {
+    expect(parse(line).failures).toMatchObject([{ problem: expect.stringContaining('paddock ansible-playbook') }]);
+  },
+);
 
 test('every subcommand named rm or delete has the other name too', () => {
   const named = commands.filter(({ name }) => / (?:rm|delete)/.test(name));

@@ -4,8 +4,9 @@ import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ansibleEnvironment, ansibleVersions, openRealServers, writeProject } from '../../lab/ansible-project.ts';
-import { checkout } from '../../lab/checkout.ts';
+import { checkout, program } from '../../lab/checkout.ts';
 import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
+import { openTerminal } from '../../lab/in-terminal.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 
 const manifest = debianManifest(
@@ -67,3 +68,35 @@ test.each(ansibleVersions)(
     expect(servers.takeDialed()).toEqual([]);
   },
 );
+
+test.each(ansibleVersions)(
+  'the %s Ansible checks, changes and reboots the node from a terminal',
+  { timeout: timeoutMs },
+  async (version) => {
+    const tasks = [
+      { cron: { name: version, special_time: 'yearly', job: 'true' } },
+      { reboot: { reboot_timeout: 1500 }, tags: ['never', 'reboot'] },
+    ];
+    writeProject(lab.folder, { 'cron.yml': [{ hosts: 'all', become: true, gather_facts: false, tasks }] });
+    const play = async (args) => {
+      const options = { enter: lab.enterNetwork, cwd: lab.folder, env: { ...lab.env, ...ansibleEnvironment(version) } };
+      const terminal = openTerminal(`'${process.execPath}' '${program}' ansible-playbook cron.yml ${args}`, options);
+      expect(await terminal.ended, terminal.screen()).toBe(0);
+      return terminal.screen();
+    };
+    const bootId = () => lab.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
+    const before = await bootId();
+    expect(await play('--check --diff')).toContain(`+#Ansible: ${version}`);
+    expect(await play('--tags all,reboot')).toContain('changed=2');
+    expect(await bootId()).not.toBe(before);
+    expect(await play('')).toContain('changed=0');
+    expect(servers.takeDialed()).toEqual([]);
+  },
+);
+
+test('a restore undoes a command, and the image has the bindings of apt', async () => {
+  await lab.check('snapshot save clean');
+  await lab.check(['ansible', 'all', '-m', 'raw', '-a', 'python3 -c "import apt_pkg" && touch changed']);
+  await lab.check('snapshot restore clean --yes');
+  expect(await lab.output(['ansible', 'all', '-m', 'raw', '-a', 'test -e changed || echo undone'])).toContain('undone');
+});

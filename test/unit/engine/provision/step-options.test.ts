@@ -46,6 +46,25 @@ describe('a serial step', () => {
   });
 });
 
+describe('added arguments', () => {
+  const trial = { step: 'site', addedArguments: ['--check'] };
+
+  test.each(['host', 'control'])('leave a playbook with run_on: %s pending, so that it still runs', async (place) => {
+    const [it, text] = [lab(), withSteps([`name: site, playbook: site.yml, run_on: ${place}`])];
+    await apply(it.ports, text, { provision: false });
+    expect(statuses(valueOf(await provision(it.ports, text, trial)))).toEqual({ site: 'pending pending' });
+    expect(it.store.history.filter(({ nodes }) => nodes.meta?.provisioning?.attempt)).toEqual([]);
+    expect(statuses(valueOf(await provision(it.ports, text)))).toEqual({ site: 'done done' });
+    expect(it.host.steps.runs).toHaveLength(2);
+  });
+
+  test('are refused for a command', async () => {
+    const [it, text] = [lab(), withSteps(['name: site, run: x'])];
+    await apply(it.ports, text, { provision: false });
+    expect(reasonsOf(await provision(it.ports, text, trial))).toEqual(['usage_error']);
+  });
+});
+
 describe('a manual step', () => {
   const steps = ['name: m, run: reset, manual: true, env: { T: { from_env: TOKEN } }', 'name: b, run: y'];
   const text = withSteps(steps);
