@@ -231,12 +231,14 @@ describe.each(ansibleVersions)('with the %s Ansible', (version) => {
 
   test.each(sampleRows(2, Object.entries(commandRows)))('a command with %s', (_, row) => {
     const adHoc = ['ansible', 'all', '-m', 'raw', '-a', record().raw, ...row.args];
-    return expectRoute([playbookCommand(row), adHoc], row, ansibleEnvironment(version));
+    return expectRoute([playbookCommand(row), adHoc], { ...row, args: [] }, ansibleEnvironment(version));
   });
 });
 
 fullTest('synchronize stays in the lab under Mitogen', () => {
-  const row = { ...rows.synchronize, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
+  // Mitogen does not support use_ssh_args.
+  const tasks = rows.synchronize.tasks.with(2, { ...synchronize(), environment: { PATH: '/usr/bin:/bin' } });
+  const row = { ...rows.synchronize, tasks, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
   return expectRoute(['provision --step site', playbookCommand(row)], row, {
     ...ansibleEnvironment('installed'),
     ANSIBLE_STRATEGY: 'mitogen_linear',
