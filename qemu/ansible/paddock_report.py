@@ -62,7 +62,7 @@ class Callback(object):
                 host['failure'] = self.failures[name]
             known = queue._inventory.hosts.get(name)
             report('host', host=host, address=node_address(known.vars) if known else None)
-        report('end', reachedNode=self.has_reached_node,
+        report('end', reachedNode=self.has_reached_node and bool(stats.processed),
                matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.has_played)
 
 

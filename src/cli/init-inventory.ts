@@ -53,14 +53,15 @@ export async function manifestOfInventory(
       ? [`note: an inventory names no system, so the nodes use ${image}. To change that, repeat init with --image`]
       : [];
   const described = describe(converted.value, paths.from, notes);
-  return ok({
-    ...described,
-    text: described.text === null ? null : withStamp(described.text, options.value),
-    replaces,
-  });
+  if (described.text !== null) return ok({ ...described, text: withStamp(described.text, options.value), replaces });
+  const ignored = ['image', 'cpu', 'mem'].filter((name) => earlier === null && typed.options[name] !== undefined);
+  const advice = ignored.map(
+    (name) => `note: the manifest may have edits, so --${name} has no effect. Set vm_${name} there`,
+  );
+  return ok({ ...described, lines: [...advice, ...described.lines] });
 }
 
-/** An omitted option keeps its earlier value, unless that belongs to another inventory. */
+/** An omitted option keeps its earlier value. A limit belongs to its inventory. */
 function mergeOptions(
   invocation: Invocation,
   paths: Readonly<Record<'from' | 'manifest', string>>,
@@ -82,7 +83,8 @@ function mergeOptions(
     limit: listOption(invocation, 'limit'),
     playbook: playbooks.value.map(locate),
   };
-  const merged = { ...(earlier?.['from'] === given.from && earlier) };
+  const merged = { ...earlier };
+  if (merged['from'] !== given.from) delete merged['limit'];
   for (const [name, value] of Object.entries(given)) if (value !== null && value.length > 0) merged[name] = value;
   return ok(merged);
 }

@@ -197,7 +197,7 @@ async function run<Name extends WorkerOperation>(
   args?: RequestOf<Name>,
 ): Promise<JsonOf<Name>> {
   const { accepts, ...traits } = commands[operation];
-  checkOptions(operation, options, accepts);
+  checkOptions(operation === 'run ansible' ? 'ansiblePlaybook' : operation, options, accepts);
   const { signal, onEvent, approve, input, ...fields } = options;
   const request = { ...fields, ...args };
   return (await session.call({ ...traits, operation, request, signal, onEvent, approve, input })) as JsonOf<Name>;

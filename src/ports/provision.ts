@@ -28,7 +28,7 @@ export interface StepHost {
 
 export type Secret = { readonly value: string } | { readonly problem: string };
 
-export interface AnsibleLab {
+export interface AnsibleTargets {
   readonly inventory: InventorySource;
   /** Their connections outrank those of every inventory. */
   readonly hosts: readonly AnsibleHost[];
@@ -37,7 +37,7 @@ export interface AnsibleLab {
   readonly facts: FactScope;
 }
 
-export interface AnsibleCommand extends AnsibleLab {
+export interface AnsibleCommand extends AnsibleTargets {
   readonly program: 'ansible' | 'ansible-playbook';
   readonly arguments: readonly string[];
   /** Absolute paths or lists of hosts, which follow the manifest if Ansible has no inventory. */
@@ -47,7 +47,7 @@ export interface AnsibleCommand extends AnsibleLab {
   readonly output: 'terminal' | RelayRequest['onOutput'];
 }
 
-export interface PlaybookRequest extends AnsibleLab {
+export interface PlaybookRequest extends AnsibleTargets {
   /** The inventory names of the nodes outside the limit whose facts the playbook gets. */
   readonly peers: readonly string[];
   /** The user's arguments for this run, which come last. */

@@ -162,7 +162,7 @@ export const recreateCommand: Command = {
 
 export const reloadCommand: Command = {
   name: 'reload',
-  summary: 'Restart nodes to apply manifest changes, such as an added disk',
+  summary: 'Restart nodes to apply manifest changes, such as a new disk',
   details:
     'Adds and detaches data disks and changes NICs, together with any changed sizes. Keeps the data of all disks, and fails if a change requires another command. To add a disk, first append an entry such as { path: /logs, size: 10GiB } to the vm_disks list of the node. A node without vm_disks has a disk at /data, so list { path: /data } too.',
   arguments: [nodesArgument],

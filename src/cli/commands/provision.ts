@@ -63,11 +63,10 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   // Ansible's arguments start with an option, because node names can also follow `--`.
   const words = invocation.arguments;
   const nodeCount = [...words, '-'].findIndex((word) => word.startsWith('-'));
-  const { stdin, stderr } = invocation.environment.streams;
   const request = {
     nodes: selectedNodes({ ...invocation, arguments: words.slice(0, nodeCount) }),
     args: words.slice(nodeCount),
-    terminal: invocation.global.format === 'text' && stdin.isTTY === true && stderr.isTTY === true,
+    terminal: textOption(invocation, 'step') !== null && hasTerminal(invocation),
     file: textOption(invocation, 'file'),
     step: textOption(invocation, 'step'),
     markDone: flag(invocation, 'markDone'),
@@ -75,6 +74,12 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   };
   const applied = await operations.provision(request, invocation);
   return applied.ok ? changeOutcome('provision', request, applied.value, suggestionContext(invocation)) : applied;
+}
+
+function hasTerminal({ global, environment }: Invocation): boolean {
+  return (
+    global.format === 'text' && environment.streams.stdin.isTTY === true && environment.streams.stderr.isTTY === true
+  );
 }
 
 async function runScript(invocation: Invocation, file: string, parallel: number | undefined): Promise<CommandResult> {

@@ -25,7 +25,7 @@ const shells = ['bash', 'zsh', 'fish'] as const;
 
 export const initCommand: Command = {
   name: 'init',
-  summary: 'Create a manifest from a preset, an inventory or a Vagrantfile',
+  summary: 'Create a manifest from a preset, inventory or Vagrantfile',
   details:
     'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [

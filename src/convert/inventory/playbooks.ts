@@ -68,13 +68,12 @@ export function reportOtherFiles(project: ProjectSurvey, directory: string, whol
     names.length === 0
       ? 'none was found'
       : `there is no step for ${names.slice(0, maxListedPlaybooks).join(', ')}${rest}`;
-  const unsearched = playbooks.length > 0 ? ', and they were not searched unless the step imports them' : '';
   if (names.length > 0 || playbooks.length === 0)
     report.note(
       'provisioner',
       'playbook',
       whole,
-      `${found}${unsearched}. To run any playbook, put paddock in front of your ansible-playbook command`,
+      `${found}. To run any playbook, put paddock in front of your ansible-playbook command`,
     );
   for (const file of requirements.slice(playbooks.length > 0 ? 1 : 0))
     report.note('provisioner', 'galaxy', { file, line: 0 }, 'install these with ansible-galaxy install -r first');

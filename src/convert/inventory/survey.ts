@@ -68,9 +68,9 @@ export function surveyProject(
   return ok({ ...project, ...plays, hosts, servers, lines, remoteUsers });
 }
 
-/** Without a main playbook, the user may run any. */
+/** The user may run any playbook, with or without a step. */
 function searchedPlaybooks({ playbooks, candidates }: AnsibleProject): readonly string[] {
-  return playbooks.length > 0 ? playbooks : candidates;
+  return [...playbooks, ...candidates];
 }
 
 function readLines(

@@ -29,7 +29,7 @@ export interface PlaybookReport {
   readonly warnings: readonly string[];
 }
 
-export const noNodeReached = 'no play reached a node';
+export const noNodeReached = 'no play ran a task on a node';
 
 export class ReportReader {
   readonly #hosts = new Map<string, Extract<z.infer<typeof lineSchema>, { kind: 'host' }>>();

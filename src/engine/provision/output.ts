@@ -87,7 +87,9 @@ export class StepOutput {
     const { step } = this.#job.attempt;
     const view = this.#job.terminal === true && ({ terminal: true } as const);
     for (const { name: node } of this.#job.records) events.emit({ kind: 'provision_step', node, step, phase, ...view });
-    this.#log(`--- ${clock.now()} step ${step}: ${phase}\n`);
+    this.#log(
+      `--- ${clock.now()} step ${step}${this.#job.addedArguments ? ' (with added arguments)' : ''}: ${phase}\n`,
+    );
   }
 
   #show(lines: readonly string[]): void {

@@ -14,11 +14,11 @@ import { renderHostRoutes } from '../../core/provision/playbook-routes.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import type { Programs, RelayRequest } from '../../ports/host.ts';
-import type { AnsibleCommand, AnsibleLab, PlaybookRequest, StepHost } from '../../ports/provision.ts';
+import type { AnsibleCommand, AnsibleTargets, PlaybookRequest, StepHost } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import { errorCode, fileFailure, readBounded } from '../files/fs.ts';
-import { anyExitStatus, isInstalled, searchPath } from '../system/exec.ts';
-import { type ForegroundRequest, runInForeground } from '../system/foreground.ts';
+import { anyExitStatus, type ForegroundRequest, isInstalled, searchPath } from '../system/exec.ts';
+import { runInForeground } from '../system/foreground.ts';
 import { loadFacts } from './fact-cache.ts';
 
 const packages = 'ansible-core';
@@ -64,6 +64,7 @@ export async function runAnsible(deps: Dependencies, command: AnsibleCommand): R
   const { exit, report } = await withProtection(deps, command, settings, ({ launcher }) =>
     run(deps, { ...options, executable: '/bin/sh', arguments: [...launcher, program, ...command.arguments] }, output),
   );
+  if (!exit.ok && signal.aborted) return fail(failure('interrupted', { command: program }));
   return exit.ok ? ok({ exitCode: exit.value, report }) : exit;
 }
 
@@ -109,7 +110,7 @@ function run(
 
 async function withProtection(
   { layout, scripts }: Dependencies,
-  { inventory, hosts, blockedHosts: skipped, facts }: AnsibleLab,
+  { inventory, hosts, blockedHosts: skipped, facts }: AnsibleTargets,
   settings: Pick<PluginSettings, 'inventories' | 'step' | 'confinesPlays'>,
   work: (workspace: Workspace) => Promise<Result<number>>,
 ): Promise<{ readonly exit: Result<number>; readonly report: string }> {

@@ -5,7 +5,7 @@ import { constants as osConstants } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Options } from 'execa';
+import type { Options, ResultPromise } from 'execa';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
@@ -93,6 +93,19 @@ async function attachProgram(request: AttachRequest): Promise<Result<number>> {
   if (exit.code === 'ENOENT') return fail(toolMissing(request));
   if (exit.signal !== undefined) return ok(128 + osConstants.signals[exit.signal]);
   return exit.exitCode === undefined ? fail(spawnFailure(request, exit)) : ok(exit.exitCode);
+}
+
+export type ForegroundRequest = Required<
+  Pick<ProgramRequest, 'executable' | 'arguments' | 'cwd' | 'env' | 'timeoutMs' | 'signal'>
+>;
+
+/** Starts a program with the streams and the process group of this process. */
+export async function spawnInForeground(request: ForegroundRequest): Promise<{ readonly child: ResultPromise }> {
+  const { cwd, env, timeoutMs, signal } = request;
+  const { execa } = await import('execa');
+  const { executable, arguments: args } = withParentDeathSignal(request);
+  const options = { cwd, env, extendEnv: false, timeout: timeoutMs, cancelSignal: signal, cleanup: false };
+  return { child: execa(executable, [...args], { ...options, stdio: 'inherit', reject: false }) };
 }
 
 /**

@@ -3,22 +3,13 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { isatty } from 'node:tty';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { ProgramRequest } from '../../ports/host.ts';
-import { waitForGroupSignal, withParentDeathSignal } from './exec.ts';
-
-export type ForegroundRequest = Required<
-  Pick<ProgramRequest, 'executable' | 'arguments' | 'cwd' | 'env' | 'timeoutMs' | 'signal'>
->;
+import { type ForegroundRequest, spawnInForeground, waitForGroupSignal } from './exec.ts';
 
 /** Returns the exit status as a shell reports it. Fails with `command_failed` after the timeout. */
 export async function runInForeground(request: ForegroundRequest): Promise<Result<number>> {
-  const { cwd, env, timeoutMs, signal } = request;
   const name = basename(request.executable);
-  const { execa } = await import('execa');
-  if (signal.aborted) return fail(failure('interrupted', { command: name }));
-  const { executable, arguments: args } = withParentDeathSignal(request);
-  const options = { cwd, env, extendEnv: false, timeout: timeoutMs, cancelSignal: signal, cleanup: false };
-  const child = execa(executable, [...args], { ...options, stdio: 'inherit', reject: false });
+  if (request.signal.aborted) return fail(failure('interrupted', { command: name }));
+  const { child } = await spawnInForeground(request);
 
   const listeners = process.listeners('SIGINT');
   const interrupt = new AbortController();

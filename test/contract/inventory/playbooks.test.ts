@@ -25,6 +25,7 @@ test('several playbooks are named and searched, and each --playbook becomes a st
     'deploy',
     ['b.yml:1 play'],
   ]);
+  expect(convert({ ...files, 'site.yml': '[]' }).differences).toEqual(differences);
   expect(findings.at(-1).message).toMatch(/a\.yml, b\.yml.*ansible-playbook/u);
   expect(convert(files, { playbooks: ['b.yml', 'a.yml'] }).lab.steps.map(({ name }) => name)).toEqual(['b', 'a']);
 });

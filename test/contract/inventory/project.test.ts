@@ -139,6 +139,11 @@ test('other options rewrite an unedited manifest, which keeps its earlier option
   const { vars, hosts } = parse(readFileSync(join(root, 'paddock.yml'), 'utf8')).all;
   expect(vars).toMatchObject({ vm_image: 'd13', vm_provision: [{ playbook: 'x/deploy.yml' }] });
   expect(hosts).toEqual({ web2: { vm_address: '10.10.10.11', vm_root_login: true } });
+  writeFileSync(join(root, 'other'), 'db');
+  expect(run('init --from other')).toMatchObject({
+    machines: [{ node: 'db' }],
+    next: expect.arrayContaining(['paddock provision --step site']),
+  });
 });
 
 test('an inventory script in Ruby is not run, and a refusal writes nothing', () => {

@@ -131,9 +131,14 @@ describe.each(ansibleVersions)('with the %s Ansible', (version) => {
   test('a play for localhost runs only on request', async () => {
     write(play([say('ran here')], { hosts: 'localhost' }));
     const { text } = await type('ansible-playbook deploy.yml');
-    expect(text).toMatch(/--limit all,localhost[^]*no play reached a node/u);
+    expect(text).toMatch(/--limit all,localhost[^]*no play ran a task on a node/u);
     expect(text).not.toContain('ran here');
     expect((await type('ansible-playbook deploy.yml --limit all,localhost')).text).toContain('ran here');
+  });
+
+  test('a step warns if its tags select no task', async () => {
+    write(play([say('untagged')]));
+    expect((await type('provision --step site -- --tags none')).text).toContain('warning: step site: no play ran');
   });
 
   test('a step reports counts, skipped prompts and overridden keywords', async () => {

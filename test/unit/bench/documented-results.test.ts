@@ -25,6 +25,7 @@ const targetNames = {
   clone: ['clone', 'firstExec', 'secondClone'],
   'restore-scale': ['restoreScale', 'spread', 'spread'],
   provision: ['steps', 'finishedSteps'],
+  ansible: ['ansible'],
   cache: ['firstCache', 'warmCache', 'editedCache'],
   'node-cache': ['nodeCache'],
   'rebuild-node': ['rebuiltNode'],

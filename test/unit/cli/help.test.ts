@@ -14,7 +14,7 @@ function help(line: string): string {
 test.each([...new Set(['', ...topLevel, ...commands.map(({ name }) => name)])])(
   'the help for "%s" fits 80 columns',
   (name) => {
-    const text = help(`${name} --help`);
+    const text = help(`help ${name}`);
     expect(text).toContain(`Usage: paddock ${name}`);
     expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
   },
@@ -33,15 +33,18 @@ test('"paddock" alone shows the everyday commands on one screen', async () => {
   // The last line of the screen is the prompt.
   expect(lines.length).toBeLessThan(24);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
-  expect(stdout.match(/(?<=^ {2})[a-z]+/gm)?.join(' ')).toBe(
-    'setup init plan up status ssh exec logs provision reload recreate stop destroy explain',
+  expect(stdout.match(/(?<=^ {2})[a-z-]+/gm)?.join(' ')).toBe(
+    'setup init plan up status ssh exec ansible-playbook logs provision reload recreate stop destroy explain',
   );
   expect(stdout).toContain('"paddock help"');
 });
 
-test.each(commands.map(({ name }) => name))('"help %s" prints the help of that command', (name) => {
-  expect(help(`help ${name}`)).toBe(help(`${name} --help`));
-});
+test.each(commands.flatMap(({ name, passesArguments }) => (passesArguments ? [] : name)))(
+  '"help %s" prints the help of that command',
+  (name) => {
+    expect(help(`help ${name}`)).toBe(help(`${name} --help`));
+  },
+);
 
 test('"help" ignores an unknown subcommand', () => {
   expect(help('help snapshot nothing')).toBe(help('snapshot --help'));

@@ -7,7 +7,7 @@ import type { ProvisionedHost } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { NodeRecord } from '../../../core/state/model.ts';
 import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
-import type { AnsibleLab } from '../../../ports/provision.ts';
+import type { AnsibleTargets } from '../../../ports/provision.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
 import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
@@ -27,7 +27,7 @@ export async function findTargets(
   ports: EnginePorts,
   { command, nodes }: TargetQuery,
   signal: AbortSignal,
-): Promise<Result<Pick<AnsibleLab, 'hosts' | 'facts'>>> {
+): Promise<Result<Pick<AnsibleTargets, 'hosts' | 'facts'>>> {
   const lab = await findNodes(ports, { scope: null, command });
   if (!lab.ok) return lab;
   const { state, records } = lab.value;
