@@ -94,7 +94,9 @@ test('commands keep their exit codes and JSON keys through a life cycle', async 
 
 /** Lists a command, its flags and those of its subcommands, as the help shows them. */
 async function flagsOf(command: string[]): Promise<string[]> {
-  const { exit, stdout } = await runCompat(lab, [...command, '--help']);
+  // After the name of an Ansible command, --help is Ansible's.
+  const args = command[0]?.startsWith('ansible') ? ['help', ...command] : [...command, '--help'];
+  const { exit, stdout } = await runCompat(lab, args);
   const name = ['paddock', ...command].join(' ');
   expect(exit, name).toBe(0);
   const lines = [name];

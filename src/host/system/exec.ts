@@ -5,7 +5,7 @@ import { constants as osConstants } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Options, ResultPromise } from 'execa';
+import type { Options } from 'execa';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
@@ -99,8 +99,12 @@ export type ForegroundRequest = Required<
   Pick<ProgramRequest, 'executable' | 'arguments' | 'cwd' | 'env' | 'timeoutMs' | 'signal'>
 >;
 
+interface ForegroundChild extends PromiseLike<ExitInfo & Readonly<Record<'failed' | 'timedOut', boolean>>> {
+  kill(signal: 'SIGINT'): boolean;
+}
+
 /** Starts a program with the streams and the process group of this process. */
-export async function spawnInForeground(request: ForegroundRequest): Promise<{ readonly child: ResultPromise }> {
+export async function spawnInForeground(request: ForegroundRequest): Promise<{ readonly child: ForegroundChild }> {
   const { cwd, env, timeoutMs, signal } = request;
   const { execa } = await import('execa');
   const { executable, arguments: args } = withParentDeathSignal(request);

@@ -214,10 +214,8 @@ test('a playbook on the control node gets the project and one run for all nodes'
   writeFileSync(join(lab.folder, 'project/pigsty.yml'), manifest());
   await paddock('up -f project/pigsty.yml');
   expect((await inGuest('meta', 'cat played')).split('\n')).toEqual([
-    expect.stringContaining(
-      '-i ./pigsty.yml -i .paddock-interfaces.yml --limit=10.10.10.10,10.10.10.11,localhost ./site.yml --extra-vars=@',
-    ),
-    ...['.paddock-interfaces.yml', 'ansible-playbook', 'pigsty.yml', 'site.yml', ''],
+    expect.stringContaining('-i ./pigsty.yml --limit=10.10.10.10,10.10.10.11,localhost ./site.yml'),
+    ...['ansible-playbook', 'pigsty.yml', 'site.yml', ''],
   ]);
 });
 

@@ -14,7 +14,7 @@ function help(line: string): string {
 test.each([...new Set(['', ...topLevel, ...commands.map(({ name }) => name)])])(
   'the help for "%s" fits 80 columns',
   (name) => {
-    const text = help(`help ${name}`);
+    const text = help(name.startsWith('ansible') ? `help ${name}` : `${name} --help`);
     expect(text).toContain(`Usage: paddock ${name}`);
     expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
   },
