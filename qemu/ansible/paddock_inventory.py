@@ -114,9 +114,15 @@ def find_nodes(inventory, endpoints):
     for host, endpoint in endpoints.items():
         is_free = host not in nodes and host.name not in lab['skipped'] and host.name not in constants.LOCALHOST
         if is_free and len(by_endpoint.get(endpoint, ())) == 1:
-            nodes[host] = by_endpoint[endpoint][0]
+            nodes[host] = with_own_connection(by_endpoint[endpoint][0], len(nodes))
             host.paddock_is_server = True
     return nodes
+
+
+def with_own_connection(node, number):
+    """Two names run their tasks at the same time, and Dropbear can fail concurrent sessions on one connection."""
+    path = node['variables'].get('ansible_control_path', '').replace('/', '/%d-' % number)
+    return dict(node, variables=dict(node['variables'], ansible_control_path=path))
 
 
 def find_new_addresses(inventory, nodes, endpoints):

@@ -50,7 +50,7 @@ connect_to_node() {
   esac
   find_route "${paddock_route:-$paddock_host}" || return 0
   # Any other socket may belong to an open connection to a real server.
-  case ${paddock_control_path%\"} in */"$paddock_socket") ;; *) paddock_control_path=none ;; esac
+  case ${paddock_control_path%\"} in *[/-]"$paddock_socket") ;; *) paddock_control_path=none ;; esac
   if [ -n "$paddock_route" ]; then
     paddock_options="$paddock_options -o Port=$paddock_port"
   elif [ "$paddock_port" != 22 ]; then

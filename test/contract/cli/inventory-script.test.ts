@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { openFakeLab } from '../../crash/fake-lab.ts';
-import { checkout } from '../../lab/checkout.ts';
+import { checkout, program } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { fullTest, releaseTest } from '../../setup/tiers.ts';
@@ -169,9 +169,15 @@ describe('with a lab', () => {
     const directory = project('with space');
     const output = await up(lab.folder, 'web', '--lab', 'spaced', '-f', join(directory, 'paddock.yml'));
     const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(output);
-    const command = `${suggested.replace('ansible-playbook', 'ansible-inventory')} --host web`;
-    const { stdout } = await run(lab.folder, ['sh', '-c', command]);
-    expect(JSON.stringify(JSON.parse(stdout).ansible_ssh_private_key_file)).toContain('/.paddock-labs/spaced/');
+    const tasks = [{ debug: { var: 'ansible_ssh_private_key_file' } }];
+    writeFileSync(join(directory, 'key.yml'), JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
+    const { stdout, stderr } = await run(lab.folder, [program, ...suggested.split(' ').slice(1), 'with space/key.yml']);
+    expect(stdout, stderr).toContain('{{ a }}/.paddock-labs/spaced/');
+  });
+
+  test('an Ansible command in another project does not reach the lab', async () => {
+    const refused = await run(project('stranger'), [program, 'ansible', 'all', '-m', 'debug']);
+    expect(refused).toMatchObject({ exit: 255, stdout: '', stderr: expect.stringContaining('belongs to') });
   });
 
   fullTest('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
