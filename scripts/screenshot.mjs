@@ -19,11 +19,9 @@ writeFileSync(
 );
 try {
   paddock('image', 'build', 'mini');
-  const transcript = ['up', 'clone copy']
+  const shown = ['up', 'clone copy']
     .map((line) => `$ paddock ${line}\n${withoutProgress(paddock(...line.split(' ')))}`)
     .join('\n');
-  // Show the path of a global installation instead of this checkout.
-  const shown = transcript.replaceAll(/\S+\/paddock-inventory(?:\.cjs)?/gu, '/usr/local/bin/paddock-inventory');
   if ([root, work].some((path) => shown.includes(path))) throw new Error(`the output shows a local path:\n${shown}`);
   writeFileSync(join(root, 'docs', 'up-and-clone.svg'), render(shown.trimEnd().split('\n')));
 } finally {
