@@ -7,7 +7,7 @@ from ansible.inventory.data import InventoryData
 from ansible.inventory.helpers import sort_groups
 from ansible.inventory.manager import split_host_pattern
 
-from paddock_run import lab, node_address, set_argument, warn, wrap
+from paddock_run import append, is_this_computer, lab, node_address, set_argument, warn, wrap
 from paddock_variables import is_literal, is_local, new_addresses, read_vars_files, record_servers, renumber
 
 # A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
@@ -74,6 +74,8 @@ def route_hosts(inventory):
                 host.set_variable(name, value)
     for path in paths or [os.getcwd()]:
         record_servers(inventory._loader, path, list(variables))
+    # ssh.sh refuses every connection until this list exists.
+    append('inventory-names', u'')
 
 
 def project_variables(loader, paths, host):
@@ -168,7 +170,3 @@ def select_hosts(inventory):
     def get_hosts(original, pattern='all', ignore_limits=False, *args, **options):
         hosts = original(pattern, ignore_limits, *args, **options)
         return hosts if ignore_limits else list(filter(is_selected, hosts))
-
-
-def is_this_computer(host):
-    return getattr(host, 'paddock_is_controller', host.name in constants.LOCALHOST)

@@ -6,8 +6,7 @@ import re
 from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.utils.display import Display
 
-from paddock_inventory import is_this_computer
-from paddock_run import lab, node_address, report, warn, wrap
+from paddock_run import is_this_computer, lab, node_address, report, warn, wrap
 
 MAX_MESSAGE_LENGTH = 2000
 COLOR = re.compile(r'\x1b\[[\d;]*m')

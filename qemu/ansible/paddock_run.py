@@ -30,6 +30,10 @@ def node_address(variables):
     return None if route == 'none' else route
 
 
+def is_this_computer(host):
+    return getattr(host, 'paddock_is_controller', host.name in constants.LOCALHOST)
+
+
 def append(name, text):
     with open(os.path.join(WORK, name), 'ab') as file:
         file.write(text.encode('utf-8', 'replace'))

@@ -9,7 +9,7 @@ from ansible.template import Templar
 from ansible.vars import manager as manager_module, plugins as vars_plugins
 from ansible.vars.manager import VariableManager
 
-from paddock_run import append, lab, node_address, warn, wrap
+from paddock_run import append, is_this_computer, lab, node_address, warn, wrap
 
 # As extra variables, these would also apply to local tasks and to hosts without a node.
 NODE_VARIABLES = ('ansible_host', 'ansible_user', 'ansible_connection', 'ansible_control_path')
@@ -103,9 +103,10 @@ def record_pending_addresses(manager):
 
 
 def refuse_names(names):
-    """ssh.sh refuses these names and addresses unless they are a node's. Until the list exists, it refuses all."""
+    """ssh.sh refuses these names and addresses unless they are a node's."""
     names = set(names).difference(constants.LOCALHOST, [''])
-    append('inventory-names', u''.join(name + '\n' for name in names))
+    if names:
+        append('inventory-names', u''.join(name + '\n' for name in names))
 
 
 def read_vars_files(loader, path, entity):
@@ -135,7 +136,7 @@ def get_variables(manager, play=None, host=None, task=None, *args, **options):
 
 def choose_connection(loader, host, task, variables):
     """Only its own variables or a delegation move a task from a server to this computer."""
-    if getattr(host, 'paddock_is_controller', host.name in constants.LOCALHOST):
+    if is_this_computer(host):
         return
     if 'ansible_connection' in task.get_vars():
         return
