@@ -442,8 +442,8 @@ export const variables = {
   vm_root_login: variable(boolean, {
     help: "Let root log in with the lab's keys, for playbooks that set ansible_user or remote_user to root.",
     details: [
-      "Paddock's own commands still use the login user. In a step, so does a playbook that names another account, except in ansible_ssh_user.",
-      'Outside a step, the connection inventory leaves the account to your project, and defaults to the login user.',
+      "Paddock's own commands still use the login user. So does a playbook that names another account, except in ansible_ssh_user.",
+      'For other tools, the connection inventory leaves the account to your project, and defaults to the login user.',
       "The keys go into root's authorized_keys with the comment paddock-root. PermitRootLogin stays as the image or a step has set it.",
     ],
     example: 'true',

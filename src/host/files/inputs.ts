@@ -266,7 +266,7 @@ function describeUserDataProblem(read: FailedRead, path: string): string {
   }
 }
 
-/** Implements the NewFiles port, which writes a starter manifest and never overwrites a file. */
+/** Implements the NewFiles port, which writes the manifest of `init`. */
 export function createNewFiles(): NewFiles {
   return {
     async replace(path, text) {
