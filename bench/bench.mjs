@@ -348,8 +348,12 @@ async function gatewayRows() {
     print('skipped the gateway: the network namespace of its server needs root on Linux');
     return [];
   }
-  const { management: baseline, gateway: samples } = await runProgram('gateway', guestRounds);
-  return [ratioRow('download through the gateway', { baseline, samples, unit: 'MiB/s', target: targets.gateway })];
+  const { management, gateway, filter } = await runProgram('gateway', guestRounds);
+  const unit = 'MiB/s';
+  return [
+    ratioRow('download through the gateway', { baseline: management, samples: gateway, unit, target: targets.gateway }),
+    ratioRow('download from a listed name', { baseline: gateway, samples: filter, unit, target: targets.filter }),
+  ];
 }
 
 function writeManifest(count) {

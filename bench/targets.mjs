@@ -38,6 +38,7 @@ export const targets = {
   jumboNetwork: { goal: 0.9, limit: 0.45, higherIsBetter: true },
   addedNetwork: { goal: 1, limit: 0.8, higherIsBetter: true },
   gateway: { goal: 0.9, limit: 0.5, higherIsBetter: true },
+  filter: { goal: 0.95, limit: 0.7, higherIsBetter: true },
   hostLink: { goal: 1, limit: 0.5, higherIsBetter: true },
 };
 

@@ -6,6 +6,7 @@
 #   PADDOCK_NO_PROXY                              comma-separated names, addresses and CIDR ranges
 #   PADDOCK_CA_CERTS                              concatenated PEM certificates
 #   PADDOCK_DNS                                   space-separated IPv4 addresses
+#   PADDOCK_DNS_NIC                               `private` if the servers are behind the gateway; may be unset
 #   PADDOCK_TIMEZONE, PADDOCK_MTU
 #   PADDOCK_PRIVATE_MAC, PADDOCK_MANAGEMENT_MAC
 # Never pass a proxy URL to printf or echo: they are not builtins in every shell, so the URL would be on a command line.
@@ -26,6 +27,7 @@ HTTPS_URL=$PADDOCK_HTTPS_PROXY
 EXEMPT_HOSTS=$PADDOCK_NO_PROXY
 CERTIFICATES=$PADDOCK_CA_CERTS
 NAME_SERVERS=$PADDOCK_DNS
+DNS_NIC=${PADDOCK_DNS_NIC:-}
 ZONE=$PADDOCK_TIMEZONE
 # A guest without time zone files already uses UTC.
 [ "$ZONE" != UTC ] || [ -d "$ZONE_DIR" ] || [ -e /etc/localtime ] || ZONE=''
@@ -40,7 +42,7 @@ main() {
   converge certificates "$CERTIFICATES"
   converge timezone "$ZONE"
   converge mtu "${MTU:+$MTU $PRIVATE_MAC $MANAGEMENT_MAC}"
-  converge dns "$NAME_SERVERS"
+  converge dns "$NAME_SERVERS$DNS_NIC"
 }
 
 # Runs before the first change, so a setting that is refused leaves the guest as it was.
@@ -241,7 +243,7 @@ set_link_mtu() {
 
 apply_dns() {
   local network_file
-  find_interface "$MANAGEMENT_MAC"
+  if [ "$DNS_NIC" = private ]; then find_interface "$PRIVATE_MAC"; else find_interface "$MANAGEMENT_MAC"; fi
   network_file=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$(cat "/sys/class/net/$REPLY/ifindex")" 2>/dev/null) || true
   if [ -e "$STATE_DIR/resolv.conf.saved" ]; then
     set_static_dns
@@ -269,6 +271,7 @@ UseDNS=no
 UseDNS=no
 [IPv6AcceptRA]
 UseDNS=no"
+  [ ! -d /etc/systemd/network ] || find /etc/systemd/network -name paddock-dns.conf -exec rm {} +
   set_file "$directory/paddock-dns.conf" "$text"
   # Either way renews the lease, and the next step needs the network.
   if [ "$version" -ge 244 ]; then

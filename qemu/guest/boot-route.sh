@@ -12,6 +12,7 @@ route_main() {
 # Sets $REPLY to `GATEWAY:ADDRESS`, or fails if the node needs no route. The VM carries this setting, so a change holds
 # from the start of the next boot, and a disk that boots outside Paddock gets no route.
 route_find() {
+  ! read -r REPLY 2>/dev/null </run/paddock-filter || return 0
   read -r REPLY 2>/dev/null </sys/class/dmi/id/chassis_asset_tag || REPLY=''
   case $REPLY in
     paddock-route:*) REPLY=${REPLY#*:} ;;
@@ -39,9 +40,26 @@ route_add() {
     ip route add "$gateway" dev "$device" src "$address"
     ip route add default via "$gateway" dev "$device" src "$address" metric 50
     route_demote_management
+    ! route_is_filtered || route_name_server "$gateway" "$address" "$device"
   fi
   return 0
 } 2>/dev/null
+
+route_is_filtered() {
+  [ -e /run/paddock-filter ] || { read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]; }
+}
+
+# route_name_server GATEWAY ADDRESS DEVICE: DHCP names no server to a node with a list, and the switch answers for any
+# address. That of an open node also suits the containers in its saved memory.
+route_name_server() {
+  ip route replace 10.0.2.3 via "$1" dev "$3" src "$2"
+  # install_name_server covers systemd-resolved and NetworkManager.
+  case $(readlink /etc/resolv.conf) in
+    */systemd/*) ;;
+    */resolvconf/*) echo 'nameserver 10.0.2.3' | resolvconf -a "$3.paddock" ;;
+    *) grep -qs '^nameserver' /etc/resolv.conf || echo 'nameserver 10.0.2.3' >>/etc/resolv.conf ;;
+  esac
+}
 
 route_demote_management() {
   local routes

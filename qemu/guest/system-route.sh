@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Installs boot-route.sh, and corrects the network of a node that was closed after its memory was saved.
+# Installs boot-route.sh and the name server of a node with a list, and corrects the network of a node that was closed after its memory was saved.
 
 ROUTE_SCRIPT=/etc/paddock/route.sh
 
@@ -7,6 +7,7 @@ ROUTE_SCRIPT=/etc/paddock/route.sh
 install_route() {
   # The asset tag is outdated if the guest continues from the memory of an open node.
   if find_setting "$1" internet && [ "$REPLY" = no ]; then : >/run/paddock-closed; fi
+  if find_setting "$1" filter; then echo "$REPLY" >/run/paddock-filter; fi
   has_systemd || route_find || return 0
   install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route and vm_internet.
 PATH=\$PATH:/usr/sbin:/sbin
@@ -52,6 +53,25 @@ install_route_entry() {
   write_file /etc/inittab 644 0:0 "$REPLY# paddock route begin$NL::wait:/bin/sh $ROUTE_SCRIPT wait$NL# paddock route end$NL"
 }
 
+# install_name_server LINES: the name servers of vm_dns outrank these.
+install_name_server() {
+  local resolved=/etc/systemd/resolved.conf.d/paddock.conf manager=/etc/NetworkManager/conf.d/80-paddock.conf
+  has_systemd || return 0
+  if find_setting "$1" filter; then
+    [ ! -e "$resolved" ] || return 0
+    [ ! -d /etc/NetworkManager ] ||
+      install_file "$manager" 644 "[global-dns]${NL}[global-dns-domain-*]${NL}servers=10.0.2.3$NL" || return 1
+    install_file "$resolved" 644 "[Resolve]${NL}FallbackDNS=10.0.2.3$NL" || return 1
+  else
+    [ -e "$resolved" ] || return 0
+    rm -f "$manager" "$resolved"
+  fi
+  # A reload would need D-Bus, which has not started when the boot hook runs.
+  [ ! -d /run/NetworkManager ] || systemctl kill --kill-who=main --signal=HUP NetworkManager
+  [ ! -d /run/systemd/resolve ] || timeout 60 systemctl try-restart systemd-resolved
+  return 0
+}
+
 # A guest whose memory was saved while the node was open still has QEMU's IPv6 router and name server. Neither answers
 # now, so connections would time out instead of failing at once. The next boot undoes these changes.
 forget_gateway() {
@@ -63,5 +83,5 @@ forget_gateway() {
   ip -6 nexthop flush dev "$device"
   echo 1 >"/proc/sys/net/ipv6/conf/$device/disable_ipv6"
   # systemd-resolved binds its queries to the interface, where the unreachable route does not apply.
-  case $(resolvectl dns "$device") in *10.0.2.3*) resolvectl dns "$device" '' ;; esac
+  case $(resolvectl dns "$device") in *.*.*.*) resolvectl dns "$device" '' ;; esac
 } >/dev/null 2>&1

@@ -24,6 +24,8 @@ const furtherCases = [
   'unit/cli/suggestion-order',
   // compat/stored-data and unit/core/plan
   'compat/planner',
+  // contract/backends/switch/filter
+  'contract/backends/switch/filter-load',
   // contract/vagrant: blocks and command
   'contract/vagrant/ansible',
   'contract/vagrant/boxes',
@@ -122,6 +124,7 @@ const guestTests = [
   'real/commands/cache',
   'real/commands/clone',
   'real/commands/closed-nodes',
+  'real/commands/allowed-destinations',
   'real/commands/ansible-commands',
   'real/commands/converted-inventory',
   'real/commands/default-route',

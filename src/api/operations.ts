@@ -16,6 +16,7 @@ import * as host from './operations/host.ts';
 import * as faults from './operations/faults.ts';
 import * as images from './operations/images.ts';
 import * as inspect from './operations/inspect.ts';
+import { followNetworkLog, readNetworkLog } from './operations/network-log.ts';
 import * as network from './operations/network.ts';
 import * as nodes from './operations/nodes.ts';
 import * as port from './operations/port.ts';
@@ -78,6 +79,8 @@ const table = {
   'history show': inspect.showOperation,
   'event log': inspect.readEventLog,
   'node log': inspect.readNodeLog,
+  'network log': readNetworkLog,
+  'follow network log': followNetworkLog,
   'follow event log': inspect.followEventLog,
   'follow node log': inspect.followNodeLog,
   groups: nodes.listGroups,

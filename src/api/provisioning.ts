@@ -3,6 +3,7 @@ import { basename, dirname, isAbsolute, relative, resolve } from 'node:path';
 import type { ShareFiles } from '../core/copy/shares.ts';
 import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { withoutDestinations } from '../core/manifest/internet-readers.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import type { Provisioning } from '../core/provision/model.ts';
@@ -143,7 +144,7 @@ export async function readPlaybookInputs(
     if (!read.ok) return read;
     const { declared } = read.value;
     const confidential = [
-      { name: manifestPart, digest: identifiers.sha256(inventory.text) },
+      { name: manifestPart, digest: identifiers.sha256(withoutDestinations(inventory.text)) },
       ...read.value.confidential,
     ];
     const places = [{ directory: inventory.directory, only: ansibleFiles, suffix: '' }];

@@ -21,6 +21,7 @@ export type WorkerOperation =
   | 'purge'
   | 'exec'
   | 'node log'
+  | 'network log'
   | 'cp'
   | 'port'
   | 'inventory'

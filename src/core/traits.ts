@@ -128,6 +128,8 @@ export const traits = {
   'history show': query,
   'event log': query,
   'node log': query,
+  'network log': query,
+  'follow network log': query,
   'follow event log': query,
   'follow node log': query,
   groups: query,

@@ -69,7 +69,10 @@ const rules = {
   shares: flag,
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
   snapshot: text,
-  source: ['serial, qemu or provision', (value) => value === 'serial' || value === 'qemu' || value === 'provision'],
+  source: [
+    'serial, qemu, provision or network',
+    (value) => ['serial', 'qemu', 'provision', 'network'].some((each) => each === value),
+  ],
   stall: flag,
   step: text,
   sudo: flag,

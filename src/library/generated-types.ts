@@ -162,8 +162,8 @@ export interface ManifestVariables {
   readonly vm_domain?: string | null;
   /** Use the cache in up, recreate and plan, unless they have --no-cache. Valid only in all.vars. Default: false. */
   readonly vm_cache?: boolean | string;
-  /** With false, the node reaches only its peers: no internet, no host and no outside DNS. Default: true. */
-  readonly vm_internet?: boolean | string;
+  /** With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else. Default: true. */
+  readonly vm_internet?: readonly (string)[] | boolean | string;
   /** The NIC that has the default route, by which Ansible and cluster software choose a node's address. Default: management. */
   readonly vm_default_route?: string;
   /** Port to which a step moves the guest's SSH server. Logins use whichever of that port and 22 answers with the node's host key. Default: 22. */
@@ -545,6 +545,7 @@ export type ReasonCode =
   | 'unknown_variable'
   | 'unregistered_disks'
   | 'unregistered_nodes'
+  | 'up_required'
   | 'usage_error'
   | 'user_data_absent'
   | 'user_data_refused'

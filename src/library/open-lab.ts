@@ -34,6 +34,7 @@ const commands = {
   destroy: { accepts: ['nodes', 'yes', 'approve', 'parallel'] },
   purge: { accepts: ['yes', 'approve', 'parallel'] },
   exec: { accepts: ['input', 'env', 'cwd', 'sudo'], concurrent: true },
+  'network log': { accepts: ['nodes', 'source', 'lines'], concurrent: true },
   'node log': { accepts: ['source', 'lines'], concurrent: true },
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
   port: { accepts: ['protocol'], concurrent: true },
@@ -141,6 +142,7 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
       return { exitCode: exitStatus, stdout, stderr, truncated };
     },
     async logs(options) {
+      if (options?.source === 'network') return (await run(session, 'network log', options, { nodes: [node] })).text;
       const request = { node, source: options?.source ?? 'serial', lines: options?.lines ?? defaultLogLines };
       return (await run(session, 'node log', options, request)).text;
     },
@@ -177,6 +179,7 @@ function networkMethods(session: Session): Public.Lab['network'] {
       return (await run(session, 'network delay', options, args)).faults;
     },
     heal: async (options) => (await run(session, 'network heal', options)).faults,
+    refused: async (options) => (await run(session, 'network log', options)).refused,
   };
 }
 

@@ -143,7 +143,7 @@ export interface Lab extends AsyncDisposable {
   /** Runs the pending steps of the manifest. */
   provision(options?: ProvisionOptions): Promise<Operation>;
   /** Runs `ansible-playbook` with these arguments against the lab. A nonzero exit code is not an error. */
-  ansiblePlaybook(args: readonly string[], options?: CallOptions): Promise<ExecResult & PlaybookReport>;
+  ansiblePlaybook(args: readonly string[], options?: CallOptions): Promise<ExecResult & PlaybookReport & RunRefusals>;
   start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
   stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
   restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
@@ -169,7 +169,7 @@ export interface Lab extends AsyncDisposable {
     ): Promise<Operation>;
     delete(name: string, options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   };
-  /** Each method returns all active faults. */
+  /** The methods that change a fault return all active faults. */
   readonly network: {
     /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. With `linkDown`, their NICs lose the carrier. */
     partition(
@@ -190,6 +190,8 @@ export interface Lab extends AsyncDisposable {
       options?: CallOptions & NetworkOptions & { readonly lossPercent?: number },
     ): Promise<readonly NetworkFault[]>;
     heal(options?: NodeOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
+    /** The destinations that `vm_internet` lists have refused, the oldest first. */
+    refused(options?: NodeOptions): Promise<readonly Refusal[]>;
   };
   /** A disk fault or a pause ends with its VM. */
   readonly faults: {
@@ -231,9 +233,25 @@ export interface ExecOptions extends CallOptions {
   readonly sudo?: boolean | undefined;
 }
 
+export interface RunRefusals {
+  /** What `vm_internet` refused during the run. Absent if it refused nothing. */
+  readonly refused?: readonly Refusal[] | undefined;
+}
+
+export interface Refusal {
+  readonly node: string;
+  /** A name or an address, with `:PORT` for TCP and UDP. */
+  readonly destination: string;
+  /** `dns` is the lookup of a name. */
+  readonly protocol: 'dns' | 'tcp' | 'udp' | 'icmp' | 'ip';
+  /** The attempts since the node was created. */
+  readonly count: number;
+  readonly lastAt: string;
+}
+
 export interface LogOptions extends CallOptions {
-  /** The console (the default), QEMU's own messages, or the output of provisioning steps. */
-  readonly source?: 'serial' | 'qemu' | 'provision' | undefined;
+  /** The console (the default), QEMU's own messages, the output of provisioning steps, or the refused destinations. */
+  readonly source?: 'serial' | 'qemu' | 'provision' | 'network' | undefined;
   /** Defaults to 100. */
   readonly lines?: number | undefined;
 }
@@ -343,8 +361,10 @@ export interface Status {
     readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
     /** Forwarded ports, as `ADDRESS:HOSTPORT:[GUESTADDRESS:]GUESTPORT`, followed by `/udp` for a UDP forward. */
     readonly ports: readonly string[];
-    /** Present if the node is closed by `vm_internet: false`. */
+    /** Present if the node is closed by `vm_internet: false` or a list. */
     readonly internet?: false | undefined;
+    /** That list. */
+    readonly destinations?: readonly string[] | undefined;
     /** The provisioning steps whose last run failed. Absent if there are none. */
     readonly failedSteps?: readonly string[] | undefined;
     /** Absent if the VM has no injected fault. */
@@ -369,7 +389,7 @@ export interface Operation {
     readonly warnings: readonly string[];
   }[];
   /** Absent if no step concerns the nodes. */
-  readonly provisioning?: { readonly steps: readonly Step[] } | undefined;
+  readonly provisioning?: ({ readonly steps: readonly Step[] } & RunRefusals) | undefined;
   /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CacheResult | undefined;
 }

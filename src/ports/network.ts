@@ -2,6 +2,7 @@
 import type { Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { HostNetworkState } from '../core/network/bridge.ts';
+import type { RefusedDestination } from '../core/network/refusals.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
 import type { MulticastGroup } from '../core/spec/devices.ts';
 import type { LinkConditions } from '../core/state/network-faults.ts';
@@ -31,6 +32,8 @@ export interface LabSwitch {
    * no switch that can capture responds.
    */
   capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
+  /** Reads these logs, once a running switch has brought them up to date. A missing log is empty. */
+  readRefusals(logs: readonly string[]): Promise<readonly (readonly RefusedDestination[])[]>;
 }
 
 export type ConnectPurpose = 'capture' | 'host link' | 'gateway' | 'carrier' | StartPurpose | undefined;
@@ -68,4 +71,12 @@ export interface SwitchMember {
   readonly conditionsOn: (network: string) => LinkConditions;
   /** The VM has just been launched, so it was not connected to an earlier switch. */
   readonly isStarting: boolean;
+  readonly filter?: OutboundFilter;
+}
+
+/** The `vm_internet` list of a node. */
+export interface OutboundFilter {
+  readonly destinations: readonly string[];
+  /** The file in which the switch counts the refusals. */
+  readonly log: string;
 }

@@ -97,7 +97,7 @@ export interface NodeFiles {
   ): Promise<Result<void>>;
   /** Atomically replaces the node.json of an existing instance. */
   replaceNodeRecord(
-    permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics' | 'set_disks'>>,
+    permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics' | 'set_destinations' | 'set_disks'>>,
     directory: string,
     json: string,
   ): Promise<Result<void>>;

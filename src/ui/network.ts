@@ -92,9 +92,20 @@ function gatewayState({ connected, pid }: NonNullable<SwitchStatus['gateway']>):
 
 /** Names the nodes without internet access, and their remaining ways out. */
 export function closedNodeLines(
-  closed: readonly { readonly name: string }[],
+  closed: readonly (ListedNode & { readonly name: string })[],
   warnings: readonly string[],
 ): readonly string[] {
-  const summary = `no internet: ${closed.map(({ name }) => name).join(', ')} (ssh -A and ssh -R still open a way out)`;
-  return [...(closed.length === 0 ? [] : [summary]), ...warnings.map((warning) => `warning: ${warning}`)];
+  const summaries = [...new Set(closed.map(describeAccess))].map((access) => {
+    const names = closed.filter((node) => describeAccess(node) === access).map(({ name }) => name);
+    return `${access}: ${names.join(', ')} (ssh -A and ssh -R still open a way out)`;
+  });
+  return [...summaries, ...warnings.map((warning) => `warning: ${warning}`)];
+}
+
+interface ListedNode {
+  readonly destinations?: readonly string[] | undefined;
+}
+
+export function describeAccess({ destinations = [] }: ListedNode): string {
+  return destinations.length === 0 ? 'no internet' : `internet limited to [${destinations.join(', ')}]`;
 }

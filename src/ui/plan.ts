@@ -10,7 +10,7 @@ import { adviseOverrides } from '../core/plan/image-override.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
 import { hasOpenSteps } from '../core/provision/status.ts';
-import { describeNic } from '../core/spec/nics.ts';
+import { accessOf, describeNic } from '../core/spec/nics.ts';
 import type { Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
@@ -21,7 +21,7 @@ import type { Warning } from '../core/warnings/catalog.ts';
 import { type InvocationOptions, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
-import { closedNodeLines } from './network.ts';
+import { closedNodeLines, describeAccess } from './network.ts';
 import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from './steps.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
 
@@ -54,7 +54,10 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.drift.map((change) => `  ~ ${formatChange(change)}`),
     ),
     diffLines(plan.nodes, color),
-    closedNodeLines(plan.nodes.filter(isClosed), warningMessages(view.warnings ?? [], view.commandOptions)),
+    closedNodeLines(
+      plan.nodes.filter(isClosed).flatMap(({ desired }) => desired?.spec ?? []),
+      warningMessages(view.warnings ?? [], view.commandOptions),
+    ),
     section('Steps:', stepPlanLines(steps, view.commandOptions)),
     section('Cache:', cacheLines(plan, view)),
     section(
@@ -81,7 +84,9 @@ function openingNote({ nodes }: Plan): readonly string[] {
     .map(({ name }) => name)
     .join(', ');
   if (names === '') return [];
-  return [`warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false`];
+  return [
+    `warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false or restore the list`,
+  ];
 }
 
 /** The commands of such a plan would erase the nodes, so the alternative stands directly above them. */
@@ -342,7 +347,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     }),
     ...(desired !== null && desired.ports.length > 0 && { ports: formatForwards(desired.ports) }),
     ...(desired !== null && desired.spec.shares.length > 0 && { shares: desired.spec.shares }),
-    ...(isClosed(node) && { internet: false as const }),
+    ...(isClosed(node) && { ...accessOf(desired?.spec ?? {}), internet: false as const }),
     specHash: desired?.specHash ?? null,
     settled: action === 'none',
     leaves,
@@ -361,7 +366,7 @@ export function validateText(manifest: ValidateDocument): string {
     ...nodes.flatMap((node) => [
       row(
         node,
-        `${describeSpec(node)}${node.protect ? ', protected' : ''}${node.internet === false ? ', no internet' : ''}`,
+        `${describeSpec(node)}${node.protect ? ', protected' : ''}${node.internet === false ? `, ${describeAccess(node)}` : ''}`,
       ),
       ...[...node.disks.map(describeDataDisk), ...forwardLines(node.ports), ...node.shares.map(describeShare)].map(
         (detail) => row({ name: '', address: '' }, detail),

@@ -36,6 +36,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   exec: unchanged,
   'run ansible': unchanged,
   'node log': unchanged,
+  'network log': unchanged,
   cp: unchanged,
   port: unchanged,
   inventory: (_operation, _request, { hosts, ...files }) =>

@@ -82,7 +82,14 @@ const changes = {
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },
   templates: { list: false, stage: true, publish: true, remove: true, digestSecret: false },
-  labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true, capture: false },
+  labSwitch: {
+    isMulticastInUse: false,
+    inspect: false,
+    connect: true,
+    stopIfUnused: true,
+    capture: false,
+    readRefusals: false,
+  },
   home: {
     listNodeDirectories: false,
     listNodeFiles: false,

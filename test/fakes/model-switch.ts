@@ -14,6 +14,7 @@ export function modelSwitch(host: ModelHost): LabSwitch {
       .filter(({ vm, link }) => vm !== undefined && !isDeepStrictEqual(linkOf(vm), link));
   return {
     isMulticastInUse: () => [...host.vms.values()].some(({ config }) => config.nics[0].transport === 'multicast'),
+    readRefusals: async (logs) => logs.map(() => []),
     /** The model has no process to report, unless a link needs a repair. */
     async inspect(config) {
       const pending = outdated(config).map(({ vm }) => vm.config.name);

@@ -75,7 +75,7 @@ const edits = {
   ports: onNode('vm_ports', undefined, ['auto:80']),
   protection: onNode('vm_protect', true, false),
   interfaceName: onNode('vm_interface', undefined, 'eth1'),
-  internet: onNode('vm_internet', undefined, false),
+  internet: onNode('vm_internet', undefined, false, ['a.test'], ['a.test', 'b.test']),
   defaultRoute: onNode('vm_default_route', undefined, 'inventory'),
   sshPort: onNode('vm_ssh_port', undefined, 2222, 2200),
   rootLogin: onNode('vm_root_login', undefined, true),

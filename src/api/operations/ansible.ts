@@ -2,8 +2,11 @@
 import { resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
+import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { inventoriesInArguments } from '../../core/provision/playbook-arguments.ts';
 import type { PlaybookReport } from '../../core/provision/playbook-report.ts';
+import { accessOf } from '../../core/spec/nics.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
 import { userHome } from '../compose.ts';
@@ -13,6 +16,7 @@ import { loadManifest, locateManifest } from '../manifest.ts';
 import { requireOwnProject } from '../selection/playbook-guard.ts';
 import type { ManifestRequest } from './apply.ts';
 import { findManifestPath } from './inspect.ts';
+import { type NetworkLog, readNetworkLog } from './network-log.ts';
 
 export interface AnsibleRequest extends ManifestRequest {
   readonly program: AnsibleCommand['program'];
@@ -26,6 +30,8 @@ export interface AnsibleResult extends PlaybookReport {
   readonly stdout: string;
   readonly stderr: string;
   readonly truncated: boolean;
+  /** What `vm_internet` refused during the run. Absent if it refused nothing. */
+  readonly refused?: readonly Refusal[];
 }
 
 /** Ansible runs on the user's machine, and the lab may be on a server. */
@@ -33,6 +39,7 @@ interface LabAccess extends Pick<LabPorts, 'stepHost' | 'events'> {
   findManifest(): Promise<Result<ManifestOptions>>;
   findTargets(query: Engine.TargetQuery): ReturnType<typeof Engine.findTargets>;
   checkLogins(nodes: readonly string[]): Promise<unknown>;
+  readNetworkLog(): Promise<Result<NetworkLog>>;
 }
 
 const loadEngine = (): Promise<typeof Engine> => import('../../engine/commands/guests/ansible.ts');
@@ -59,6 +66,7 @@ export function runLocally(request: AnsibleRequest, context: OperationContext): 
       findManifest: () => findManifestPath({}, context),
       findTargets: (query) => engine.findTargets(ports, query, context.signal),
       checkLogins: (nodes) => engine.checkLogins(ports, nodes, context.signal),
+      readNetworkLog: () => readNetworkLog({}, context),
     });
   });
 }
@@ -73,11 +81,7 @@ export async function runAnsible(
   const manifest = await loadOwnManifest(file, context, lab);
   if (!manifest.ok) return manifest;
   const { desired, inventory } = manifest.value;
-  const nodes = desired.nodes.map(({ hostKey, spec: { name, internet } }) => ({
-    name,
-    hostKey,
-    ...(internet === false && { internet }),
-  }));
+  const nodes = desired.nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
   const targets = await lab.findTargets({ command: program, nodes });
   if (!targets.ok) return targets;
   const { maxCapturedCharacters, OutputTail } = await import('../../engine/commands/guests/exec.ts');
@@ -98,7 +102,18 @@ export async function runAnsible(
     changed + unreachable > 0 ? (node ?? []) : [],
   );
   if (touched.length > 0 && !signal.aborted) await lab.checkLogins([...new Set(touched)]);
-  return ok({ exitCode: ended.value.exitCode, ...report, ...tail.finish() });
+  const { exitCode } = ended.value;
+  const refused = await readRefused(lab, targets.value.filteredAt);
+  const hasFailed = exitCode !== 0;
+  if (refused.length > 0)
+    lab.events.emit({ kind: 'warning', node: null, warning: warning('destinations_refused', { refused, hasFailed }) });
+  return ok({ exitCode, ...report, ...(refused.length > 0 && { refused }), ...tail.finish() });
+}
+
+async function readRefused(lab: LabAccess, startedAt: string | undefined): Promise<readonly Refusal[]> {
+  if (startedAt === undefined) return [];
+  const log = await lab.readNetworkLog();
+  return log.ok ? refusedSince(log.value.refused, startedAt) : [];
 }
 
 /** The plugin has shown its own warnings. */

@@ -120,5 +120,6 @@ export async function runAnsibleHere(
       return keys.ok ? ok({ ...targets.value, hosts: routeHosts(lab, targets.value.hosts) }) : keys;
     },
     checkLogins: (nodes) => callServer(lab, 'check logins', { nodes }, context),
+    readNetworkLog: () => callServer(lab, 'network log', {}, context),
   });
 }

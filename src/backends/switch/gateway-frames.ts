@@ -1,4 +1,5 @@
-// Recognizes the frames that concern the gateway, and answers those of closed nodes in its place.
+// Recognizes the frames that concern the gateway, reads their headers, and answers in the gateway's place.
+import ipaddr from 'ipaddr.js';
 import { gatewayAddress } from '../../core/network/gateway.ts';
 import { prefixBytes } from './port.ts';
 
@@ -6,14 +7,26 @@ const gatewayIp = Buffer.from(gatewayAddress.split('.').map(Number));
 const gatewayMac = Buffer.from([0x52, 0x55, ...gatewayIp]);
 const gatewayMacNumber = gatewayMac.readUIntBE(0, 6);
 
-const etherTypes = { ipv4: 0x08_00, arp: 0x08_06 };
+const etherTypes = { ipv4: 0x08_00, arp: 0x08_06, ipv6: 0x86_dd };
 /** Offsets in an untagged frame. */
 const ethernet = { source: 6, type: 12, end: 14 };
 const arp = { operation: 20, senderMac: 22, senderIp: 28, targetIp: 38, end: 42 };
-const ipv4 = { fragment: 20, protocol: 23, source: 26, end: 34 };
+const ipv4 = { length: 16, fragment: 20, protocol: 23, source: 26, destination: 30, end: 34 };
+const ipv6 = { protocol: 20, destination: 38, end: 54 };
+
+/** Offsets in a segment. */
+const tcp = { protocol: 6, acknowledgment: 8, flags: 13, end: 20 };
+const udp = { protocol: 17, end: 8 };
+const tcpFlags = { reset: 4, ack: 16 };
 
 const arpOperations = { request: 1, reply: 2 };
 const icmp = { protocol: 1, unreachable: 3, echoRequest: 8 };
+const unreachableCodes = { network: 0, prohibited: 13 };
+const protocolNames = new Map<number | undefined, Packet['protocol']>([
+  [icmp.protocol, 'icmp'],
+  [tcp.protocol, 'tcp'],
+  [udp.protocol, 'udp'],
+]);
 /** An ICMP error quotes the IP header, of up to 60 bytes, and the 8 bytes after it. */
 const quotedBytes = 68;
 
@@ -31,7 +44,7 @@ export function isAnnouncement(frame: Buffer): boolean {
  * The answer of a router without an uplink, so that connections fail at once. It has its length prefix. Null if the
  * frame gets no answer.
  */
-export function refusalOf(frame: Buffer): Buffer | null {
+export function refusalOf(frame: Buffer, cause: keyof typeof unreachableCodes = 'network'): Buffer | null {
   if (asksForGateway(frame)) {
     const format = frame.subarray(ethernet.end, arp.operation);
     const sender = frame.subarray(arp.senderMac, arp.senderIp + 4);
@@ -39,15 +52,99 @@ export function refusalOf(frame: Buffer): Buffer | null {
   }
   if (!allowsIcmpError(frame)) return null;
   const quoted = frame.subarray(ethernet.end, ethernet.end + quotedBytes);
-  const message = Buffer.from([icmp.unreachable, 0, 0, 0, 0, 0, 0, 0, ...quoted]);
+  const message = Buffer.from([icmp.unreachable, unreachableCodes[cause], 0, 0, 0, 0, 0, 0, ...quoted]);
   message.writeUInt16BE(checksum(message), 2);
-  const addresses = [...gatewayIp, ...frame.subarray(ipv4.source, ipv4.end - 4)];
-  const header = Buffer.from([0x45, 0, 0, 20 + message.length, 0, 0, 0, 0, 64, icmp.protocol, 0, 0, ...addresses]);
-  header.writeUInt16BE(checksum(header), 10);
-  return replyTo(frame, [header, message]);
+  return ipv4Reply(frame, gatewayIp, icmp.protocol, message);
 }
 
-function isArp(frame: Buffer): boolean {
+export interface Packet {
+  /** An IPv6 address is in brackets. */
+  readonly address: string;
+  readonly protocol: 'tcp' | 'udp' | 'icmp' | 'ip';
+  readonly port: number | null;
+  /** A whole IPv4 packet without options. The gateway cannot find another destination in it. */
+  readonly isPlain: boolean;
+  /** A later part of a TCP connection, or an ICMP answer. */
+  readonly isFollowUp: boolean;
+}
+
+/** Null if the frame does not have the start of an IP packet. */
+export function readPacket(frame: Buffer): Packet | null {
+  const type = frame.readUInt16BE(ethernet.type);
+  if (type === etherTypes.ipv6 && frame.length >= ipv6.end) {
+    const address = ipaddr.fromByteArray([...frame.subarray(ipv6.destination, ipv6.end)]).toString();
+    return readSegment(frame.subarray(ipv6.end), frame[ipv6.protocol], { address: `[${address}]`, isPlain: false });
+  }
+  if (type !== etherTypes.ipv4 || frame.length < ipv4.end) return null;
+  const fragment = frame.readUInt16BE(ipv4.fragment) & 0x3f_ff;
+  const end = ethernet.end + frame.readUInt16BE(ipv4.length);
+  if ((fragment & 0x1f_ff) !== 0 || end > frame.length) return null;
+  const versionAndLength = frame.readUInt8(ethernet.end);
+  return readSegment(frame.subarray(ethernet.end + 4 * (versionAndLength & 0xf), end), frame[ipv4.protocol], {
+    address: destinationOf(frame).join('.'),
+    isPlain: versionAndLength === 0x45 && fragment === 0,
+  });
+}
+
+function readSegment(
+  segment: Buffer,
+  number: number | undefined,
+  { address, isPlain }: Pick<Packet, 'address' | 'isPlain'>,
+): Packet | null {
+  const protocol = protocolNames.get(number) ?? 'ip';
+  if (segment.length < (protocol === 'tcp' ? tcp.end : udp.end)) return null;
+  const isFollowUp =
+    protocol === 'tcp'
+      ? (segment.readUInt8(tcp.flags) & (tcpFlags.ack | tcpFlags.reset)) !== 0
+      : protocol === 'icmp' && segment[0] !== icmp.echoRequest;
+  const port = protocol === 'tcp' || protocol === 'udp' ? segment.readUInt16BE(2) : null;
+  return { address, protocol, port, isPlain, isFollowUp };
+}
+
+/** The frame must have a plain UDP packet. */
+export function datagramOf(frame: Buffer): Buffer {
+  return frame.subarray(ipv4.end + udp.end, ethernet.end + frame.readUInt16BE(ipv4.length));
+}
+
+/** Answers a plain UDP packet in the name of its destination. IPv4 lets the checksum stay zero. */
+export function datagramReply(frame: Buffer, data: Buffer): Buffer {
+  const header = replyHeader(frame, udp.end);
+  header.writeUInt16BE(udp.end + data.length, 4);
+  return ipv4Reply(frame, destinationOf(frame), udp.protocol, Buffer.concat([header, data]));
+}
+
+/** Ends the connection of a plain TCP packet, which ignores ICMP errors once it is established. Null for a reset. */
+export function resetOf(frame: Buffer): Buffer | null {
+  if ((frame.readUInt8(ipv4.end + tcp.flags) & tcpFlags.reset) !== 0) return null;
+  const segment = replyHeader(frame, tcp.end);
+  segment.writeUInt32BE(frame.readUInt32BE(ipv4.end + tcp.acknowledgment), 4);
+  segment.set([tcp.end << 2, tcpFlags.reset], tcp.flags - 1);
+  const pseudoHeader = [...frame.subarray(ipv4.source, ipv4.end), 0, tcp.protocol, 0, tcp.end];
+  segment.writeUInt16BE(checksum(Buffer.from([...pseudoHeader, ...segment])), 16);
+  return ipv4Reply(frame, destinationOf(frame), tcp.protocol, segment);
+}
+
+function destinationOf(frame: Buffer): Buffer {
+  return frame.subarray(ipv4.destination, ipv4.end);
+}
+
+/** An empty TCP or UDP header with the ports exchanged. */
+function replyHeader(frame: Buffer, bytes: number): Buffer {
+  const header = Buffer.alloc(bytes);
+  header.writeUInt16BE(frame.readUInt16BE(ipv4.end + 2), 0);
+  header.writeUInt16BE(frame.readUInt16BE(ipv4.end), 2);
+  return header;
+}
+
+function ipv4Reply(frame: Buffer, source: Buffer, protocol: number, payload: Buffer): Buffer {
+  const addresses = [...source, ...frame.subarray(ipv4.source, ipv4.destination)];
+  const header = Buffer.from([0x45, 0, 0, 0, 0, 0, 0, 0, 64, protocol, 0, 0, ...addresses]);
+  header.writeUInt16BE(header.length + payload.length, 2);
+  header.writeUInt16BE(checksum(header), 10);
+  return replyTo(frame, [header, payload]);
+}
+
+export function isArp(frame: Buffer): boolean {
   return frame.length >= arp.end && frame.readUInt16BE(ethernet.type) === etherTypes.arp;
 }
 
@@ -69,9 +166,14 @@ function allowsIcmpError(frame: Buffer): boolean {
 
 function replyTo(frame: Buffer, payload: readonly Buffer[]): Buffer {
   const [sender, type] = [frame.subarray(ethernet.source, ethernet.type), frame.subarray(ethernet.type, ethernet.end)];
-  const reply = Buffer.concat([Buffer.alloc(prefixBytes), sender, gatewayMac, type, ...payload]);
-  reply.writeUInt32BE(reply.length - prefixBytes);
-  return reply;
+  return withPrefix([sender, gatewayMac, type, ...payload]);
+}
+
+/** Copies the parts of a frame behind their length. */
+export function withPrefix(parts: readonly Buffer[]): Buffer {
+  const frame = Buffer.concat([Buffer.alloc(prefixBytes), ...parts]);
+  frame.writeUInt32BE(frame.length - prefixBytes);
+  return frame;
 }
 
 /** The internet checksum (RFC 1071). */

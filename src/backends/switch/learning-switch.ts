@@ -1,9 +1,12 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
+import { isDeepStrictEqual } from 'node:util';
 import type { Capture } from './capture.ts';
 import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
+import { Filter } from './filter.ts';
 import { isAnnouncement, isForGateway, refusalOf } from './gateway-frames.ts';
+import { NameTable } from './names.ts';
 import { Port, prefixBytes } from './port.ts';
-import type { PortConfig } from './protocol.ts';
+import { type PortConfig, usesGateway } from './protocol.ts';
 
 const macBytes = 6;
 const ethernetHeaderBytes = 14;
@@ -18,10 +21,13 @@ export class LearningSwitch {
   /** The ports that may use the gateway. No other port can receive its frames, or divert them with a forged address. */
   readonly #gatewayClients = new Segment([]);
   #gateway: Port | undefined;
+  readonly #filters = new Map<Port, Filter>();
+  readonly #names: NameTable;
   readonly #random: () => number;
 
   /** `random` returns numbers in [0, 1), which select the frames that a lossy link drops. */
-  constructor(random: () => number) {
+  constructor(random: () => number, names = new NameTable()) {
+    this.#names = names;
     this.#random = random;
   }
 
@@ -42,12 +48,33 @@ export class LearningSwitch {
     for (const port of previous.values()) port.close();
     for (const [network, segment] of this.#segments) segment.setPorts(this.#portsOn(network));
     this.#gateway = this.ports.find(({ config }) => config.gateway === 'self');
-    this.#gatewayClients.setPorts(this.ports.filter(({ config }) => config.gateway === 'allowed'));
+    this.#gatewayClients.setPorts(this.ports.filter(({ config }) => usesGateway(config)));
+    this.#configureFilters();
     this.reconnect();
   }
 
   reconnect(): void {
     for (const port of this.ports) port.connect();
+  }
+
+  saveLogs(): void {
+    for (const filter of this.#filters.values()) filter.log.save();
+  }
+
+  #configureFilters(): void {
+    this.saveLogs();
+    const previous = new Map(this.#filters);
+    this.#filters.clear();
+    for (const port of this.ports) {
+      const { filter: config } = port.config;
+      if (config === undefined) continue;
+      const kept = previous.get(port);
+      const link = { reply: this.#send.bind(this, port), retry: this.#forward.bind(this, port) };
+      this.#filters.set(
+        port,
+        kept && isDeepStrictEqual(kept.config, config) ? kept : new Filter(config, this.#names, link),
+      );
+    }
   }
 
   /** Consecutive frames with the same route share one write, because system calls dominate the cost of forwarding. */
@@ -75,7 +102,7 @@ export class LearningSwitch {
     if (from.config.gateway !== undefined && vlan === 0) {
       const frame = frames.subarray(header, header + frames.readUInt32BE(offset));
       if (isForGateway(frame)) return this.#routeToGateway(from, frame);
-      if (from.config.gateway === 'allowed' && this.#gateway !== undefined && isAnnouncement(frame))
+      if (usesGateway(from.config) && this.#gateway !== undefined && isAnnouncement(frame))
         this.#gateway.send(frames.subarray(offset, header + frame.length));
     }
     segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
@@ -87,7 +114,9 @@ export class LearningSwitch {
   }
 
   #routeToGateway(from: Port, frame: Buffer): Route {
-    if (from.config.gateway === 'allowed') {
+    const filter = this.#filters.get(from);
+    if (filter?.passes(frame) === false) return 'drop';
+    if (usesGateway(from.config)) {
       this.#gatewayClients.learn(0, frame.readUIntBE(macBytes, macBytes), from);
       return this.#gateway ?? 'drop';
     }
@@ -117,6 +146,7 @@ export class LearningSwitch {
   }
 
   #forget(port: Port): void {
+    this.#filters.get(port)?.log.save();
     this.#segmentOf(port).forget((owner) => owner === port);
   }
 

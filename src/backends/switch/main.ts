@@ -30,6 +30,7 @@ function serve(path: string): void {
       network.configure(request.ports);
       remainingTicks = maxIdleTicks;
     }
+    network.saveLogs();
     const ports = network.ports.filter(({ state }) => state !== 'down').map(({ config }) => config);
     client.end(request === null ? '' : encodeMessage({ ports, level: featureLevel }));
   };
@@ -39,6 +40,7 @@ function serve(path: string): void {
       .listen(path);
   let server = listen();
   setInterval(() => {
+    network.saveLogs();
     const hasVms = network.ports.some(({ state, config }) => state !== 'down' && config.hostMonitor === undefined);
     remainingTicks = hasVms ? maxIdleTicks : remainingTicks - 1;
     // The uplinks end one tick before the switch, because the request takes a moment.
@@ -79,4 +81,6 @@ function isPrivateDirectory(path: string): boolean {
 
 const [flag, controlSocket] = process.argv.slice(2);
 if (flag !== controlFlag || controlSocket === undefined) throw new Error(`expected ${controlFlag} SOCKET`);
+// Each lookup occupies a thread, and by default two slow lookups would delay all others.
+process.env['UV_THREADPOOL_SIZE'] = '32';
 serve(controlSocket);

@@ -1,15 +1,16 @@
 // The messages on the control socket of the switch. A switch can outlive an upgrade of Paddock, so fields may be added
 // but not changed. The checks avoid zod to keep the switch's bundle small.
 import type { LinkConditions } from '../../core/state/network-faults.ts';
+import type { OutboundFilter } from '../../ports/network.ts';
 
 /** Precedes the control socket on the switch's command line. The pair identifies the process. */
 export const controlFlag = '--paddock-switch';
 
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
- * host's port and captures. Level 3 adds the gateway, and level 4 the cuts between pairs of nodes.
+ * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
  */
-export const featureLevel = 4;
+export const featureLevel = 5;
 export const captureLevel = 2;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
@@ -23,6 +24,8 @@ export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   readonly hostMonitor?: string;
   /** Marks the gateway's own port, and the NICs that route through it. Those of closed nodes are `refused`. */
   readonly gateway?: 'self' | 'allowed' | 'refused';
+  /** The exceptions of a `refused` NIC. A switch of a lower level keeps refusing everything. */
+  readonly filter?: OutboundFilter;
   /** The NIC's actual carrier, absent if it is up. A switch of any level only stores this and reports it back. */
   readonly carrier?: 'down' | 'unknown';
 }
@@ -43,9 +46,14 @@ export interface Message {
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
+  if (ports.some(({ filter }) => filter !== undefined)) return 5;
   if (ports.some(({ cutFrom, cutOneWayFrom }) => cutFrom !== undefined || cutOneWayFrom !== undefined)) return 4;
   if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
   return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;
+}
+
+export function usesGateway({ gateway, filter }: PortConfig): boolean {
+  return gateway === 'allowed' || (filter !== undefined && filter.destinations.length > 0);
 }
 
 export function parseMessage(value: unknown): Message | null {
@@ -62,6 +70,13 @@ function isPortFilter(value: unknown): value is PortFilter {
   return [node, network].every((each) => each === null || typeof each === 'string');
 }
 
+function isOutboundFilter(value: unknown): value is OutboundFilter {
+  const { destinations, log } = (value ?? {}) as Record<string, unknown>;
+  return (
+    typeof log === 'string' && Array.isArray(destinations) && destinations.every((each) => typeof each === 'string')
+  );
+}
+
 function isPortConfig(value: unknown): value is PortConfig {
   const {
     socket,
@@ -72,12 +87,14 @@ function isPortConfig(value: unknown): value is PortConfig {
     partition,
     delayMs,
     lossPercent,
+    filter,
   } = (value ?? {}) as Record<string, unknown>;
   return (
     typeof socket === 'string' &&
     socket.startsWith('/') &&
     [network, hostMonitor].every((each) => typeof each === 'string') &&
     [cutFrom, cutOneWayFrom].every((each) => Array.isArray(each)) &&
+    (filter === undefined || isOutboundFilter(filter)) &&
     [partition, delayMs, lossPercent].every(Number.isFinite)
   );
 }

@@ -28,7 +28,16 @@ import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/ne
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
-import { captureLevel, controlFlag, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
+import {
+  captureLevel,
+  controlFlag,
+  type Message,
+  parseMessage,
+  type PortConfig,
+  requiredLevel,
+  usesGateway,
+} from './protocol.ts';
+import { readRefusalLog } from './refusal-log.ts';
 import {
   findUplinks,
   gatewayNetdev,
@@ -79,12 +88,16 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
         findLinks(config, host).length > 0 ? ok(undefined) : stopSwitches([host.directory], lock, host),
       ),
     capture: (filter, signal, onBatch) => capture({ filter, signal, onBatch }, host),
+    async readRefusals(logs) {
+      await request(host.directory, {});
+      return logs.map(readRefusalLog);
+    },
   };
 }
 
 function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readonly Link[] {
   return members.flatMap((member) =>
-    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator, gateway }) => ({
+    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator, gateway, hasList }) => ({
       ...member,
       netdev,
       network,
@@ -92,6 +105,7 @@ function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readon
       port: {
         socket,
         ...(network === inventoryNetwork ? gateway && { gateway } : { network }),
+        ...(network === inventoryNetwork && hasList && member.filter && { filter: member.filter }),
         ...member.conditionsOn(network),
       },
     })),
@@ -141,7 +155,7 @@ async function inspectGateway(
 }
 
 function gatewayClients(links: readonly Link[]): readonly string[] {
-  return [...new Set(links.filter(({ port }) => port.gateway === 'allowed').map(({ vm }) => vm.name))];
+  return [...new Set(links.filter(({ port }) => usesGateway(port)).map(({ vm }) => vm.name))];
 }
 
 function hasUplink(reply: Message | null, uplink: Uplink): boolean {

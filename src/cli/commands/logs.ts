@@ -7,7 +7,7 @@ import { recordedEventLines } from '../../ui/progress.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import { textOption } from '../options.ts';
 
-const sources = ['serial', 'qemu', 'provision', 'events'] as const;
+const sources = ['serial', 'qemu', 'provision', 'network', 'events'] as const;
 
 const defaultLines = 100;
 
@@ -24,30 +24,36 @@ export const logsCommand: Command = {
   name: 'logs',
   summary: 'Show the console log, QEMU log, step output or lab events',
   details:
-    'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, and events for the changes to the lab.',
+    'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, network for the destinations that vm_internet refused, and events for the changes to the lab.',
   arguments: [
     {
       name: 'node',
       required: false,
       variadic: false,
-      description: 'Node name, or a group for events (default: the control node; all nodes for events)',
+      description:
+        'Node name (default: the control node). network and events also take a group, and default to all nodes',
     },
   ],
   options: [
     { flags: '--source <source>', description: `One of ${sources.join(', ')} (default: serial)` },
-    { flags: '-n, --lines <number>', description: `Number of recent lines to show (default: ${defaultLines})` },
+    {
+      flags: '-n, --lines <number>',
+      description: `Number of recent lines to show (default: ${defaultLines}; all for network)`,
+    },
     { flags: '-f, --follow', description: 'Print new lines until interrupted' },
   ],
   examples: [
     'paddock logs',
     'paddock logs meta --follow',
     'paddock logs meta --source provision -n 20',
+    'paddock logs --source network',
     'paddock logs --source events --follow',
   ],
   async run(invocation) {
     const request = logRequest(invocation);
     if (!request.ok) return request;
     const { source } = request.value;
+    if (source === 'network') return networkLog(request.value, invocation);
     return source === 'events'
       ? eventLog(request.value, invocation)
       : fileLog({ ...request.value, source }, invocation);
@@ -57,7 +63,7 @@ export const logsCommand: Command = {
 function logRequest(invocation: Invocation): Result<LogRequest> {
   const sourceName = textOption(invocation, 'source') ?? 'serial';
   const source = sources.find((each) => each === sourceName);
-  const lines = Number(textOption(invocation, 'lines') ?? defaultLines);
+  const lines = Number(textOption(invocation, 'lines') ?? (source === 'network' ? maxLines : defaultLines));
   const node = invocation.arguments[0] ?? null;
   const follow = invocation.options['follow'] === true;
   if (source === undefined) return usageError(`--source ${sourceName}: expected one of ${sources.join(', ')}`);
@@ -76,6 +82,14 @@ async function eventLog({ node, lines, follow }: LogRequest, invocation: Invocat
   if (!log.ok) return log;
   const { recent } = log.value;
   return success({ json: { events: recent }, text: recordedEventLines(recent).join('\n'), verbatim: true });
+}
+
+async function networkLog({ node, source, lines, follow }: LogRequest, invocation: Invocation): Promise<CommandResult> {
+  const request = { lines, ...(node !== null && { nodes: [node] }) };
+  if (follow) return followLog(invocation, (context) => operations['follow network log'](request, context));
+  const log = await operations['network log'](request, invocation);
+  if (!log.ok) return log;
+  return success({ json: { source, refused: log.value.refused }, text: log.value.text.trimEnd(), verbatim: true });
 }
 
 async function fileLog(

@@ -15,12 +15,13 @@ export const maxTextBytes = 4 * 2 ** 20;
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
  * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route, SSH settings
- * and the mark of `--image`.
+ * and the mark of `--image`. Version 5 adds the lists of `vm_internet`.
  */
-export const archiveFormat = { format: 'paddock-lab', version: 4 } as const;
+export const archiveFormat = { format: 'paddock-lab', version: 5 } as const;
 
 /** The oldest version that can describe the lab. */
 export function archiveVersionFor({ nodes }: FrozenLab): number {
+  if (nodes.some(({ applied }) => applied.spec.destinations !== undefined)) return 5;
   if (nodes.some(needsVersion4)) return 4;
   return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;
 }

@@ -1,6 +1,7 @@
 // Separates a frozen lab from the host that exported it, and fits it to the host that imports it.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { FrozenLab, FrozenNode } from '../copy/model.ts';
+import { withoutAccess } from '../spec/nics.ts';
 import { hashSpec, type PortForward, type SharedPolicy } from '../spec/spec.ts';
 import { withHostPorts } from '../state/host-ports.ts';
 import { diskMarks } from '../state/model.ts';
@@ -76,7 +77,7 @@ export function fitToHost(
     const report: Report = (change) => changes.push({ node: spec.name, warning: change });
     // Only a manifest can remove the protection, and the user may have none.
     if (protect) report(warning('protection_not_imported', {}));
-    const fitted = host.internet ? spec : { ...spec, internet: false };
+    const fitted = host.internet ? spec : withoutAccess(spec);
     return { ...node, applied: { ...node.applied, spec: fitted, protect: false, ports: localForwards(ports, report) } };
   });
   return { lab: withPolicy({ ...lab, nodes }, policy, host.sha256), changes };

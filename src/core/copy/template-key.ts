@@ -7,6 +7,7 @@ import { specVariables } from '../manifest/variables.ts';
 import { type ProvisionStep, settingsStepName, type Variables } from '../provision/model.ts';
 import { byVariable, type Part, partSchema, partsOf } from '../provision/parts.ts';
 import { noSettings } from '../provision/settings.ts';
+import { accessOf, type InternetAccess } from '../spec/nics.ts';
 import { canonicalJson, type NodeSpec, type SharedPolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { FrozenLab } from './model.ts';
@@ -36,6 +37,8 @@ export interface WantedKey extends TemplateKey {
    * lab, where it could undo the work of later steps before the remaining steps read it.
    */
   readonly lastResumePoint: number;
+  /** A template fits if its nodes were allowed no other destinations, so the key itself omits the lists. */
+  readonly access: ReadonlyMap<NodeName, InternetAccess>;
   /** As they were when the key was computed. */
   readonly shares: readonly ShareFiles[];
 }
@@ -153,7 +156,8 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
   }
   const repeated = new Set(source.steps.filter(({ rerun }) => rerun === 'always').map(({ name }) => name));
   const firstRepeated = steps.findIndex(({ name }) => repeated.has(name));
-  return { inputs, steps, shares, lastResumePoint: firstRepeated === -1 ? steps.length - 1 : firstRepeated };
+  const access = new Map(source.nodes.map(({ spec }) => [spec.name, accessOf(spec)]));
+  return { inputs, steps, shares, access, lastResumePoint: firstRepeated === -1 ? steps.length - 1 : firstRepeated };
 }
 
 /** The same for all templates of one set of nodes, images and host, whatever their shares hold. */
@@ -171,6 +175,7 @@ const fieldNames: ReadonlyMap<string, string> = new Map([
   ['control', 'the control role (admin_ip)'],
   ['domain', 'vm_domain'],
   ['image', 'vm_image'],
+  ['internet', 'vm_internet'],
   ['nics', 'vm_nics'],
   ['userDataSha256', 'vm_user_data'],
 ]);
@@ -179,7 +184,9 @@ function nodeInputs(nodes: readonly KeyNode[]): readonly KeyInput[] {
   const sorted = nodes.toSorted((a, b) => compareText(a.spec.name, b.spec.name));
   const inputs = [input('nodes', nodeListInput, sorted.map(({ spec }) => spec.name).join(' '))];
   for (const { spec, imageDigest, firmware } of sorted) {
-    for (const [field, value] of Object.entries(spec).sort(([a], [b]) => compareText(a, b))) {
+    const { destinations, ...fields } = spec;
+    const keyed = destinations === undefined ? fields : { ...fields, internet: 'list' };
+    for (const [field, value] of Object.entries(keyed).sort(([a], [b]) => compareText(a, b))) {
       if (field !== 'name')
         inputs.push(input('nodes', `${fieldNames.get(field) ?? field} of ${spec.name}`, canonicalJson(value)));
     }

@@ -6,6 +6,7 @@ import type { ResolvedLab } from '../manifest/model.ts';
 import { settingsStepName } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
+import { removedDestinations } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
@@ -25,8 +26,8 @@ import {
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
-  /** Schemas 2 and 3 only add optional keys. */
-  schema: z.literal([1, 2, 3]),
+  /** Later schemas only add optional keys. */
+  schema: z.literal([1, 2, 3, 4]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
@@ -140,11 +141,11 @@ function describeRepeatedStep({ steps, lastResumePoint }: WantedKey): string {
 
 function nearestFirst(
   templates: readonly Template[],
-  wanted: TemplateKey,
+  wanted: WantedKey,
 ): readonly (Comparison & { readonly template: UsableTemplate })[] {
   const readable = templates.filter((template): template is UsableTemplate => template.record !== null);
   return readable
-    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
+    .map((template) => ({ template, ...compareKeys(template.record, wanted) }))
     .sort(
       (a, b) =>
         a.changed.length - b.changed.length ||
@@ -170,12 +171,16 @@ interface Comparison {
   readonly isRelated: boolean;
 }
 
-function compareKeys(stored: TemplateKey, wanted: TemplateKey): Comparison {
+function compareKeys({ key: stored, frozen }: TemplateRecord, wanted: WantedKey): Comparison {
   const [before, after] = [valuesOf(stored), valuesOf(wanted)];
   const changed = [
     ...wanted.inputs.filter(({ name, value }) => before.get(name) !== value),
     ...stored.inputs.filter(({ name }) => !after.has(name)),
   ];
+  for (const { spec } of frozen.nodes.map(({ applied }) => applied)) {
+    if (removedDestinations(spec, wanted.access.get(spec.name) ?? {}).length > 0)
+      changed.push(...wanted.inputs.filter(({ name }) => name === `vm_internet of ${spec.name}`));
+  }
   // Secrets are salted with the inputs, so steps are comparable only if those are equal.
   const commonSteps = countCommon(stored.steps, wanted.steps);
   const similarSteps = countCommon(stored.steps.map(publicStep), wanted.steps.map(publicStep));

@@ -240,7 +240,7 @@ function describeChanges({ causes, opening }: RefusedChanges, run: (command: Nex
     if (nodes.length > 0) sentences.push(`${labels.join(', ')}: the change needs ${describeAction(action, nodes)}`);
   }
   if (opening !== undefined) {
-    sentences.push(`To keep ${opening.nodes.join(', ')} closed, set vm_internet: false`);
+    sentences.push(`To keep ${opening.nodes.join(', ')} closed, set vm_internet: false or restore the list`);
     sentences.push(`To allow internet access, run ${run(opening.command)}`);
   }
   return sentences.join('. ');

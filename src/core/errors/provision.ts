@@ -1,5 +1,6 @@
 // Errors from the provisioning steps and guest settings of a manifest.
 import type { Position } from '../base/primitives.ts';
+import { adviseOnRefusals, type Refusal } from '../network/refusals.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';
 import { didYouMean } from './hints.ts';
@@ -13,7 +14,7 @@ interface StepOnNodes {
 export interface ProvisionFailures {
   bad_step: ValueLocation & { readonly rule: string };
   bad_setting: ValueLocation & { readonly rule: string };
-  proxy_unreachable: ValueLocation;
+  proxy_unreachable: ValueLocation & { readonly entry?: string };
   unknown_step_host: {
     readonly at: Position;
     readonly step: string;
@@ -25,7 +26,12 @@ export interface ProvisionFailures {
   secret_missing: { readonly step: string; readonly variable: string; readonly problem: string };
   unknown_step: { readonly name: string; readonly nearest: string | null };
   /** `command.stderr` holds the last output. */
-  step_failed: StepOnNodes & { readonly problem: string; readonly command: FailedCommand };
+  step_failed: StepOnNodes & {
+    readonly problem: string;
+    readonly command: FailedCommand;
+    readonly refused?: readonly Refusal[];
+  };
+  up_required: { readonly nodes: readonly string[] };
   step_blocked: StepOnNodes & { readonly problem: string };
   step_unfinished: StepOnNodes & { readonly problem: string };
   step_outcome_unknown: StepOnNodes;
@@ -55,11 +61,13 @@ export const provisionTexts = {
     explanation: 'The value of a guest setting, such as vm_proxy, is not valid. The error states the rule.',
   },
   proxy_unreachable: {
-    ...valueError(
-      () => 'a node with vm_internet: false cannot reach this proxy. Use a proxy on a peer, or set vm_proxy: none',
+    ...valueError(({ entry }) =>
+      entry === undefined
+        ? 'a node with vm_internet: false cannot reach this proxy. Use a proxy on a peer, or set vm_proxy: none'
+        : `vm_internet does not allow this proxy. Set vm_proxy: none, or add '${entry}' to the list, which lets the node reach all that the proxy does`,
     ),
     explanation:
-      'A node with vm_internet: false reaches only its peers. Its vm_proxy must be none, or the name or address of a peer.',
+      'A node with vm_internet: false reaches only its peers. Its vm_proxy must be none, or the name or address of a peer. A node with a list can also use a listed proxy.',
   },
   unknown_step_host: {
     ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),
@@ -102,7 +110,8 @@ export const provisionTexts = {
   step_failed: {
     class: 'runtime',
     left: 'known',
-    message: (f) => `${onNodes(f)} ${f.problem}`,
+    message: (f, run) =>
+      `${onNodes(f)} ${f.problem}${f.refused ? `. ${adviseOnRefusals(f.refused, run(['up']))}` : ''}`,
     next: (f) => [showLog(f)],
     explanation: 'A provisioning step failed. The VMs keep running, and the next up continues with this step.',
     details: [
@@ -113,6 +122,15 @@ export const provisionTexts = {
       'The failure or unknown outcome of a manual step does not stop other steps.',
     ],
     commands: ['logs --source provision <node>', 'up'],
+  },
+  up_required: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) => `${f.nodes.join(', ')} can still reach destinations that were removed from vm_internet`,
+    next: (f) => [['up', '--no-provision', ...f.nodes]],
+    explanation:
+      'Steps and Ansible commands do not run until up has applied a shorter vm_internet list. No node restarts.',
+    commands: ['up --no-provision <node>'],
   },
   step_blocked: {
     class: 'conflict',

@@ -1,4 +1,5 @@
 // The input of set-up-system.sh, which installs Paddock's own units and boot scripts in a guest.
+import { gatewayAddress } from '../network/gateway.ts';
 import { hasInternet } from '../spec/nics.ts';
 import type { NodeRecord } from '../state/model.ts';
 
@@ -15,5 +16,6 @@ export function systemLines(record: NodeRecord): readonly string[] {
     ...(record.machine?.accelerator === 'tcg' ? [`device-timeout ${emulatedDeviceTimeoutSeconds}`] : []),
     `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
     `default-route ${record.spec.defaultRoute ?? 'management'}`,
+    ...(record.spec.destinations ? [`filter ${gatewayAddress}:${record.address}`] : []),
   ];
 }

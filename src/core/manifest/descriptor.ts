@@ -62,7 +62,7 @@ type InPlaceChange<F> = F extends keyof NodeSizes
   ? 'resize' | 'grow'
   : F extends 'aliases' | 'sshPort' | 'rootLogin'
     ? 'record'
-    : F extends 'interface' | 'internet' | 'defaultRoute'
+    : F extends 'interface' | 'defaultRoute'
       ? 'restart'
       : never;
 

@@ -1,4 +1,5 @@
 // Writes the saved manifest, from which an interrupted operation can be resumed.
+import { hasInternet, writeAccess } from '../spec/nics.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
@@ -68,11 +69,12 @@ type Vars = Partial<Record<VariableName, unknown>>;
 function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
   const { spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage, bootTimeoutSeconds } = node;
   // hostLine writes the address, and admin_ip selects the control node.
-  const derived: Record<Exclude<DerivedField, 'address' | 'control'>, Vars> = {
+  const derived: Record<Exclude<DerivedField, 'address' | 'control' | 'destinations'>, Vars> = {
     name: { nodename: spec.name },
     image: ownImage ? writeImage(spec.image, imageUrls) : {},
     userDataSha256: userDataFile === null ? {} : { vm_user_data: userDataFile },
     nics: spec.nics === undefined ? {} : { vm_nics: spec.nics.map(writeNic) },
+    internet: hasInternet(spec) ? {} : { vm_internet: writeAccess(spec) },
     domain: spec.domain === undefined ? {} : { vm_domain: spec.domain },
   };
   const direct = specVariables

@@ -16,6 +16,7 @@ import {
   resolveHosts,
 } from './hosts.ts';
 import { checkOverrideUsed, overrideImage } from './image-override.ts';
+import { checkClosedProxies, resolveInternet } from './internet.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -23,7 +24,6 @@ import { resolveEnvironment, resolveSteps, resolveSettings } from './provisionin
 import { ignoredValue, standsInForServers } from './real-inventory.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import { checkNics } from './validate-nics.ts';
-import { checkClosedProxies } from './validate-proxy.ts';
 import {
   ordinaryUids,
   cpuRange,
@@ -59,7 +59,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
     node: overrideImage(resolveNode(host, report), host, imageOverride),
   }));
   for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
-  for (const error of checkClosedProxies(resolved)) report(error);
+  for (const error of checkClosedProxies(resolved, notify)) report(error);
   const adminAddress = resolveAdminAddress(manifest, managed, skipped, (error) => {
     // Other projects have an admin_ip too, for example in firewall rules.
     const isForeign = globalAssignment(manifest, 'admin_ip')?.isVarsFile === true && standsInForServers(manifest);
@@ -128,6 +128,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       name: named.name,
       address,
       ...fields,
+      ...resolveInternet(named.name, vars, report),
       shares: shares.map(({ inputs: _inputs, ...share }) => share),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),

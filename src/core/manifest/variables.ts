@@ -1,4 +1,5 @@
 // The table of manifest variables. Parsing, defaults, planning, help and the JSON Schema are all derived from it.
+import { packageHosts } from '../network/package-hosts.ts';
 import { nicsLimit } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import { bytesPerUnit } from '../spec/units.ts';
@@ -23,6 +24,7 @@ import {
   sharesLimit,
   writeDisk,
 } from './device-readers.ts';
+import { internetExample, readInternet } from './internet-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
@@ -411,14 +413,23 @@ export const variables = {
     default: false,
     change: 'none',
   }),
-  vm_internet: variable(boolean, {
-    help: 'With false, the node reaches only its peers: no internet, no host and no outside DNS.',
-    example: 'false',
-    default: true,
-    change: 'restart',
-    field: 'internet',
-    omitDefault: true,
-  }),
+  vm_internet: variable(
+    valueType(readInternet, (s) => s.boolean.or(s.oneOrMany(s.text))),
+    {
+      help: 'With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else.',
+      details: [
+        "A name, a pattern such as '*.example.org' or a URL allows TCP ports 80 and 443. An IPv4 address or network allows all ports.",
+        'An entry that ends in :PORT allows only that port. A list implies vm_default_route: inventory.',
+        'The entry packages stands for the following download hosts. This list is untested against the real hosts.',
+        ...packageHosts.map(({ name, hosts }) => `${name}: ${hosts.join(', ')}`),
+      ],
+      example: internetExample,
+      default: true,
+      change: 'restart',
+      changeHelp:
+        'up applies an edit of a list; reload NODE applies any other change with a restart, and keeps all disks',
+    },
+  ),
   vm_default_route: variable(choice(['management', 'inventory']), {
     help: "The NIC that has the default route, by which Ansible and cluster software choose a node's address.",
     example: 'inventory',

@@ -8,3 +8,6 @@ export const gatewayAddress = '10.0.2.4';
 
 /** Precedes `GATEWAY:ADDRESS` in the chassis asset tag, from which qemu/guest/boot-route.sh reads the default route. */
 export const routeTag = 'paddock-route:';
+
+/** The chassis version of a VM with a `vm_internet` list, whose guest sends its DNS queries through the gateway. */
+export const filterTag = 'paddock-filter';

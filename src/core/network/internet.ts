@@ -1,7 +1,7 @@
-// Warnings about outbound traffic. A closed node has `vm_internet: false`, and reaches neither the host nor the outside.
+// Warnings about outbound traffic. A closed node has `vm_internet: false` or a list, and reaches nothing else outside.
 import type { NodeName } from '../base/primitives.ts';
 import type { Plan } from '../plan/model.ts';
-import { hasInternet } from '../spec/nics.ts';
+import { compareAccess, hasInternet } from '../spec/nics.ts';
 import { hasWritableShare } from '../spec/share-access.ts';
 import type { NodeSpec, PortForward } from '../spec/spec.ts';
 import type { LabState } from '../state/model.ts';
@@ -24,7 +24,9 @@ export function closedNodeWarnings(state: LabState | null, { selected, plan }: S
   const closed = nodes.filter(({ spec }) => !hasInternet(spec) && selected.some(({ name }) => name === spec.name));
   if (closed.length === 0) return [];
   const names = (some: readonly ConnectedNode[]): readonly NodeName[] => some.map(({ spec }) => spec.name);
-  const open = nodes.filter(({ spec }) => hasInternet(spec));
+  const open = nodes.filter(
+    ({ spec }) => spec.destinations?.length !== 0 && closed.some((node) => compareAccess(spec, node.spec) > 0),
+  );
   const writers = closed.filter(({ spec }) => hasWritableShare(spec));
   const withUdp = closed.filter(({ ports }) => ports.some(({ protocol }) => protocol === 'udp'));
   const warnings: Warning[] = [];

@@ -45,6 +45,7 @@ export const actionSchema = z.lazy(() =>
     action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares, savedTag: nonNegativeInt.exactOptional() }),
     // Replaces the added NICs and the interface names of a stopped VM.
     action('set_nics', { ...onNode, ...nicLayoutShape }),
+    action('set_destinations', { ...onNode, destinations: z.array(text) }),
     // `disks` is the complete list for a stopped VM. A disk that it leaves out is retained. No file changes.
     action('set_disks', {
       ...onNode,

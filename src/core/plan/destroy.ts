@@ -124,6 +124,7 @@ export function deletedPaths(state: LabState, action: Action): readonly string[]
     labPaths.serialLog(folder),
     labPaths.qemuLog(folder),
     labPaths.provisionLog(folder),
+    labPaths.networkLog(folder),
     labDirectories.bases,
   ];
   const paths: { readonly [K in Action['kind']]?: readonly string[] } = {

@@ -9,7 +9,7 @@ import {
   variableNames,
   writeValue,
 } from '../manifest/variables.ts';
-import { describeNic, type NicSpec } from '../spec/nics.ts';
+import { compareAccess, describeNic, type NicSpec, writeAccess } from '../spec/nics.ts';
 import { isRawDisk, sharedRawDiskOrder } from '../spec/disks.ts';
 import {
   canonicalJson,
@@ -105,11 +105,15 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
   const value = (kind: ValueKind, name: string, before: unknown, after: unknown) =>
     [name, compareValue(kind, name, before, after)] as const;
   // Nodes are matched by name, so the name cannot differ.
-  const derived: Record<Exclude<DerivedField | keyof ComparedNode, 'name' | 'spec'>, ReturnType<typeof value>> = {
+  const derived: Record<
+    Exclude<DerivedField | keyof ComparedNode, 'name' | 'spec' | 'destinations'>,
+    ReturnType<typeof value>
+  > = {
     address: value('fixed_property', 'address', a.address, b.address),
     image: value('fixed_property', 'vm_image', a.image, b.image),
     userDataSha256: value('fixed_property', 'vm_user_data', formatDigest(a), formatDigest(b)),
     nics: ['vm_nics', compareNics(a.nics ?? [], b.nics ?? [])],
+    internet: value(accessKind(a, b), 'vm_internet', writeAccess(a), writeAccess(b)),
     domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
@@ -130,12 +134,17 @@ function compareVariable(
   if (field === 'disks') return compareDisks(a, b, retainedPaths);
   if (field === 'shares') return compareShares(a.shares, b.shares);
   const [from, to] = [writeValue(variable, a[field]), writeValue(variable, b[field])];
-  if (field === 'internet') return compareValue(to === false ? 'internet_closed' : 'internet_opened', name, from, to);
   return compareValue(change === 'grow' ? sizeKind(a[field], b[field]) : variableKinds[change], name, from, to);
 }
 
 function compareValue(kind: ValueKind, path: string, from: unknown, to: unknown): readonly NodeChange[] {
   return from === to || canonicalJson(from) === canonicalJson(to) ? [] : [{ kind, path, from, to }];
+}
+
+function accessKind(from: NodeSpec, to: NodeSpec): ValueKind {
+  const order = compareAccess(to, from);
+  if (order === 0) return 'setting';
+  return order > 0 ? 'internet_opened' : 'internet_closed';
 }
 
 function sizeKind(fromBytes: number, toBytes: number): ValueKind {

@@ -104,6 +104,14 @@ const table = {
     label: 'changing the NICs',
     milestone: true,
   },
+  set_destinations: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'allowed destinations changed',
+    label: 'changing the allowed destinations',
+    milestone: true,
+  },
   set_disks: {
     resource: null,
     effect: 'change',

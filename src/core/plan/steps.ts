@@ -54,6 +54,8 @@ interface NodeObservation {
   readonly parks?: boolean;
   /** New port forwards for a running VM. Absent if unchanged. */
   readonly forwards?: readonly PortForward[];
+  /** The edited `vm_internet` list. Absent if unchanged. */
+  readonly destinations?: readonly string[] | undefined;
   /** The disks after a `reload` that adds or detaches some, and the retained disks among them. */
   readonly newDisks?: DiskLayout & { readonly retained: readonly RetainedDisk[] };
 }
@@ -89,7 +91,7 @@ export function labCleanupActions(
 }
 
 function actionsOf(grant: StepGrant, observed: NodeObservation): readonly Action[] {
-  const current = currentInstanceActions(grant, observed);
+  const current = withDestinations(currentInstanceActions(grant, observed), observed);
   const { replacement, superseded } = observed.others ?? noOtherInstances;
   const others = replacement === null ? superseded : [replacement, ...superseded];
   switch (grant.kind) {
@@ -113,6 +115,16 @@ function actionsOf(grant: StepGrant, observed: NodeObservation): readonly Action
     default:
       return unreachable(grant);
   }
+}
+
+/** A VM never starts with its previous list. */
+function withDestinations(actions: readonly Action[], { record, destinations }: NodeObservation): readonly Action[] {
+  if (destinations === undefined) return actions;
+  const start = Math.max(
+    0,
+    actions.findIndex(({ kind }) => kind === 'start_vm'),
+  );
+  return actions.toSpliced(start, 0, { kind: 'set_destinations', node: record.name, uuid: record.uuid, destinations });
 }
 
 /** Stops non-current instances first, and deletes them once the current guest is ready. */

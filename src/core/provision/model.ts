@@ -1,5 +1,6 @@
 // Provisioning steps, as the manifest defines them and as they are after their files have been read.
 import type { NodeName, Position } from '../base/primitives.ts';
+import type { InternetAccess } from '../spec/nics.ts';
 import type { Part } from './parts.ts';
 
 /** The built-in first step, which applies `GuestSettings`. The state stores this name. */
@@ -157,13 +158,11 @@ export interface Provisioning {
   readonly proxyPasswords: readonly string[];
 }
 
-export interface ProvisionedHost {
+export interface ProvisionedHost extends InternetAccess {
   readonly name: NodeName;
   /** Ansible's name for the node. */
   readonly hostKey: string;
   readonly address: string;
-  /** Present if the manifest closes the node. */
-  readonly internet?: false;
   /** The standard proxy variables. Empty without a proxy. */
   readonly proxyVariables: Variables;
 }

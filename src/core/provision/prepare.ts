@@ -2,6 +2,7 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { mapValues } from '../base/schema.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import { accessOf } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type {
   FileProblem,
@@ -55,7 +56,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
     nodes: lab.nodes.map((node) => ({
       name: node.spec.name,
       hostKey: node.hostKey,
-      ...(node.spec.internet === false && { internet: false as const }),
+      ...accessOf(node.spec),
       address: node.spec.address,
       proxyVariables: proxyVariables(lab, node, env),
     })),

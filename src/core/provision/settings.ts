@@ -1,6 +1,7 @@
 // Turns the guest settings of the nodes into the built-in first step.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
+import { gatewayAddress } from '../network/gateway.ts';
 import { withoutPrefix } from '../spec/addresses.ts';
 import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
@@ -37,6 +38,7 @@ export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: Se
       PADDOCK_NO_PROXY: proxy['no_proxy'] ?? '',
       PADDOCK_CA_CERTS: caCerts.map((path) => certificates.get(path)).join(''),
       PADDOCK_DNS: dns.join(' '),
+      ...(dns.length > 0 && node.spec.destinations && { PADDOCK_DNS_NIC: 'private' }),
       PADDOCK_TIMEZONE: timezone,
       PADDOCK_MTU: String(mtu),
     };
@@ -64,11 +66,12 @@ export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: Se
 }
 
 /** The standard variables in both cases, as a guest needs them. Empty if the node has no proxy. */
-export function proxyVariables(lab: ResolvedLab, { settings }: ResolvedNode, env: HostEnvironment): Variables {
+export function proxyVariables(lab: ResolvedLab, { settings, spec }: ResolvedNode, env: HostEnvironment): Variables {
   if (settings?.proxy === undefined) return {};
   const { proxy } = settings;
   const isInherited = proxy === 'host';
-  const urlFor = (name: string): string => guestUrl(isInherited ? hostProxy(env, name) : proxy);
+  const host = spec.destinations ? gatewayAddress : hostAlias;
+  const urlFor = (name: string): string => guestUrl(isInherited ? hostProxy(env, name) : proxy, host);
   const urls = Object.entries({ http_proxy: urlFor('http_proxy'), https_proxy: urlFor('https_proxy') });
   const set = urls.filter(([, url]) => url !== '');
   if (set.length === 0) return {};
@@ -107,8 +110,8 @@ function hostVariable(env: HostEnvironment, name: string): string {
   return (env[name] ?? '').trim() || (env[name.toUpperCase()] ?? '').trim();
 }
 
-function guestUrl(text: string): string {
+function guestUrl(text: string, host = hostAlias): string {
   if (text === '') return '';
   const url = text.includes('://') ? text : `http://${text}`;
-  return url.replace(/^(\w+:\/\/(?:.*@)?)(?:localhost|127(?:\.\d+){3}|\[::1\])(?=[:/]|$)/iu, `$1${hostAlias}`);
+  return url.replace(/^(\w+:\/\/(?:.*@)?)(?:localhost|127(?:\.\d+){3}|\[::1\]|10\.0\.2\.2)(?=[:/]|$)/iu, `$1${host}`);
 }

@@ -2,6 +2,7 @@
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
+import type { Refusal } from '../network/refusals.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
 import type { StepStatus } from '../provision/model.ts';
@@ -102,6 +103,8 @@ export interface NodeStatus {
   readonly shares: readonly ShareSpec[];
   /** Present if the node is closed, and so is its VM if it has one. */
   readonly internet?: false;
+  /** The `vm_internet` list of a closed node. */
+  readonly destinations?: readonly string[];
   readonly pid: number | null;
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
@@ -223,6 +226,8 @@ export interface CachePlan extends Pick<CacheReport, 'result' | 'template' | 're
 export interface StepsReport {
   /** The step that `--mark-done` recorded. */
   readonly markedDone?: string;
+  /** What `vm_internet` refused while the steps ran. Absent if it refused nothing. */
+  readonly refused?: readonly Refusal[];
   readonly steps: readonly {
     readonly name: string;
     /** `ran` is true if this command ran the step, or waited for it. */

@@ -284,6 +284,7 @@ const node = z.strictObject({
     .literal(false)
     .optional()
     .describe('Present if the node is closed and stays so, or will be created closed'),
+  destinations: z.array(z.string()).optional().describe('The requested vm_internet list of such a node'),
   specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
   settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),
   leaves: z.array(z.string()).describe('Changed fields that the next command leaves for a later up to apply'),

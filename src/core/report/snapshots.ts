@@ -8,7 +8,7 @@ import {
   type RestoreGrant,
 } from '../plan/authorize-snapshot.ts';
 import { diskTitle } from '../plan/describe.ts';
-import { hasInternet, type NicLayout } from '../spec/nics.ts';
+import { hasInternet, type NicLayout, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type LabState } from '../state/model.ts';
@@ -97,10 +97,13 @@ function nicLines({ record: { spec }, saved }: RestoreGrant): readonly string[] 
   const lines: string[] = [];
   const devices = ({ nics = [], interface: name = '' }: NicLayout): string => canonicalJson({ nics, name });
   if (devices(spec) !== devices(saved)) lines.push('  rewinds  vm_nics and vm_interface');
-  if (spec.defaultRoute !== saved.defaultRoute)
-    lines.push(`  rewinds  vm_default_route to ${saved.defaultRoute ?? 'management'}`);
-  if (hasInternet(spec) && !hasInternet(saved)) lines.push('  rewinds  vm_internet to false');
-  if (!hasInternet(spec) && hasInternet(saved)) lines.push('  keeps    vm_internet: false');
+  const restored = restoredNicLayout(spec, saved);
+  if (spec.defaultRoute !== restored.defaultRoute)
+    lines.push(`  rewinds  vm_default_route to ${restored.defaultRoute ?? 'management'}`);
+  const access = (layout: NicLayout): string =>
+    layout.destinations ? `[${layout.destinations.join(', ')}]` : String(hasInternet(layout));
+  if (access(restored) !== access(spec)) lines.push(`  rewinds  vm_internet to ${access(restored)}`);
+  else if (access(saved) !== access(spec)) lines.push(`  keeps    vm_internet: ${access(spec)}`);
   return lines;
 }
 

@@ -208,20 +208,24 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   // Closed nodes
   default_route_ignored:
     'A bridged lab has no gateway on its inventory network. Remove vm_default_route, or use vm_network: user with paddock network connect.',
+  destinations_refused:
+    'During this run, a node tried to reach destinations that its vm_internet list lacks. paddock logs --source network names them.',
   way_out_peer:
-    'A node with vm_internet: false can get out through a peer that has internet access. Set vm_internet: false on that peer too.',
+    'A closed node can get out through a peer that has internet access. Set the same vm_internet on that peer.',
   way_out_share:
-    'A node with vm_internet: false can change files on the host through a writable share. To prevent that, make the share read-only.',
+    'A closed node can change files on the host through a writable share. To prevent that, make the share read-only.',
   way_out_bridge:
-    "Nodes with vm_internet: false reach the host, and any network that it routes to, through the lab's bridge. To prevent that, use vm_network: user.",
+    "Closed nodes reach the host, and any network that it routes to, through the lab's bridge. To prevent that, use vm_network: user.",
   way_out_host_link:
-    'Nodes with vm_internet: false reach the host through the host link. To remove the link, run paddock network disconnect.',
+    'Closed nodes reach the host through the host link. To remove the link, run paddock network disconnect.',
+  way_out_proxy:
+    'A vm_internet list cannot see the requests that pass through a listed proxy. To filter them, set vm_proxy: none.',
   way_out_ssh:
-    'With ssh -A or -R, a node with vm_internet: false reaches your SSH agent or the outside. End the session to close that path.',
+    'With ssh -A or -R, a closed node reaches your SSH agent or the outside. End the session to close that path.',
   udp_replies_dropped:
-    'A node with vm_internet: false receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
+    'A closed node receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
   closed_node_open:
     'The state has vm_internet: false, but the running VM has internet access. To close the node, run paddock restart NODE.',
   node_opened:
-    'A closed node gets internet access, because the manifest has no vm_internet: false for it. If that is a mistake, add the variable and run paddock plan.',
+    'A closed node gets internet access, because its vm_internet in the manifest has changed. If that is a mistake, restore the variable and run paddock plan.',
 };

@@ -28,17 +28,20 @@ export const nicLayoutShape = {
   interface: text.exactOptional(),
   /** False if the management NIC reaches neither the host nor the outside. Otherwise absent. */
   internet: flag.exactOptional(),
+  /** The sorted entries of a `vm_internet` list. Such a node is closed, and the switch passes only these through the gateway. */
+  destinations: z.array(text).exactOptional(),
   /** The NIC that has the default route. Absent for `management`. */
   defaultRoute: z.enum(['management', 'inventory']).exactOptional(),
 };
 
 export type NicLayout = Infer<z.ZodObject<typeof nicLayoutShape>>;
 
-export function nicLayoutOf({ nics, interface: name, internet, defaultRoute }: NicLayout): NicLayout {
+export function nicLayoutOf({ nics, interface: name, internet, destinations, defaultRoute }: NicLayout): NicLayout {
   return {
     ...(nics && { nics }),
     ...(name !== undefined && { interface: name }),
     ...(internet === false && { internet }),
+    ...(destinations && { destinations }),
     ...(defaultRoute === 'inventory' && { defaultRoute }),
   };
 }
@@ -47,14 +50,50 @@ export function hasInternet({ internet }: Pick<NicLayout, 'internet'>): boolean 
   return internet !== false;
 }
 
-/** The layout after a return to saved data. A node that is closed now stays closed. */
+export type InternetAccess = Pick<NicLayout, 'internet' | 'destinations'>;
+
+export function accessOf({ internet, destinations }: InternetAccess): InternetAccess {
+  return { ...(internet === false && { internet }), ...(destinations && { destinations }) };
+}
+
+/** The value of `vm_internet`. */
+export function writeAccess(access: InternetAccess): boolean | readonly string[] {
+  return access.destinations ?? hasInternet(access);
+}
+
+/** Positive if `a` has the wider kind of access. The kinds are none, a list and all, and a change of kind needs a restart. */
+export function compareAccess(a: InternetAccess, b: InternetAccess): number {
+  const rank = (access: InternetAccess): number => (access.destinations ? 1 : hasInternet(access) ? 2 : 0);
+  return rank(a) - rank(b);
+}
+
+/** The entries that only the list of `from` has. Empty unless both have a list. */
+export function removedDestinations(from: InternetAccess, to: InternetAccess): readonly string[] {
+  return from.destinations?.filter((entry) => to.destinations?.includes(entry) === false) ?? [];
+}
+
+/** Removes all access to the outside, including a list. */
+export function withoutAccess<Layout extends NicLayout>({ destinations: _, ...layout }: Layout): Layout {
+  return { ...layout, internet: false } as Layout;
+}
+
+/** The layout after a return to saved data. The narrower kind of access wins, and of two lists the current one. */
 export function restoredNicLayout(current: NicLayout, saved: NicLayout): NicLayout {
-  return nicLayoutOf(hasInternet(current) ? saved : { ...saved, internet: false });
+  if (hasInternet(current) || compareAccess(current, saved) > 0) return nicLayoutOf(saved);
+  const { destinations } = current;
+  return nicLayoutOf({ ...withoutAccess(saved), ...(destinations && { destinations, defaultRoute: 'inventory' }) });
 }
 
 /** Replaces the whole layout, so a field that `layout` lacks is removed. */
 export function withNicLayout<Spec extends NicLayout>(spec: Spec, layout: NicLayout): Spec {
-  const { nics: _nics, interface: _name, internet: _internet, defaultRoute: _defaultRoute, ...rest } = spec;
+  const {
+    nics: _nics,
+    interface: _name,
+    internet: _internet,
+    destinations: _destinations,
+    defaultRoute: _defaultRoute,
+    ...rest
+  } = spec;
   return { ...rest, ...nicLayoutOf(layout) } as Spec;
 }
 

@@ -40,7 +40,7 @@ import type { VmFaultRecord } from './vm-faults.ts';
  * Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. A release takes an
  * unknown key or value for damage, so even an optional addition after a release needs a new version.
  */
-export const stateSchemaVersion = 5;
+export const stateSchemaVersion = 6;
 
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;

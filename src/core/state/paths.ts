@@ -43,6 +43,8 @@ export const labPaths = {
   serialLog: (directory: string): string => `${directory}/serial.log`,
   /** The output of provisioning steps. */
   provisionLog: (directory: string): string => `${directory}/provision.log`,
+  /** The destinations that the switch has refused. */
+  networkLog: (directory: string): string => `${directory}/network.log`,
   /** stdout and stderr of QEMU. */
   qemuLog: (directory: string): string => `${directory}/qemu.log`,
   /** Outside the node directory: a data disk can outlive its node. */

@@ -121,7 +121,7 @@ const nodeFileSchema = storedNodeSchema
     macSeed: true,
   })
   .extend({
-    format: z.literal([1, 2]),
+    format: z.literal([1, 2, 3]),
     deploymentId: uuid,
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
@@ -164,7 +164,8 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
 }
 
 /** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
-function nodeFileFormat({ origin }: NodeRecord): NodeFile['format'] {
+function nodeFileFormat({ origin, spec }: NodeRecord): NodeFile['format'] {
+  if (spec.destinations !== undefined) return 3;
   const memory = origin?.memory?.saved;
   const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];
   return newValues.every((value) => value === undefined) ? 1 : 2;
@@ -220,6 +221,8 @@ const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = {
   3: (fields) => fields,
   // Schema 5 adds the mount options of data disks.
   4: (fields) => fields,
+  // Schema 6 adds the lists of `vm_internet`.
+  5: (fields) => fields,
 };
 
 /** Applies each upgrade in turn. State with a current or unknown version is returned unchanged. */

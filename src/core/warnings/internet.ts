@@ -1,5 +1,6 @@
-// Warnings about the default route and about closed nodes, which have `vm_internet: false`.
+// Warnings about the default route and about closed nodes, which have `vm_internet: false` or a list.
 import type { CommandFormatter } from '../errors/classes.ts';
+import { adviseOnRefusals, countRefusals, type Refusal } from '../network/refusals.ts';
 import type { OnNode } from './fields.ts';
 
 interface OnNodes {
@@ -10,12 +11,14 @@ export const internetWarningTexts = {
   default_route_ignored: (f: OnNodes) =>
     `vm_default_route: inventory has no effect with vm_network: bridge. The default route of ${f.nodes.join(', ')} stays on the management NIC`,
   way_out_peer: (f: OnNodes) =>
-    `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set vm_internet: false there too`,
+    `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set the same vm_internet there`,
   way_out_share: (f: OnNodes) =>
-    `${f.nodes.join(', ')} can change files on the host through a writable share, despite vm_internet: false`,
+    `${f.nodes.join(', ')} can change files on the host through a writable share, despite vm_internet`,
   way_out_bridge: () => "closed nodes reach the host, and any network that it routes to, through the lab's bridge",
   way_out_host_link: (_: object, run: CommandFormatter) =>
     `closed nodes reach the host through the host link. To remove it, run ${run(['network', 'disconnect'])}`,
+  way_out_proxy: () =>
+    'vm_proxy is a way around vm_internet: a node that may reach its proxy reaches all that the proxy does',
   way_out_ssh: (f: { option: '-A' | '-R' }) =>
     `ssh ${f.option} lets this closed node reach ${f.option === '-A' ? 'your SSH agent' : 'the outside'} until the session ends`,
   udp_replies_dropped: (f: OnNodes) =>
@@ -23,5 +26,9 @@ export const internetWarningTexts = {
   closed_node_open: (f: OnNode, run: CommandFormatter) =>
     `the state has vm_internet: false, but this VM runs with internet access. To close it, run ${run(['restart', f.node])}`,
   node_opened: () =>
-    'the node was closed and gets internet access, because the manifest has no vm_internet: false for it',
+    'the node was closed and gets internet access, because its vm_internet in the manifest has changed',
+  destinations_refused: (f: { refused: readonly Refusal[]; hasFailed: boolean }, run: CommandFormatter) =>
+    f.hasFailed
+      ? adviseOnRefusals(f.refused, run(['up', '--no-provision']))
+      : `${countRefusals(f.refused)}. For the list, run ${run(['logs', '--source', 'network'])}`,
 };

@@ -36,7 +36,7 @@ import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 /**
  * - `set_up`: the VM runs, but its guest is not known to be ready.
- * - `forward`: only the port forwards change.
+ * - `forward`: only the port forwards or the allowed destinations change.
  * - `replace`: resumes the replacement of an interrupted recreate, or creates one.
  * - `finish`: the guest is ready, and only the leftovers of a recreate must be removed.
  */
@@ -272,6 +272,13 @@ async function decideNeed(ports: EnginePorts, node: ObservedNode, survey: Survey
   }
 }
 
+/** The manifest's list, if the instance has another list. */
+export function editedDestinations({ grant, record, desired }: GrantedNode): readonly string[] | undefined {
+  const [current, wanted] = [record?.spec.destinations, desired?.spec.destinations];
+  const isEdited = current !== undefined && current.join() !== wanted?.join();
+  return isEdited && grant.kind !== 'resize' ? wanted : undefined;
+}
+
 function needsStop(node: GrantedNode, record: NodeRecord, { evidence }: Survey): boolean {
   const hasExited = instancesOf(node).every(({ uuid }) => evidence.get(uuid)?.kind === 'not_running');
   // A VM that exited by itself still needs the stop step, which updates the state.
@@ -315,7 +322,7 @@ async function decideConvergence(
   if (record.guestSetup.state !== 'complete' || !isReady || guestGrowthActions(record).length > 0)
     return needs('set_up');
   if (others.replacement !== null || others.superseded.length > 0) return needs('finish');
-  return needs(node.changesForwards ? 'forward' : 'nothing');
+  return needs(node.changesForwards || editedDestinations(node) ? 'forward' : 'nothing');
 }
 
 /** Adds an unfinished replacement to the instances that will be removed. */

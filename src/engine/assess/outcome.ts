@@ -91,7 +91,7 @@ const reportedActions = {
 } as const satisfies Record<Need, NodeReport['action']>;
 
 function intendedAction(node: NodeNeed): NodeReport['action'] {
-  if (node.changesForwards) return 'updated';
+  if (node.changesForwards || node.need === 'forward') return 'updated';
   // A resumed recreate reports `recreated` even if it only had to remove the superseded instance.
   return node.grant.kind === 'recreate' && node.need !== 'create' ? 'recreated' : reportedActions[node.need];
 }

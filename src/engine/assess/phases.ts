@@ -21,7 +21,7 @@ import { announceFailures } from '../runtime/report.ts';
 import { type Task, tasksOf, type Phase, hasNoneStopped, stepsOf } from '../runtime/scheduler.ts';
 import { allocateAddedDisks } from './added-disks.ts';
 import type { Assessment } from './host.ts';
-import { type NodeNeed, recordWithPendingResize } from './needs.ts';
+import { editedDestinations, type NodeNeed, recordWithPendingResize } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
 import { peerKeyPhases } from './peer-keys.ts';
 
@@ -105,6 +105,7 @@ function nodeActions(
     launched: node.launched === 'own',
     guest: need === 'set_up' ? 'silent' : 'not_asked',
     others: need === 'replace' ? { ...others, replacement: others.replacement ?? newInstance ?? null } : others,
+    ...(need !== 'replace' && { destinations: editedDestinations(node) }),
     ...(node.changesForwards && { forwards: node.forwards }),
   });
 }

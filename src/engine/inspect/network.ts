@@ -1,10 +1,12 @@
 // Read-only checks of the lab's networks.
 import type { Uuid } from '../../core/base/primitives.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
+import { type Refusal, withoutSearchDomains } from '../../core/network/refusals.ts';
 import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
-import type { LabRecord, LabState } from '../../core/state/model.ts';
+import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { activeFaults, linkConditions } from '../../core/state/network-faults.ts';
+import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
@@ -72,10 +74,30 @@ export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: Lab
       vm: vmTarget(layout, record),
       conditionsOn: (network) => linkConditions(activeFaults(lab), record.name, network),
       isStarting: recordedPower(record) === 'launched',
+      ...(record.spec.destinations && {
+        filter: { destinations: record.spec.destinations, log: layout.absolute(labPaths.networkLog(record.folder)) },
+      }),
     }),
   );
   return {
     members,
     hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
   };
+}
+
+/** The refusals of these nodes since their creation, the oldest first. */
+export async function readRefusals(
+  { labSwitch, layout }: Pick<EnginePorts, 'labSwitch' | 'layout'>,
+  records: readonly NodeRecord[],
+): Promise<readonly Refusal[]> {
+  if (records.length === 0) return [];
+  const logs = await labSwitch.readRefusals(records.map(({ folder }) => layout.absolute(labPaths.networkLog(folder))));
+  const refusals = records.flatMap(({ name, spec }, index) =>
+    withoutSearchDomains(logs[index] ?? [], spec.destinations ?? []).map((each) => ({ node: name, ...each })),
+  );
+  return refusals.sort((a, b) => Date.parse(a.lastAt) - Date.parse(b.lastAt));
+}
+
+export function nodesWithList({ nodes }: LabState): readonly NodeRecord[] {
+  return Object.values(nodes).filter(({ spec, phase }) => spec.destinations !== undefined && phase !== 'destroyed');
 }

@@ -1,17 +1,9 @@
 // Checks what the steps need on the host, before anything runs. Read-only.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import type {
-  ProvisionedHost,
-  Provisioning,
-  SecretSource,
-  StepEnvironment,
-  Variables,
-} from '../../core/provision/model.ts';
+import type { Provisioning, SecretSource, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { runsOnControl, sentTree } from '../../core/provision/trees.ts';
-import { hasInternet } from '../../core/spec/nics.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
-import type { LabState } from '../../core/state/model.ts';
 import type { Secret, StepHost } from '../../ports/provision.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -56,20 +48,6 @@ export async function checkSteps(
   const fits = project === null ? ok(undefined) : await stepHost.checkSize(project);
   if (!fits.ok) failures.push(...fits.failures);
   return failures.length > 0 ? fail(...failures) : ok(secrets);
-}
-
-/** The user's code must not run with internet access that the manifest denies. */
-export function requireClosed(
-  state: LabState,
-  nodes: readonly Pick<ProvisionedHost, 'name' | 'internet'>[],
-): Result<void> {
-  const open = nodes
-    .filter((node) => !hasInternet(node) && hasInternet(state.nodes[node.name]?.spec ?? {}))
-    .map(({ name }) => name);
-  if (open.length === 0) return ok(undefined);
-  const changes = [{ kind: 'internet_closed', path: 'vm_internet', from: true, to: false }] as const;
-  const causes = open.map((name) => ({ name, action: 'reload', changes, isBlocked: false }) as const);
-  return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
 }
 
 /** Reads each source once, however many steps and nodes name it. */

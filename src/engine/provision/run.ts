@@ -3,6 +3,7 @@
 import pLimit from 'p-limit';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Refusal } from '../../core/network/refusals.ts';
 import { recordManifestChanges } from '../../core/provision/manifest-changes.ts';
 import {
   beginJob,
@@ -45,6 +46,9 @@ export interface StepRunResult {
   readonly state: LabState;
   readonly tally: Tally;
   readonly failures: readonly Failure[];
+  /** When the last attempts began. */
+  readonly lastRoundAt?: string | undefined;
+  readonly refused?: readonly Refusal[];
 }
 
 type Round =
@@ -58,6 +62,7 @@ type Round =
 export async function runSteps(ports: EnginePorts, initial: LabState, run: StepRun): Promise<StepRunResult> {
   const tally = new Tally();
   let state = initial;
+  let lastRoundAt: string | undefined;
   let outcomes: readonly JobOutcome[] = [];
   const booted = new Map<Uuid, GuestInfo>();
   let round = planRound(ports, state, { run, tally, outcomes, booted });
@@ -75,7 +80,7 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     ({ state, round } = advanced.value);
     outcomes = [];
     if (round.kind === 'cloud_init') continue;
-    if (round.kind === 'stop') return { state, tally, failures: round.failures };
+    if (round.kind === 'stop') return { state, tally, failures: round.failures, lastRoundAt };
     if (round.kind === 'pause') {
       await run.between?.pause(round.step, state);
       continue;
@@ -86,6 +91,7 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
       continue;
     }
     if (round.jobs.some((job) => isRetry(job, tally))) await ports.clock.sleep(retryDelayMs, run.signal);
+    lastRoundAt = ports.clock.now();
     const context = { ports, run, state, payloads: new Map() };
     const limit = pLimit(run.parallel ?? parallelJobs(ports, round.jobs));
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));

@@ -1,4 +1,4 @@
-// Changes the shares, the NICs, the data disks or the SSH port of a stopped instance, in its node.json and in the state.
+// Changes the shares, the NICs, the data disks, the allowed destinations or the SSH port of an instance, in its node.json and in the state.
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withDevicesDue } from '../../core/guest/pending.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
@@ -8,6 +8,7 @@ import { commitDevices, updateInstance, withNics, withShares } from '../../core/
 import type { Running } from '../../core/state/permits.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { switchConfig } from '../inspect/network.ts';
 import { listLabVms } from '../inspect/orphans.ts';
 import { type Effect, getLab, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
@@ -20,6 +21,22 @@ const setShares: Effect<'set_shares'> = (context, permit) =>
 /** Replaces the NICs of a stopped VM. The next guest setup configures them. */
 const setNics: Effect<'set_nics'> = (context, permit) =>
   changeDevices(context, permit, (record) => withNics(record, permit));
+
+/** The commit comes first, because the steps of other nodes also configure the switch from the state. */
+const setDestinations: Effect<'set_destinations'> = async (context, permit, recordUpdate) => {
+  const { ports, session } = context;
+  const edit = (record: NodeRecord): NodeRecord =>
+    withNics(record, { ...record.spec, destinations: permit.destinations });
+  const written = await rewriteNodeFile(context, permit, edit(getNodeRecord(context)));
+  if (!written.ok) return written;
+  const committed = await recordUpdate({
+    change: (state) => commitDevices(state, permit, edit, ports.identifiers.sha256),
+  });
+  if (!committed.ok) return committed;
+  const config = switchConfig(ports, session.state);
+  const applied = await ports.labSwitch.connect(permit, config, { starting: permit.uuid, isNew: false });
+  return applied.ok ? ok({}) : applied;
+};
 
 /** Attaches and detaches the data disks of a stopped VM. Later steps create the files of new disks. */
 const setDisks: Effect<'set_disks'> = async (context, permit) => {
@@ -78,7 +95,7 @@ export async function moveBusySshPort(
 /** Call this before the commit, so that repeating an interrupted step also repeats the write. */
 function rewriteNodeFile(
   context: NodeContext,
-  permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics' | 'set_disks'>>,
+  permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics' | 'set_destinations' | 'set_disks'>>,
   record: NodeRecord,
 ): Promise<Result<void>> {
   const { layout, nodeFiles } = context.ports;
@@ -104,4 +121,9 @@ export async function replaceRemovedMachineType(
   return recordUpdate({ change: updateInstance(permit, (record) => ({ ...record, machine: { ...machine, type } })) });
 }
 
-export const deviceEffects = { set_shares: setShares, set_nics: setNics, set_disks: setDisks };
+export const deviceEffects = {
+  set_shares: setShares,
+  set_nics: setNics,
+  set_destinations: setDestinations,
+  set_disks: setDisks,
+};

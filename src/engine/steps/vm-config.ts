@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
 import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { hasRawDisk } from '../../core/spec/disks.ts';
+import { compareAccess, withoutAccess } from '../../core/spec/nics.ts';
 import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
 import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -31,12 +32,11 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
   const firmware = await selectFirmware(context.ports, record, features);
   if (!firmware.ok) return firmware;
   // A state that was restored from an older copy must not reopen a node that was closed since.
-  const wasClosed = (await readNodeFile(context.ports, record))?.spec.internet === false;
+  const wasClosed = compareAccess(spec, (await readNodeFile(context.ports, record))?.spec ?? {}) > 0;
 
   return ok({
-    ...spec,
+    ...(wasClosed ? withoutAccess(spec) : spec),
     ...hypervisor.hotplugLimits({ ...spec, ...hostSize, arch: machine.arch, features }),
-    ...(wasClosed && { internet: false }),
     name: record.name,
     uuid: record.uuid,
     // The machine type stays pinned, but the accelerator is the one that works on this host now.

@@ -161,7 +161,8 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
       await handle.close();
     }
   }
-  const record: TemplateRecord = { schema: 3, ...contents, files };
+  const hasList = contents.frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined);
+  const record: TemplateRecord = { schema: hasList ? 4 : 3, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
 }

@@ -34,7 +34,10 @@ const disposableNames = [
   labPaths.serialLog(''),
   labPaths.qemuLog(''),
   labPaths.provisionLog(''),
-  ...[labPaths.nodeRecord(''), labPaths.seed(''), labPaths.firmwareVars('')].map((path) => `${path}${temporarySuffix}`),
+  labPaths.networkLog(''),
+  ...[labPaths.nodeRecord(''), labPaths.seed(''), labPaths.firmwareVars(''), labPaths.networkLog('')].map(
+    (path) => `${path}${temporarySuffix}`,
+  ),
 ].map((path) => basename(path));
 
 export function createNodeFiles({

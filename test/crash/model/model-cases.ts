@@ -217,6 +217,11 @@ export const modelCases: readonly ModelCase[] = [
     run: (ports) => converge(ports, upRequest(sharing, { command: 'reload', shares: true })),
   },
   {
+    name: 'up with other destinations',
+    before: (it) => bringUp(it, withVariable('vm_internet: [a.test]')),
+    run: (ports) => converge(ports, upRequest(withVariable('vm_internet: [b.test]'))),
+  },
+  {
     name: 'reload with a new NIC',
     before: (it) => bringUp(it, oneNode),
     run: (ports) => converge(ports, upRequest(withVariable('vm_nics: [dmz]'), { command: 'reload' })),

@@ -34,7 +34,7 @@ const targetNames = {
   share: ['cachedShare'],
   remote: ['remoteStatus'],
   network: ['network', 'jumboNetwork', 'addedNetwork', 'hostLink'],
-  gateway: ['gateway'],
+  gateway: ['gateway', 'filter'],
   vagrant: ['upAgainstVagrant', 'restoreAgainstVagrant', 'noWaitAgainstVagrant'],
 };
 

@@ -1,6 +1,6 @@
 // The lab NICs of running VMs: the transport that they use, their carrier, and their recovery from a dead switch.
 import { ok, type Result } from '../../../core/errors/result.ts';
-import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
+import { filterTag, gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import type { MulticastGroup } from '../../../core/spec/devices.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
@@ -25,6 +25,8 @@ interface SwitchNic {
   readonly emulator: string;
   /** Absent unless the VM's default route leads to the gateway. */
   readonly gateway?: 'allowed' | 'refused';
+  /** The VM was launched with a `vm_internet` list. */
+  readonly hasList: boolean;
 }
 
 /** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
@@ -39,6 +41,7 @@ export function findSwitchNics(target: VmTarget, processes: Processes): readonly
     network,
     socket: String(JSON.parse(quoted)),
     emulator: vm.argv[0] ?? '',
+    hasList: vm.argv.some((arg) => arg.includes(`version=${filterTag}`)),
     ...(usesGateway && { gateway: isClosedVm(vm.argv) ? 'refused' : 'allowed' }),
   }));
 }

@@ -3,7 +3,7 @@ import type { Uuid } from '../../../core/base/primitives.ts';
 import { emulatedDeviceTimeoutSeconds } from '../../../core/guest/system-files.ts';
 import { findCatalogImage } from '../../../core/image/catalog.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
-import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
+import { filterTag, gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { hasInternet } from '../../../core/spec/nics.ts';
 import { managementAddress } from '../../../core/spec/spec.ts';
 import { relaySockets, rootShellSocket, type VmSockets } from '../../../core/spec/vm.ts';
@@ -297,7 +297,10 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
 function routeArgv(config: VmConfig): readonly string[] {
   const tag = (gateway: string, address: string) => ['-smbios', `type=3,asset=${routeTag}${gateway}:${address}`];
   if (config.defaultRoute === 'inventory' && config.nics[0].transport === 'switch')
-    return tag(gatewayAddress, config.address);
+    return [
+      ...tag(gatewayAddress, config.address),
+      ...(config.destinations ? ['-smbios', `type=3,version=${filterTag}`] : []),
+    ];
   return hasInternet(config) ? [] : tag('10.0.2.2', managementAddress);
 }
 

@@ -9,17 +9,23 @@ import type { NodeRecord } from '../../../core/state/model.ts';
 import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
 import type { AnsibleTargets } from '../../../ports/provision.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
+import { nodesWithList } from '../../inspect/network.ts';
 import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
-import { requireClosed } from '../../provision/preflight.ts';
 import { sshEndpoint } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { connectionFailures, findNodes, finishSkippedWork } from './access.ts';
+import { requireClosed } from './internet.ts';
 
 export interface TargetQuery {
   readonly command: string;
   /** The nodes of the manifest. */
-  readonly nodes: readonly Pick<ProvisionedHost, 'name' | 'hostKey' | 'internet'>[];
+  readonly nodes: readonly Pick<ProvisionedHost, 'name' | 'hostKey' | 'internet' | 'destinations'>[];
+}
+
+interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts'> {
+  /** The time on the lab's host. Present if a node has a `vm_internet` list. */
+  readonly filteredAt?: string;
 }
 
 /** A node that is stopped or paused stays a target, because a drill may want an unreachable server. */
@@ -27,7 +33,7 @@ export async function findTargets(
   ports: EnginePorts,
   { command, nodes }: TargetQuery,
   signal: AbortSignal,
-): Promise<Result<Pick<AnsibleTargets, 'hosts' | 'facts'>>> {
+): Promise<Result<FoundTargets>> {
   const lab = await findNodes(ports, { scope: null, command });
   if (!lab.ok) return lab;
   const { state, records } = lab.value;
@@ -36,7 +42,7 @@ export async function findTargets(
   );
   if (created.length === 0)
     return fail(failure('not_created', { nodes: nodes.map(({ name }) => name), next: [['up']] }));
-  const closed = requireClosed(state, created);
+  const closed = await requireClosed(ports, state, created, { command, signal });
   if (!closed.ok) return closed;
   const evidence = await observeNodes(ports, records);
   const running: NodeRecord[] = [];
@@ -56,7 +62,11 @@ export async function findTargets(
     };
   });
   await finishSkippedWork(ports, state, running, signal);
-  return ok({ hosts, facts: commandFacts(created, ports.identifiers.sha256) });
+  return ok({
+    hosts,
+    facts: commandFacts(created, ports.identifiers.sha256),
+    ...(nodesWithList(state).length > 0 && { filteredAt: ports.clock.now() }),
+  });
 }
 
 export async function checkLogins(

@@ -19,7 +19,7 @@ import type { OperationReport, StepsReport, NodeReport } from '../../../core/rep
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
-import { checkSteps, type DueStep, requireClosed } from '../../provision/preflight.ts';
+import { checkSteps, type DueStep } from '../../provision/preflight.ts';
 import type { StepRun, StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { requireState } from '../../runtime/mutation.ts';
@@ -27,6 +27,7 @@ import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/port
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
 import { faultFailures } from '../../../core/plan/vm-faults.ts';
+import { requireClosed, withRefusals } from './internet.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
@@ -101,9 +102,11 @@ export async function provisionSteps(
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));
   if (busy.length > 0 && !request.markDone) {
-    const closed = requireClosed(
+    const closed = await requireClosed(
+      ports,
       state.value,
       request.provisioning.nodes.filter(({ name }) => busy.includes(name)),
+      { command, signal: request.signal },
     );
     if (!closed.ok) return closed;
     const { findGuests } = await import('./access.ts');
@@ -179,6 +182,7 @@ async function runSelected(
   const secrets = await checkSteps(ports, selection.provisioning, due);
   if (!secrets.ok) return secrets;
   const { runSteps } = await import('../../provision/run.ts');
+  const startedAt = ports.clock.now();
   const result = await runSteps(ports, state, {
     ...selection,
     command,
@@ -188,7 +192,7 @@ async function runSelected(
     secrets: secrets.value,
   });
   await warnAboutLockouts(ports, changedGuests(selection, result), signal);
-  return ok(result);
+  return ok(await withRefusals(ports, result, startedAt));
 }
 
 /** The running nodes on which a step of the user has run, except those whose lock-out a failure already names. */
@@ -226,7 +230,7 @@ function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal)
 function withSteps(
   report: OperationReport,
   { provisioning, nodes, forced, addedArguments }: Selection,
-  { state, tally, failures }: StepRunResult,
+  { state, tally, failures, refused }: StepRunResult,
   { signal }: RunOptions,
 ): OperationReport {
   const steps: StepsReport['steps'][number][] = [];
@@ -253,7 +257,7 @@ function withSteps(
       ...report.failures,
       ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),
     ],
-    provisioning: { steps },
+    provisioning: { steps, ...(refused && { refused }) },
   };
 }
 

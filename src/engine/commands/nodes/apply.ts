@@ -436,7 +436,7 @@ function appliedNodeNames(state: LabState, { needs, inputs }: PreparedPlan): rea
 
 /** True if a step that changes the node's port forwards, devices or sizes did not complete. */
 function hasUnappliedChange({ operation }: LabState, { name, grant }: NodeNeed): boolean {
-  const kinds: ActionKind[] = ['forward_ports', 'set_shares', 'set_nics', 'set_disks'];
+  const kinds: ActionKind[] = ['forward_ports', 'set_shares', 'set_nics', 'set_destinations', 'set_disks'];
   // The disks grow before the stop, and the next start uses the other sizes.
   if ('resizes' in grant) kinds.push('stop_vm');
   return (operation?.steps ?? []).some(

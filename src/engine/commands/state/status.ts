@@ -20,7 +20,7 @@ import {
 } from '../../../core/recovery/evidence.ts';
 import { destructionWarnings, operationNote, recreateWarnings } from '../../../core/report/history.ts';
 import type { GuestAnswer, NodeStatus, StatusReport } from '../../../core/report/reports.ts';
-import { hasInternet } from '../../../core/spec/nics.ts';
+import { accessOf, hasInternet } from '../../../core/spec/nics.ts';
 import type { VmExit } from '../../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord, LabState } from '../../../core/state/model.ts';
 import { isAdoptable, type OrphanedNode } from '../../../core/state/orphans.ts';
@@ -233,7 +233,7 @@ async function nodeStatus(
     ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.labSettings.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
     shares: spec.shares,
-    ...(isClosed && { internet: false as const }),
+    ...(isClosed && { ...accessOf(spec), internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
     ...(failedSteps.length > 0 && { failedSteps }),

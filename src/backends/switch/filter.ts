@@ -1,0 +1,133 @@
+// Enforces the `vm_internet` list of one node on the frames that it sends to the gateway.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LRUCache } from 'lru-cache';
+import { AllowList } from '../../core/network/destinations.ts';
+import type { OutboundFilter } from '../../ports/network.ts';
+import {
+  datagramOf,
+  datagramReply,
+  isArp,
+  type Packet,
+  readPacket,
+  refusalOf,
+  resetOf,
+  withPrefix,
+} from './gateway-frames.ts';
+import { encodeAnswer, type NameTable, type NameQuery, readQuery, type Resolution } from './names.ts';
+import { RefusalLog } from './refusal-log.ts';
+
+const dnsPort = 53;
+const maxPassedServers = 4096;
+const maxWaitingFrames = 256;
+const maxRecallMs = 1000;
+
+/** Each function takes a frame with its length prefix. */
+interface FilterLink {
+  readonly reply: (frame: Buffer) => void;
+  /** Treats the frame as if the node had sent it again. */
+  readonly retry: (frame: Buffer) => void;
+}
+
+export class Filter {
+  readonly config: OutboundFilter;
+  readonly log: RefusalLog;
+  readonly #list: AllowList;
+  readonly #names: NameTable;
+  readonly #link: FilterLink;
+  /** Lets a long download outlive the name of its address. */
+  readonly #passed = new LRUCache<string, true>({ max: maxPassedServers });
+  /** The lookups of `#awaitsNames`, by port. */
+  readonly #recalls = new Map<number, Promise<unknown> | 'done'>();
+  #waitingFrames = 0;
+  #lastRefused: NameQuery | null = null;
+
+  constructor(config: OutboundFilter, names: NameTable, link: FilterLink) {
+    this.config = config;
+    this.log = new RefusalLog(config.log);
+    this.#list = new AllowList(config.destinations);
+    this.#names = names;
+    this.#link = link;
+  }
+
+  /** Answers a frame that does not pass, now or after a lookup. */
+  passes(frame: Buffer): boolean {
+    if (isArp(frame)) return true;
+    const packet = readPacket(frame);
+    if (packet === null) return false;
+    if (!packet.isPlain) this.#refuse(frame, packet);
+    else if (packet.protocol === 'udp' && packet.port === dnsPort) this.#answerQuery(frame, packet);
+    else if (this.#allows(packet)) return true;
+    else if (!this.#awaitsNames(frame, packet)) this.#refuse(frame, packet);
+    return false;
+  }
+
+  #allows({ address, protocol, port }: Packet): boolean {
+    const server = `${protocol} ${address}:${port ?? ''}`;
+    if (this.#passed.get(server)) return true;
+    if (!this.#list.allowsAddress(address, port, protocol === 'tcp' ? this.#names.of(address) : [])) return false;
+    this.#passed.set(server, true);
+    return true;
+  }
+
+  #refuse(frame: Buffer, { address, protocol, port, isPlain, isFollowUp }: Packet): void {
+    // The log has the entry that would allow the destination, and a name allows only TCP.
+    const names = protocol === 'tcp' && port !== null ? this.#names.of(address) : [];
+    const host = names.find((name) => !this.#list.allowsName(name, port ?? 0)) ?? address;
+    if (!isFollowUp) this.log.add(protocol, port === null ? host : `${host}:${port}`);
+    const answer = protocol === 'tcp' && isPlain && isFollowUp ? resetOf(frame) : refusalOf(frame, 'prohibited');
+    if (answer !== null) this.#link.reply(answer);
+  }
+
+  /** A program may have an address from an earlier switch, so the first refusal on a port looks up the listed names. */
+  #awaitsNames(frame: Buffer, { protocol, port }: Packet): boolean {
+    if (protocol !== 'tcp' || port === null) return false;
+    let recall = this.#recalls.get(port);
+    if (recall === undefined) {
+      const lookups = this.#list.literalNames(port).map((name) => this.#names.resolve(name));
+      if (lookups.length === 0) return false;
+      recall = Promise.race([Promise.all(lookups), sleep(maxRecallMs)]).then(() => this.#recalls.set(port, 'done'));
+      this.#recalls.set(port, recall);
+    }
+    if (recall === 'done' || this.#waitingFrames >= maxWaitingFrames) return false;
+    const copy = withPrefix([frame]);
+    this.#afterLookup(recall, () => {
+      this.#link.retry(copy);
+    });
+    return true;
+  }
+
+  #answerQuery(frame: Buffer, packet: Packet): void {
+    const query = readQuery(datagramOf(frame));
+    if (query === null) {
+      this.#refuse(frame, packet);
+      return;
+    }
+    const copy = Buffer.from(frame);
+    const answer = (resolution: Resolution): void => {
+      this.#link.reply(datagramReply(copy, encodeAnswer(query, resolution)));
+    };
+    // apt asks for the service record `_http._tcp.HOST` before each download.
+    const host = query.type === 'SRV' ? query.name.replace(/^(?:_[\w-]+\.)+/u, '') : query.name;
+    if (!this.#list.allowsName(host)) {
+      this.#countQuery({ ...query, name: host });
+      answer('unknown');
+    } else if (query.type !== 'A') answer([]);
+    else if (this.#waitingFrames >= maxWaitingFrames) answer('failed');
+    else this.#afterLookup(this.#names.resolve(host), answer);
+  }
+
+  /** One lookup asks for two record types. A reverse lookup or a query for the root contacts nobody. */
+  #countQuery(query: NameQuery): void {
+    const isSameLookup = this.#lastRefused?.name === query.name && this.#lastRefused.type !== query.type;
+    this.#lastRefused = isSameLookup ? null : query;
+    if (!isSameLookup && query.type !== 'PTR' && query.name !== '.') this.log.add('dns', query.name);
+  }
+
+  #afterLookup<T>(lookup: Promise<T>, proceed: (result: T) => void): void {
+    this.#waitingFrames += 1;
+    void lookup.then((result) => {
+      this.#waitingFrames -= 1;
+      proceed(result);
+    });
+  }
+}

@@ -1,0 +1,66 @@
+// Counts the refused destinations of one node. The file is a JSON list, which outlives the switch.
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import {
+  isTimeService,
+  olderDestinations,
+  type RefusedDestination,
+  timeServices,
+} from '../../core/network/refusals.ts';
+
+const maxDestinations = 1000;
+
+export class RefusalLog {
+  readonly #path: string;
+  /** The least recently refused comes first. */
+  readonly #entries = new Map<string, RefusedDestination>();
+  #isSaved = true;
+
+  constructor(path: string) {
+    this.#path = path;
+    for (const entry of readRefusalLog(path)) this.#merge(entry);
+  }
+
+  add(protocol: RefusedDestination['protocol'], destination: string): void {
+    const entry = { destination, protocol, count: 1, lastAt: new Date().toISOString() };
+    this.#merge(isTimeService(entry) ? { ...entry, protocol: 'udp', destination: timeServices } : entry);
+    for (const [key, oldest] of this.#entries) {
+      if (this.#entries.size <= maxDestinations) break;
+      this.#entries.delete(key);
+      this.#merge({ ...oldest, protocol: 'ip', destination: olderDestinations });
+    }
+    this.#isSaved = false;
+  }
+
+  save(): void {
+    if (this.#isSaved) return;
+    try {
+      writeFileSync(`${this.#path}.new`, JSON.stringify([...this.#entries.values()]), { mode: 0o600 });
+      renameSync(`${this.#path}.new`, this.#path);
+      this.#isSaved = true;
+    } catch {
+      // A full disk must not end the network. The next call tries again.
+    }
+  }
+
+  #merge(entry: RefusedDestination): void {
+    const key = `${entry.protocol} ${entry.destination}`;
+    const count = entry.count + (this.#entries.get(key)?.count ?? 0);
+    this.#entries.delete(key);
+    this.#entries.set(key, { ...entry, count });
+  }
+}
+
+/** A log that is missing or damaged is empty. */
+export function readRefusalLog(path: string): readonly RefusedDestination[] {
+  try {
+    const entries: unknown = JSON.parse(readFileSync(path, 'utf8'));
+    return Array.isArray(entries) ? entries.filter(isEntry) : [];
+  } catch {
+    return [];
+  }
+}
+
+function isEntry(value: unknown): value is RefusedDestination {
+  const { destination, protocol, count, lastAt } = (value ?? {}) as Record<string, unknown>;
+  return Number.isInteger(count) && [destination, protocol, lastAt].every((each) => typeof each === 'string');
+}

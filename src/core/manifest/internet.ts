@@ -1,0 +1,73 @@
+// Resolves `vm_internet`, and checks the settings that depend on it.
+import { failure, type Failure } from '../errors/result.ts';
+import { AllowList } from '../network/destinations.ts';
+import { gatewayAddress } from '../network/gateway.ts';
+import { withoutPrefix } from '../spec/addresses.ts';
+import { hasInternet, type NicLayout } from '../spec/nics.ts';
+import { namesOf } from '../spec/spec.ts';
+import { ipv4Octets, subnetOf } from '../spec/units.ts';
+import { internetWarningTexts } from '../warnings/internet.ts';
+import type { Notify } from './diagnostics.ts';
+import type { Host, HostVariables } from './hosts.ts';
+import type { ResolvedNode } from './model.ts';
+
+/** A list is enforced at the gateway. An empty list also holds without one. */
+export function resolveInternet(subject: string, vars: HostVariables, report: (failure: Failure) => void): NicLayout {
+  const destinations = vars.get('vm_internet')?.value ?? true;
+  if (typeof destinations === 'boolean') return destinations ? {} : { internet: false };
+  for (const [variable, needed] of [
+    ['vm_default_route', 'inventory'],
+    ['vm_network', 'user'],
+  ] as const) {
+    const given = vars.get(variable);
+    if (given?.value === undefined || given.value === needed) continue;
+    const rule = `a list in vm_internet needs the lab's gateway. Remove ${variable}, or set it to ${needed}`;
+    if (destinations.length > 0)
+      report(failure('bad_setting', { at: given.at, subject, variable, shown: given.shown, rule }));
+    return { internet: false };
+  }
+  return { internet: false, destinations, defaultRoute: 'inventory' };
+}
+
+/** Any address of the inventory network is accepted, because it may float or belong to the host. */
+export function checkClosedProxies(
+  hosts: readonly (Host & { readonly node: ResolvedNode })[],
+  notify: Notify,
+): readonly Failure[] {
+  const peers = hosts.flatMap(({ node: { spec } }) => [
+    ...namesOf(spec),
+    ...(spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),
+  ]);
+  const failures: Failure[] = [];
+  for (const { node, vars, address } of hosts) {
+    const proxy = vars.get('vm_proxy');
+    if (hasInternet(node.spec) || proxy?.value === undefined || proxy.value === '') continue;
+    const server = serverOf(proxy.value);
+    const isInLab = peers.includes(server) || (ipv4Octets(server) !== null && subnetOf(server) === subnetOf(address));
+    if (isInLab && proxy.value !== 'host') continue;
+    const { at, shown } = proxy;
+    const { destinations, name: subject } = node.spec;
+    if (destinations !== undefined) {
+      const host = /^(?:localhost|127(?:\.\d+){3}|::1|10\.0\.2\.2)$/u.test(server) ? gatewayAddress : server;
+      const port = Number(/:(\d+)\/?$/u.exec(proxy.value)?.[1] ?? (/^https/iu.test(proxy.value) ? 443 : 80));
+      // The host's proxy is unknown here. The log of refusals names it.
+      if (proxy.value === 'host' || new AllowList(destinations).allowsServer(host, port))
+        notify({ level: 'warning', reason: 'way_out_proxy', at, message: internetWarningTexts.way_out_proxy() });
+      else
+        failures.push(
+          failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy', entry: `${host}:${port}` }),
+        );
+      continue;
+    }
+    failures.push(failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy' }));
+  }
+  return failures;
+}
+
+function serverOf(url: string): string {
+  return url
+    .toLowerCase()
+    .replace(/^\w+:\/\//u, '')
+    .replace(/(?::\d+)?\/?$/u, '')
+    .replace(/^\[(.*)\]$/u, '$1');
+}

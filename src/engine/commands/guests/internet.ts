@@ -1,0 +1,62 @@
+// Applies `vm_internet` to a run of the user's code: checks it beforehand, and reports its refusals afterwards.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { refusedSince } from '../../../core/network/refusals.ts';
+import { compareAccess, type InternetAccess, removedDestinations, writeAccess } from '../../../core/spec/nics.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
+import { nodesWithList, readRefusals } from '../../inspect/network.ts';
+import type { StepRunResult } from '../../provision/run.ts';
+import type { LockRequest } from '../../runtime/lock.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+import { repairSwitch } from '../network/faults.ts';
+
+/** The user's code must not run with internet access that the manifest denies. */
+export async function requireClosed(
+  ports: EnginePorts,
+  state: LabState,
+  nodes: readonly (InternetAccess & { readonly name: NodeName })[],
+  lock: LockRequest,
+): Promise<Result<unknown>> {
+  const compared = nodes.map((wanted) => ({ name: wanted.name, wanted, actual: state.nodes[wanted.name]?.spec ?? {} }));
+  const causes = compared
+    .filter(({ actual, wanted }) => compareAccess(actual, wanted) > 0)
+    .map(({ name, actual, wanted }) => {
+      const change = {
+        kind: 'internet_closed',
+        path: 'vm_internet',
+        from: writeAccess(actual),
+        to: writeAccess(wanted),
+      } as const;
+      return { name, action: 'reload', changes: [change], isBlocked: false } as const;
+    });
+  const open = causes.map(({ name }) => name);
+  if (open.length > 0) return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
+  const wider = compared.filter(({ actual, wanted }) => removedDestinations(actual, wanted).length > 0);
+  if (wider.length > 0) return fail(failure('up_required', { nodes: wider.map(({ name }) => name) }));
+  // After an interrupted `up`, the switch can still have the previous list.
+  return nodesWithList(state).length > 0 ? repairSwitch(ports, lock) : ok(undefined);
+}
+
+/** A failed step names the refusals of its last attempt. Otherwise one warning counts those of all steps. */
+export async function withRefusals(
+  ports: EnginePorts,
+  result: StepRunResult,
+  startedAt: string,
+): Promise<StepRunResult> {
+  const refused = refusedSince(await readRefusals(ports, nodesWithList(result.state)), startedAt);
+  if (refused.length === 0) return result;
+  const failures = result.failures.map((each): Failure => {
+    const recent = refusedSince(refused, result.lastRoundAt ?? startedAt);
+    return each.reason === 'step_failed' && recent.length > 0 ? { ...each, refused: recent } : each;
+  });
+  if (!failures.some((each) => 'refused' in each)) {
+    const hasFailed = failures.length > 0;
+    ports.events.emit({
+      kind: 'warning',
+      node: null,
+      warning: warning('destinations_refused', { refused, hasFailed }),
+    });
+  }
+  return { ...result, failures, refused };
+}

@@ -1,0 +1,38 @@
+/** @module-tag root */
+import { writeFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { downloadList } from '../lab/internet.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { bootWithList, manifest } from './allowed-destinations.ts';
+
+const followRedirect = `busybox wget -q -O /tmp/cert.pem http://files.example.test/cert.pem
+SSL_CERT_FILE=/tmp/cert.pem python3 -c 'import urllib.request as r; a = r.urlopen("https://files.example.test/moved"); print(a.url, a.read())'`;
+
+const runContainer = `tar -C /usr -c bin/busybox | docker import - box >/dev/null
+docker run --rm box busybox sh -c 'busybox wget -qO- http://eu.cdn.test/file; busybox wget -q http://192.0.2.9/ 2>&1 || :'`;
+
+withRealQemu(() => {
+  describe.skipIf(debianSkipReason !== null)('a Debian guest with a list', { timeout: 90 * 60_000 }, () => {
+    test('downloads with apt, HTTPS and a container, and reaches nothing else', async () => {
+      const { lab, box, expectFiltered } = await bootWithList('debian', ['busybox-static', 'docker.io', 'docker-cli']);
+      expect(await box(followRedirect)).toBe("https://eu.cdn.test/file b'contents\\n'\n");
+      expect(await box(runContainer)).toMatch(/^contents\n.*No route to host/u);
+      expect(await box('systemctl --failed --no-legend')).toBe('');
+
+      writeFileSync(lab.manifest, manifest(`vm_internet: ${downloadList}, vm_dns: [192.0.2.9]`));
+      await lab.check('up');
+      await expectFiltered();
+
+      writeFileSync(lab.manifest, manifest('vm_internet: true'));
+      await lab.check('reload');
+      expect(await box('getent ahostsv4 open.example.test')).toContain('192.0.2.9');
+      await lab.check('snapshot save open');
+      writeFileSync(lab.manifest, manifest());
+      await lab.check('reload');
+      await expectFiltered();
+      await lab.check('snapshot restore open --yes');
+      await expectFiltered();
+    });
+  });
+});
