@@ -29,6 +29,10 @@ export async function convertedManifest(
   if (isForInventory && vagrantfile === path.value)
     return usageError('--limit and --playbook apply only to an inventory');
   if (vagrantfile === null || isForInventory) return manifestOfInventory(invocation, { from: path.value, manifest });
+  if (invocation.options['internet'] !== undefined)
+    return usageError(
+      '--internet applies only to an inventory. Pass one to --from, or set vm_internet after you convert the Vagrantfile',
+    );
   // The file must not run if its result cannot be written.
   if (pathExists(manifest)) return fail(failure('manifest_exists', { path: manifest }));
   const requested = textOption(invocation, 'provider')?.toLowerCase() ?? null;

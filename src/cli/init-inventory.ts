@@ -7,8 +7,10 @@ import { findingLines, findingsJson } from '../convert/findings.ts';
 import type { InventoryConversion } from '../convert/inventory/translate.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result } from '../core/errors/result.ts';
+import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
 import { type Invocation, usageError } from './command.ts';
+import { canAsk, internetOption, offerList, openLabWarning } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
@@ -20,11 +22,31 @@ export async function manifestOfInventory(
 ): Promise<Result<NewManifest>> {
   const misplaced = ['provider', 'env'].find((option) => typed.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
+  const convertWith = (value: string): Promise<Result<Converted>> =>
+    convert({ ...typed, options: { ...typed.options, internet: [value] } }, paths);
+  const plain = await convert(typed, paths);
+  if (!plain.ok || plain.value.internet !== null || !plain.value.isOpen) return plain;
+  if (plain.value.text === null || !canAsk(typed)) return ok({ ...plain.value, warnings: [openLabWarning(typed)] });
+  const listed = await convertWith(packagesEntry);
+  if (!listed.ok) return listed;
+  const accepted = await offerList(typed, [listed.value.internet].flat().map(String));
+  // The manifest may have been edited while the question was open.
+  return accepted.ok ? convertWith(accepted.value ? packagesEntry : 'true') : accepted;
+}
+
+type Converted = NewManifest & Pick<InventoryConversion, 'internet' | 'isOpen'>;
+
+async function convert(
+  typed: Invocation,
+  paths: Readonly<Record<'from' | 'manifest', string>>,
+): Promise<Result<Converted>> {
   const earlier = readStamp(paths.manifest);
   const options = mergeOptions(typed, paths, earlier);
   if (!options.ok) return options;
   const invocation = { ...typed, options: options.value };
   const replaces = earlier !== null && canonicalJson(earlier) !== canonicalJson(options.value);
+  const access = internetOption(invocation);
+  if (!access.ok) return access;
   const requested = textOption(invocation, 'image');
   const image = requested ?? downloadedImage;
   const [sizes, imageBytes, ports] = [
@@ -43,6 +65,7 @@ export async function manifestOfInventory(
       image,
       imageBytes: imageBytes.value,
       replaces,
+      internet: access.value ?? undefined,
       playbooks: listOption(invocation, 'playbook').map((path) => resolve(dirname(paths.manifest), path)),
       limit: listOption(invocation, 'limit').join(','),
     },
@@ -52,7 +75,9 @@ export async function manifestOfInventory(
     requested === null
       ? [`note: an inventory names no system, so the nodes use ${image}. To change that, repeat init with --image`]
       : [];
-  const described = describe(converted.value, paths.from, notes);
+  const { internet, isOpen } = converted.value;
+  if (Array.isArray(internet)) notes.push(`note: outside the lab, the nodes reach only: ${internet.join(', ')}`);
+  const described = { ...describe(converted.value, paths.from, notes), internet, isOpen };
   if (described.text !== null) return ok({ ...described, text: withStamp(described.text, options.value), replaces });
   const ignored = ['image', 'cpu', 'mem'].filter((name) => earlier === null && typed.options[name] !== undefined);
   const advice = ignored.map(
@@ -69,6 +94,8 @@ function mergeOptions(
 ): Result<ConversionOptions> {
   const playbooks = all(listOption(invocation, 'playbook').map((path) => resolvePath(invocation, path)));
   if (!playbooks.ok) return playbooks;
+  const internet = internetOption(invocation);
+  if (!internet.ok) return internet;
   const locate = (path: string): string => relative(dirname(paths.manifest), path) || '.';
   const given = {
     from: locate(paths.from),
@@ -82,6 +109,7 @@ function mergeOptions(
     cidr: textOption(invocation, 'cidr'),
     limit: listOption(invocation, 'limit'),
     playbook: playbooks.value.map(locate),
+    internet: [internet.value ?? []].flat().map(String),
   };
   const merged = { ...earlier };
   if (merged['from'] !== given.from) delete merged['limit'];
@@ -90,7 +118,7 @@ function mergeOptions(
 }
 
 function describe(
-  { exists, text, machines, steps, findings }: InventoryConversion,
+  { exists, text, machines, steps, findings, internet }: InventoryConversion,
   from: string,
   notes: readonly string[],
 ): NewManifest {
@@ -98,7 +126,7 @@ function describe(
   const complete = differences.length === 0 && !(exists && text !== '');
   const nodes = `${machines.length} ${machines.length === 1 ? 'node' : 'nodes'}`;
   const exit = complete ? 0 : exitCodes.partial;
-  const json = { from, complete, written: !exists, machines, findings: findingsJson(findings) };
+  const json = { from, complete, written: !exists, machines, internet, findings: findingsJson(findings) };
   const lines = [
     ...findingLines(findings, 'note'),
     ...differences,

@@ -25,6 +25,7 @@ export interface NewManifest {
   readonly exit: number;
   readonly json: object;
   readonly lines: readonly string[];
+  readonly warnings?: readonly string[];
   /** The commands to run after `up`. */
   readonly afterUp?: readonly NextCommand[];
 }
@@ -37,6 +38,8 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${presetNames.join(', ')}`);
   const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
+  if (invocation.options['internet'] !== undefined)
+    return usageError('--internet needs --from with an inventory. For a preset, set vm_internet in the new manifest');
   const requested = listOption(invocation, 'image').at(-1) ?? null;
   const selected = requested === null ? await defaultImage(invocation.env, invocation.readOnlyPorts) : ok(requested);
   if (!selected.ok) return selected;

@@ -2,6 +2,7 @@
 import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
+import { oneLine } from '../../core/base/text.ts';
 import { presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
@@ -69,6 +70,12 @@ export const initCommand: Command = {
       description: 'Playbook that becomes a manual step (default: site.yml, or the only playbook)',
       repeatable: true,
     },
+    {
+      flags: '--internet <list>',
+      description:
+        "What an inventory's nodes may reach: packages (with the project's download hosts), names, addresses or URLs, separated by commas; or true or false (default: ask on a terminal, otherwise true)",
+      repeatable: true,
+    },
     { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
     {
       flags: '--env <variable>',
@@ -81,7 +88,7 @@ export const initCommand: Command = {
     'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
-    'paddock init --from inventories/production --image d13',
+    'paddock init --from inventories/production --image d13 --internet packages',
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {
@@ -95,8 +102,12 @@ export const initCommand: Command = {
         ? await (await import('../init-settings.ts')).manifestOfPreset(invocation)
         : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
-    const { text, origin, exit, json, lines, afterUp = [], replaces = false } = manifest.value;
+    const { text, origin, exit, json, lines, afterUp = [], replaces = false, warnings = [] } = manifest.value;
+    const warn = (): void => {
+      for (const message of warnings) invocation.environment.streams.stderr.write(`warning: ${oneLine(message)}\n`);
+    };
     if (text === null) {
+      warn();
       const summary = `left ${file} unchanged (${origin})`;
       return {
         kind: 'result',
@@ -115,6 +126,7 @@ export const initCommand: Command = {
       invocation.newFiles()[replaces ? 'replace' : 'create'](path.value, text),
     );
     if (!written.ok) return written;
+    warn();
     const lab = written.value;
     const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));

@@ -4,6 +4,7 @@ import type { Location, ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { localNames } from './model.ts';
+import type { AnsibleTask } from './tasks.ts';
 import { YamlSource } from './yaml.ts';
 
 const taskLists = ['pre_tasks', 'roles', 'tasks', 'post_tasks', 'handlers', 'block', 'rescue', 'always'];
@@ -14,6 +15,7 @@ const commandLookup =
 const runsLocally = 'runs on this computer, with your files, network and logins. Read it before you run the playbook';
 
 export interface PlayFacts {
+  readonly tasks: AnsibleTask[];
   /** Each `remote_user`, or null for a template. */
   readonly remoteUsers: (string | null)[];
   readonly packageTasks: { readonly module: string; readonly at: Location; readonly isConditional: boolean }[];
@@ -23,11 +25,12 @@ export interface PlayFacts {
 export function checkPlays(project: ProjectFiles, lines: readonly Line[], report: Reporter): PlayFacts {
   for (const { text, at } of lines)
     if (commandLookup.test(text)) report.behavior('local_task', 'a lookup of a command', at, runsLocally);
-  const facts: PlayFacts = { remoteUsers: [], packageTasks: [] };
+  const facts: PlayFacts = { tasks: [], remoteUsers: [], packageTasks: [] };
   for (const file of new Set(lines.map(({ at }) => at.file))) {
     const found = /\.ya?ml$|\/[^./]+$/u.test(file) ? project.inspect(file) : null;
     if (found?.kind !== 'file') continue;
     const yaml = new YamlSource(found.text, file);
+    facts.tasks.push(...listTasks(yaml, yaml.root, { runsOn: 'nodes', isRole: false }));
     // A file such as RedHat.yml is included only on that system.
     checkList(
       { yaml, report, facts },
@@ -78,11 +81,7 @@ function checkList(search: Search, list: YamlNode | null | undefined, hasConditi
     const modules = [...entries.keys()].map((key) => key.replace(/^ansible\.\w+\./u, ''));
     const isInert = modules.some((name) => inertModule.test(name));
     const connection = yaml.variables(entries.get('vars')?.value)['ansible_connection'];
-    const isLocal =
-      entries.has('local_action') ||
-      (connection === 'local' && kind === 'task') ||
-      /\blocalhost\b|127\.0\.0\.1/u.test(text('delegate_to'));
-    if (isLocal && !isInert) tell(runsLocally);
+    if (isLocal(yaml, entries) && !isInert) tell(runsLocally);
     else if ([connection, text('connection')].includes('local') && !isInert)
       tell(
         'has connection: local, but Paddock runs it in the node. If it needs this computer, use delegate_to: localhost',
@@ -96,6 +95,33 @@ function checkList(search: Search, list: YamlNode | null | undefined, hasConditi
       facts.packageTasks.push({ module, at: yaml.locate(item), isConditional });
     for (const name of taskLists) checkList(search, entries.get(name)?.value, isConditional);
   }
+}
+
+function* listTasks(
+  yaml: YamlSource,
+  list: YamlNode | null | undefined,
+  outer: Pick<AnsibleTask, 'runsOn' | 'isRole'>,
+): Generator<AnsibleTask> {
+  for (const node of list?.kind === 'list' ? list.items : []) {
+    const entries = yaml.entries(node);
+    const hosts = wordsOf(entries.get('hosts')?.value);
+    const localCount = hosts.filter((host) => localNames.includes(host)).length;
+    const applied = [...entries.values()].map(({ value }) => yaml.entries(yaml.entries(value).get('apply')?.value));
+    let { runsOn } = outer;
+    if (localCount > 0) runsOn = localCount === hosts.length ? 'host' : 'both';
+    if ([entries, ...applied].some((keywords) => isLocal(yaml, keywords))) runsOn = 'host';
+    yield { yaml, node, entries, at: yaml.locate(node), isRole: outer.isRole, runsOn };
+    for (const name of taskLists)
+      yield* listTasks(yaml, entries.get(name)?.value, { runsOn, isRole: name === 'roles' });
+  }
+}
+
+function isLocal(yaml: YamlSource, entries: AnsibleTask['entries']): boolean {
+  return (
+    entries.has('local_action') ||
+    (yaml.variables(entries.get('vars')?.value)['ansible_connection'] === 'local' && !entries.has('hosts')) ||
+    wordsOf(entries.get('delegate_to')?.value).some((word) => /\blocalhost\b|127\.0\.0\.1/u.test(word))
+  );
 }
 
 function wordsOf(node: YamlNode | undefined): readonly string[] {

@@ -10,6 +10,7 @@ import { type Finding, Findings, type Reporter } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { toLabel } from '../values.ts';
 import { assignAddresses, chooseNetwork, networkOf } from './addresses.ts';
+import { chooseInternet, type Internet, internetOf, lackingInternet, reachabilityOf } from './internet.ts';
 import { layOutHosts, machineVariables, nodeMemoryBytes, type Sizing } from './layout.ts';
 import { chooseLoginUid, chooseLoginUser, loginVariables } from './logins.ts';
 import { type NamedServer, nameServers } from './names.ts';
@@ -25,6 +26,8 @@ export interface InventoryConversionRequest extends SurveyRequest, Sizing {
   readonly manifest: string;
   /** The first three octets of the subnet. Null keeps as many addresses as possible. */
   readonly network: string | null;
+  /** If absent, the result does not set `vm_internet`. */
+  readonly internet?: Internet | undefined;
   /** The manifest that the result replaces. */
   readonly replaced?: ResolvedLab | undefined;
 }
@@ -35,6 +38,10 @@ export interface InventoryConversion {
   readonly text: string;
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
   readonly steps: readonly string[];
+  /** The requested value with the project's download hosts, or null without a request. */
+  readonly internet: Internet | null;
+  /** Whether any node has full internet access. */
+  readonly isOpen: boolean;
   /** Their paths are relative to the manifest. */
   readonly findings: readonly Finding[];
 }
@@ -56,11 +63,16 @@ export function translateInventory(
   const placed = placeNodes(project, { ...request, network }, existing);
   if (!placed.ok) return placed;
   const { added, present } = placed.value;
+  const chosen = request.internet === undefined ? ok(null) : chooseInternet(project, request.internet, report);
+  if (!chosen.ok) return chosen;
+  const internet = chosen.value;
+  const access = existing === null ? [internet ?? true] : internetOf(existing);
+  const isReachable = reachabilityOf(project, [...access, internet ?? false]);
   const isInventoryFile = (file: string): boolean =>
     isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
   checkRealAddresses(
     project.lines,
-    { hosts: project.hosts, nodes: [...present, ...added], network, isInventoryFile },
+    { hosts: project.hosts, nodes: [...present, ...added], network, isInventoryFile, isReachable },
     report,
   );
   const list = (): readonly Finding[] =>
@@ -68,6 +80,7 @@ export function translateInventory(
       .list()
       .map((each) => ({ ...each, at: { ...each.at, file: posix.relative(directory, each.at.file) || '.' } }));
   const machines = added.map(({ server, node, address }) => ({ name: server.key, node, address }));
+  const summary = { machines, internet, isOpen: access.includes(true) };
   const hosts = layOutHosts(project.inventory, added);
   const steps = playbookSteps(project, directory);
   if (existing !== null) {
@@ -83,9 +96,21 @@ export function translateInventory(
           ? { ...step, name: toLabel(step.playbook) }
           : step,
       );
-    const all = { ...(lacking.length > 0 && { vars: { vm_provision: lacking } }), ...(added.length > 0 && hosts) };
+    const needed = internet === null ? null : lackingInternet(access, internet);
+    if (needed !== null && access.some((each) => each !== true))
+      report.note(
+        'manifest',
+        'vm_internet',
+        { file: manifest, line: 0 },
+        'is already set. Replace its value, also for hosts and groups',
+      );
+    const vars = {
+      ...(needed !== null && { vm_internet: needed }),
+      ...(lacking.length > 0 && { vm_provision: lacking }),
+    };
+    const all = { ...(Object.keys(vars).length > 0 && { vars }), ...(added.length > 0 && hosts) };
     const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
-    return ok({ exists: true, text, machines, steps: [], findings: list() });
+    return ok({ exists: true, text, ...summary, steps: [], findings: list() });
   }
   reportOtherFiles(project, directory, whole, report);
   checkPackageManager(project, request.image, report);
@@ -99,6 +124,7 @@ export function translateInventory(
   const user = chooseLoginUser(project.servers, project.remoteUsers, report);
   const vars = {
     ...machineVariables(request, added.length),
+    ...(internet !== null && { vm_internet: internet }),
     node_admin_username: user,
     node_admin_uid: chooseLoginUid(project.lines, user),
     ...(steps.length > 0
@@ -109,7 +135,7 @@ export function translateInventory(
   for (const message of describeManifestErrors(files, manifest, body))
     report.behavior('manifest', posix.basename(manifest), whole, message);
   const header = renderHeader(posix.relative(directory, from) || '.', list(), maxHeaderFindings);
-  return ok({ exists: false, text: header + body, machines, steps: steps.map(({ name }) => name), findings: list() });
+  return ok({ exists: false, text: header + body, ...summary, steps: steps.map(({ name }) => name), findings: list() });
 }
 
 /** The nodes of an existing manifest keep their addresses and names. */

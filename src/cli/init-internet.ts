@@ -1,0 +1,59 @@
+// `init --internet`: reads the option, and offers a list or warns if it is absent.
+import { askUser } from '../api/compose.ts';
+import type { Internet } from '../convert/inventory/internet.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
+import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
+import { formatCommand } from '../ui/errors.ts';
+import { type Invocation, usageError } from './command.ts';
+import { listOption } from './options.ts';
+
+const openWords = [...trueWords, '1', 'open', 'all', '*'];
+const closedWords = [...falseWords, '0', 'closed', 'none', '[]'];
+const risk = "the nodes can reach your real servers and services, with the project's real secrets";
+
+/** Null if the option is absent. The entries have no logins. */
+export function internetOption(invocation: Pick<Invocation, 'options'>): Result<Internet | null> {
+  const values = new Set<string | boolean>();
+  for (const text of listOption(invocation, 'internet')) {
+    const unbracketed = text.toLowerCase().replace(/^\[(.+)\]$/u, '$1');
+    for (const word of unbracketed.match(/[^\s,]+/gu) ?? ['']) {
+      if (openWords.includes(word) || closedWords.includes(word)) {
+        values.add(openWords.includes(word));
+        continue;
+      }
+      // A URL may hold a password or a token.
+      const option = /[@?]/u.test(text) ? '--internet' : `--internet ${JSON.stringify(word)}`;
+      const parsed = parseDestination(word);
+      if ('problem' in parsed) return usageError(`${option}: ${parsed.problem}`);
+      if (word !== packagesEntry && !parsed.entry.includes('.'))
+        return usageError(`${option}: expected packages, true, false or a full name such as download.example.org`);
+      values.add(parsed.entry);
+    }
+  }
+  const whole = [...values].find((value) => typeof value === 'boolean');
+  if (whole === undefined) return ok(values.size === 0 ? null : [...values].map(String));
+  return values.size === 1 ? ok(whole) : usageError(`--internet ${String(whole)} cannot be combined with other values`);
+}
+
+export function canAsk({ global, environment: { streams } }: Invocation): boolean {
+  return global.format === 'text' && streams.stdin.isTTY === true && streams.stderr.isTTY === true;
+}
+
+export async function offerList({ environment }: Invocation, list: readonly string[]): Promise<Result<boolean>> {
+  const question = `With full internet access, ${risk}.\n  vm_internet: [${list.join(', ')}]\nLimit the nodes to these download hosts?`;
+  const answer = await askUser(environment, question);
+  return answer === null ? fail(failure('declined', { command: 'init', typed: null, expected: 'y' })) : ok(answer);
+}
+
+/** The command repeats the options that select the hosts and the files, because an edited manifest does not keep them. */
+export function openLabWarning({ options, global, commandOptions }: Invocation): string {
+  const repeated = ['from', 'file', 'limit', 'playbook'].flatMap((name) =>
+    [options[name] ?? []].flat().flatMap((value) => [`--${name}`, String(value)]),
+  );
+  const command = formatCommand(['init', ...repeated, '--internet', packagesEntry], {
+    ...commandOptions,
+    lab: global.lab ?? null,
+  });
+  return `${risk}. To allow only downloads, run: ${command}`;
+}

@@ -1,0 +1,81 @@
+// Finds the literal hosts from which a project's tasks download.
+import { parseDestination } from '../../core/network/destinations.ts';
+import type { Location } from '../files.ts';
+import { guestTasks } from './local-use.ts';
+import { argumentsOf, scalarsOf, type AnsibleTask } from './tasks.ts';
+
+const packageArguments = ['name', 'pkg'];
+
+/** The arguments that hold the URL of a download. `uri` is absent, because it usually calls a service. */
+const urlArguments = Object.entries({
+  apk: ['repository'],
+  apt: ['deb'],
+  apt_key: ['url'],
+  apt_repository: ['repo'],
+  deb822_repository: ['uris', 'signed_by'],
+  dnf: packageArguments,
+  dnf5: packageArguments,
+  flatpak_remote: ['flatpakrepo_url'],
+  gem: ['repository', 'source'],
+  get_url: ['url', 'checksum'],
+  git: ['repo', 'name'],
+  helm: ['chart_ref', 'chart_repo_url'],
+  helm_repository: ['repo_url', 'url'],
+  hg: ['repo', 'name'],
+  maven_artifact: ['repository_url'],
+  npm: ['name', 'registry'],
+  package: packageArguments,
+  pip: ['name', 'requirements', 'extra_args'],
+  rpm_key: ['key'],
+  subversion: ['repo', 'name', 'repository'],
+  unarchive: ['src'],
+  yum: packageArguments,
+  yum_repository: ['baseurl', 'mirrorlist', 'metalink', 'gpgkey'],
+  zypper: packageArguments,
+  zypper_repository: ['repo'],
+});
+
+interface Download {
+  /** An entry of `vm_internet`, for a single host. */
+  readonly entry: string;
+  readonly at: Location;
+}
+
+export function findDownloads(tasks: readonly AnsibleTask[]): readonly Download[] {
+  const downloads: Download[] = [];
+  for (const task of guestTasks(tasks)) {
+    const values = argumentsOf(task, 'apt_key', ['keyserver']).map((server) =>
+      server.includes('://') ? server : `hkp://${server}`,
+    );
+    for (const [module, names] of urlArguments)
+      if (!argumentsOf(task, module, ['state']).includes('absent')) values.push(...argumentsOf(task, module, names));
+    for (const value of values.flatMap((each) => expandLoop(task, each)))
+      for (const entry of entriesIn(value)) downloads.push({ entry, at: task.at });
+  }
+  return downloads;
+}
+
+function expandLoop({ yaml, entries }: AnsibleTask, value: string): readonly string[] {
+  const loop = (entries.get('loop') ?? entries.get('with_items'))?.value;
+  const [reference, key] = /\{\{\s*item(?:\.(\w+))?\s*\}\}/u.exec(value) ?? [];
+  if (reference === undefined || loop?.kind !== 'list') return [value];
+  return loop.items
+    .flatMap((item) => scalarsOf(key === undefined ? item : yaml.entries(item).get(key)?.value))
+    .map(({ text }) => value.replace(reference, () => text));
+}
+
+function entriesIn(value: string): readonly string[] {
+  const text = value
+    .replaceAll(/\{\{\s*\w*path\s*\}\}/gu, '/')
+    .replaceAll(/\{[{%].*?[}%]\}/gsu, '$')
+    .replace(/^[\w.$-]+@([^\s:/]+):(?!\/\/)/u, 'ssh://$1/')
+    .replaceAll(/,(?=[\w+]+:\/\/)|(?<=^|\s)--proxy[ =]\S+/gu, ' ');
+  const entries: string[] = [];
+  for (const [, scheme = '', authority = ''] of text.matchAll(/\b(\w+):\/\/([^\s/?#]+)\S*/gu)) {
+    const server = authority.replace(/.*@/u, '').replace(/["',]+$/u, '');
+    if (!/^[\p{L}\d_-]+\.[\p{L}\d._-]+(?::\d+)?$/u.test(server)) continue;
+    const parsed = parseDestination(`${scheme}://${server}`);
+    if ('entry' in parsed) entries.push(parsed.entry);
+  }
+  return entries;
+}

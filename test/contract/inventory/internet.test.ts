@@ -1,0 +1,166 @@
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { runCli } from '../../../src/cli/run.ts';
+import { collector } from '../../unit/cli/collector.ts';
+import { writeProject } from '../vagrant/convert.ts';
+import { convert, translate } from './convert.ts';
+
+const internet = ['packages'];
+const download = (host) => `- get_url: url=https://${host}/file`;
+const withTasks = (tasks, files = {}) => ({
+  hosts: 'web1',
+  'site.yml': '- { hosts: all, roles: [web] }',
+  'roles/web/tasks/main.yml': tasks,
+  ...files,
+});
+
+test.each([
+  ['ansible.builtin.get_url: { url: "https://A.test/{{ v }}?from=https://b.test/" }', 'a.test'],
+  ['get_url: dest={{ d }} url=https://{{ user }}:secret@a.test:8443/x', 'a.test:8443'],
+  ['action: unarchive src=https://a.test{{ file_path }}', 'a.test'],
+  ['{ get_url: dest=/x, args: { url: "http://192.0.2.7/x" } }', '192.0.2.7:80'],
+  ["apt_repository: repo='deb [arch=amd64] https://a.test {{ release }} main'", 'a.test'],
+  ['deb822_repository: { uris: [https://a.test], signed_by: https://b.test/key }', 'a.test b.test'],
+  ['apt_key: keyserver=a.test', 'a.test:11371'],
+  ['yum_repository: { baseurl: https://a.test/$basearch, proxy: http://b.test }', 'a.test'],
+  ['dnf: name=https://a.test/a.rpm,https://b.test/b.rpm', 'a.test b.test'],
+  ['pip: { name: git+https://a.test/x@v1, extra_args: -i https://b.test --proxy http://c.test }', 'a.test b.test'],
+  ['community.general.zypper_repository: { repo: https://a.test }', 'a.test'],
+  ['git: repo=git@a.test:team/app.git', 'a.test:22'],
+  ['{ rpm_key: "key={{ item.key }}", loop: [{ key: https://a.test, hook: https://b.test }] }', 'a.test'],
+  ['apt: deb=https://deb.debian.org/a.deb', ''],
+  ['get_url: url=https://{{ region }}.a.test/', ''],
+  ['get_url: url=https://a.test.{{ domain }}/', ''],
+  ['get_url: url=http://10.0.2.2/', ''],
+  ['uri: url=https://a.test/', ''],
+  ['local_action: get_url url=https://a.test/', ''],
+  ['{ block: [get_url: url=https://a.test/], delegate_to: localhost }', ''],
+])('%s adds "%s"', (task, expected) => {
+  const { vars } = convert(withTasks(`- ${task}`), { internet });
+  expect(vars.vm_internet.join(' ')).toBe(`packages ${expected}`.trim());
+});
+
+test('roles and files that only run locally add no host', () => {
+  const files = withTasks('- { import_tasks: local.yml, delegate_to: localhost }\n- include_tasks: guest.yml', {
+    'site.yml': '- { hosts: localhost, roles: [build, web] }\n- { hosts: all, roles: [{ role: web }] }',
+    'roles/build/tasks/main.yml': download('a.test'),
+    'roles/web/tasks/local.yml': download('b.test'),
+    'roles/web/tasks/guest.yml': download('c.test'),
+  });
+  expect(convert(files, { internet }).vars.vm_internet).toEqual(['packages', 'c.test']);
+});
+
+test('no server of the inventory is listed, even without a node', () => {
+  const hosts = 'web1\nA.test ansible_host=192.0.2.7 ip=192.0.2.8\nwin ansible_host=B.test. ansible_connection=winrm';
+  const servers = ['a.TEST:8443', 'b.test', '192.0.2.7', '192.0.2.8', 'win.corp.test'];
+  const files = withTasks(servers.map(download).join('\n'), { hosts });
+  expect(convert(files, { internet, limit: 'web1' }).vars.vm_internet).toEqual(internet);
+  for (const entry of ['*.test', 'b.test:22', '192.0.2.0/24:25'])
+    expect(translate(files, { internet: [entry], limit: 'web1' }).failures).toMatchObject([
+      { reason: 'inventory_refused' },
+    ]);
+  expect(convert('deb.debian.org', { internet }).differences).toEqual(['hosts:1 deb.debian.org']);
+});
+
+test.each([
+  ['uri: url={{ hook }}', true, true],
+  ['uri: url={{ hook }}', false, false],
+  ['uri: url={{ hook }}', ['192.0.2.0/24:25'], true],
+  ['uri: url={{ hook }}\n- local_action: uri url={{ other }}', internet, false],
+  [`uri: url={{ hook }} body={{ lookup('file', 'x') }}`, internet, false],
+  ['local_action: uri url={{ hook }}', false, true],
+  ['shell: |\n    true\n    ping 192.0.2.9\n  delegate_to: localhost', internet, true],
+  [`debug: msg={{ lookup('url', hook) }}`, internet, true],
+  [`debug: msg={{ lookup('url', item) }}\n  loop: "{{ servers }}"`, internet, true],
+  ['{ script: notify.sh, delegate_to: localhost }', internet, true],
+  ['include_role: { name: notify, apply: { delegate_to: localhost } }', internet, true],
+])('%j with %j has a finding about an address: %s', (task, value, expected) => {
+  const files = withTasks(`- ${task}`, {
+    'group_vars/all.yml': 'other: x\nhook: "http://{{ servers[0] }}/"\nservers:\n- 192.0.2.7',
+    'roles/web/files/notify.sh': 'ping 192.0.2.8',
+    'roles/notify/tasks/main.yml': '- uri: url={{ hook }}',
+  });
+  expect(convert(files, { internet: value }).findings.some(({ kind }) => kind === 'real_address')).toBe(expected);
+});
+
+test('a renumbered host key matters only to local tasks', () => {
+  const differences = (task) => convert(withTasks(task, { hosts: '192.0.2.7' }), { internet }).differences;
+  expect(differences('- command: ping {{ inventory_hostname }}')).toEqual([]);
+  expect(differences('- local_action: command ping {{ inventory_hostname }}')).toContain('hosts:1 192.0.2.7');
+});
+
+/** With `answer`, a command runs on a terminal. */
+function openProject(name = 'paddock.yml') {
+  const { root, home } = writeProject(withTasks(download('a.test'), { Vagrantfile: '' }));
+  const run = async (line, answer?) => {
+    const [stdin, stdout, stderr] = [new PassThrough().end(answer), collector(), collector()];
+    for (const stream of [stdin, stderr.stream]) Object.assign(stream, { isTTY: answer !== undefined });
+    const process = { stdin, stdout: stdout.stream, stderr: stderr.stream, env: { HOME: home }, cwd: () => root };
+    const exit = await runCli(line.split(' '), { process, signal: new AbortController().signal });
+    return { exit, stdout: stdout.text(), stderr: stderr.text() };
+  };
+  const file = join(root, name);
+  return { run, file, written: () => parse(readFileSync(file, 'utf8')).all.vars.vm_internet };
+}
+
+test('a script gets an open lab and one warning, whose command writes a list that later runs keep', async () => {
+  const { run, written } = openProject('lab.yml');
+  const { exit, stderr } = await run('--lab trial init --from hosts -f lab.yml');
+  expect([exit, written()]).toEqual([0, undefined]);
+  const [, advice] = /^warning: .*run: paddock (.*)\n$/u.exec(stderr);
+  for (const line of [advice, advice, '--lab trial init --from hosts -f lab.yml --cpu 1']) {
+    expect(await run(line)).toMatchObject({ exit: 0, stderr: '' });
+    expect(written()).toEqual(['packages', 'a.test']);
+  }
+});
+
+test.each([
+  ['true', 'packages', ['packages', 'a.test']],
+  ['b.test', 'packages', ['packages', 'a.test', 'b.test']],
+  ['packages', 'false', false],
+  ['false', 'true', true],
+])('an edited manifest with %s gets the line for %s', async (first, second, expected) => {
+  const { run, file } = openProject();
+  await run(`init --from hosts --internet ${first}`);
+  appendFileSync(file, '# edited\n');
+  const { exit, stdout } = await run(`init --from hosts --internet ${second} --json`);
+  const { written, additions } = JSON.parse(stdout);
+  expect([exit, written, parse(additions).all.vars.vm_internet]).toEqual([5, false, expected]);
+});
+
+test.each([
+  ['Packages,*.b.test --internet https://me:secret@c.test/secret', ['packages', '*.b.test', 'c.test', 'a.test']],
+  ['b.test', ['b.test']],
+  ['open', true],
+  ['None', false],
+])('--internet %s', async (value, expected) => {
+  const { run, file, written } = openProject();
+  expect(await run(`init --from hosts --internet ${value}`, '')).toMatchObject({ exit: 0, stderr: '' });
+  expect(written()).toEqual(expected);
+  expect(readFileSync(file, 'utf8')).not.toContain('secret');
+});
+
+test.each([
+  ...['', 'pakages', 'true,packages', 'https://me:secret,x@a.test'].map((value) => `--from hosts --internet=${value}`),
+  '--internet packages',
+  '--from Vagrantfile --internet packages',
+])('init %s writes nothing', async (options) => {
+  const { run, file } = openProject();
+  const { stdout } = await run(`init ${options} --json`);
+  expect([JSON.parse(stdout).reason, existsSync(file)]).toEqual(['usage_error', false]);
+  expect(stdout).not.toContain('secret');
+});
+
+test.each([
+  ['\n', ['packages', 'a.test']],
+  ['n\n', true],
+])('a terminal is offered the list until it answers %j', async (answer, expected) => {
+  const { run, file, written } = openProject();
+  expect([(await run('init --from hosts', '')).exit, existsSync(file)]).toEqual([130, false]);
+  expect((await run('init --from hosts', answer)).stderr).toContain('[packages, a.test]');
+  expect(await run('init --from hosts --cpu 1', '')).toMatchObject({ exit: 0, stderr: '' });
+  expect(written()).toEqual(expected);
+});
