@@ -83,8 +83,8 @@ export async function openInternet(enterNetwork: readonly string[], directory: s
       expect(requests).toEqual([]);
       const expected = [...refusals, ...moreRefusals].sort();
       const names = ({ refused }) => refused.map(({ protocol, destination }) => `${protocol} ${destination}`).sort();
-      expect(names(result)).toEqual(expected);
-      expect(names(await lab.json('logs box --source network'))).toEqual(expect.arrayContaining(expected));
+      expect.soft(names(result)).toEqual(expected);
+      expect.soft(names(await lab.json('logs box --source network'))).toEqual(expect.arrayContaining(expected));
     },
   };
 }

@@ -30,8 +30,8 @@ withRealQemu(() => {
         input: Buffer.from(await box(indexPackage), 'base64'),
       });
       writeFileSync(join(served, 'mirrors'), 'http://ftp.university.test/noarch/\nhttp://eu.cdn.test/noarch/\n');
-      expect(await box(install)).toMatch(/Installed:\s+hello-1-1/u);
-      expect(await lab.output('logs --source network')).toContain('ftp.university.test');
+      expect.soft(await box(install)).toMatch(/Installed:\s+hello-1-1/u);
+      expect.soft(await lab.output('logs --source network')).toContain('ftp.university.test');
 
       await lab.check('restart');
       await expectFiltered();

@@ -16,9 +16,9 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('a Debian guest with a list', { timeout: 90 * 60_000 }, () => {
     test('downloads with apt, HTTPS and a container, and reaches nothing else', async () => {
       const { lab, box, expectFiltered } = await bootWithList('debian', ['busybox-static', 'docker.io', 'docker-cli']);
-      expect(await box(followRedirect)).toBe("https://eu.cdn.test/file b'contents\\n'\n");
-      expect(await box(runContainer)).toMatch(/^contents\n.*No route to host/u);
-      expect(await box('systemctl --failed --no-legend')).toBe('');
+      expect.soft(await box(followRedirect)).toBe("https://eu.cdn.test/file b'contents\\n'");
+      expect.soft(await box(runContainer)).toMatch(/^contents\n.*No route to host/u);
+      expect.soft(await box('systemctl --failed --no-legend')).toBe('');
 
       writeFileSync(lab.manifest, manifest(`vm_internet: ${downloadList}, vm_dns: [192.0.2.9]`));
       await lab.check('up');
@@ -26,7 +26,7 @@ withRealQemu(() => {
 
       writeFileSync(lab.manifest, manifest('vm_internet: true'));
       await lab.check('reload');
-      expect(await box('getent ahostsv4 open.example.test')).toContain('192.0.2.9');
+      expect.soft(await box('getent ahostsv4 open.example.test')).toContain('192.0.2.9');
       await lab.check('snapshot save open');
       writeFileSync(lab.manifest, manifest());
       await lab.check('reload');

@@ -12,6 +12,8 @@ interface NetworkLogRequest extends NodesRequest {
 export interface NetworkLog {
   readonly refused: readonly Refusal[];
   readonly text: string;
+  /** The selected nodes that have no list, so that nothing is logged for them. */
+  readonly unfiltered: readonly string[];
 }
 
 const followIntervalMs = 1000;
@@ -29,7 +31,8 @@ export async function readNetworkLog(
     const lab = await findNodes(ports, { scope: scope.value, command: 'logs' });
     if (!lab.ok) return lab;
     const refused = latest(await readRefusals(ports, lab.value.records), request.lines);
-    return ok({ refused, text: refused.map(refusalLine).join('') });
+    const unfiltered = lab.value.records.filter(({ spec }) => spec.destinations === undefined).map(({ name }) => name);
+    return ok({ refused, unfiltered, text: refused.map(refusalLine).join('') });
   });
 }
 

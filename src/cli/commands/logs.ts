@@ -89,7 +89,12 @@ async function networkLog({ node, source, lines, follow }: LogRequest, invocatio
   if (follow) return followLog(invocation, (context) => operations['follow network log'](request, context));
   const log = await operations['network log'](request, invocation);
   if (!log.ok) return log;
-  return success({ json: { source, refused: log.value.refused }, text: log.value.text.trimEnd(), verbatim: true });
+  const { text, ...json } = log.value;
+  const note =
+    json.unfiltered.length === 0
+      ? ''
+      : `note: nothing is logged without a vm_internet list: ${json.unfiltered.join(', ')}`;
+  return success({ json: { source, ...json }, text: (text + note).trimEnd(), verbatim: true });
 }
 
 async function fileLog(

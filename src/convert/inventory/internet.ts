@@ -23,7 +23,12 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
     for (const { key, at } of project.hosts.filter((host) => namesOf(host).some(covers))) {
       const problem = `--internet ${entry} would let the nodes reach ${key}, a server of the inventory. Name only other hosts, or add the entry to vm_internet yourself`;
       if (entry !== packagesEntry) return fail(failure('inventory_refused', { ...at, problem }));
-      report.behavior('real_address', key, at, 'is among the hosts of packages. List the other hosts in its place');
+      report.behavior(
+        'real_address',
+        key,
+        at,
+        'stays reachable, because packages covers its name. Replace packages with the hosts that you need; explain vm_internet lists them',
+      );
     }
   }
   if (!requested.includes(packagesEntry)) return ok(requested);

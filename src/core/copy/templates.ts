@@ -3,10 +3,11 @@ import * as z from 'zod';
 import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
 import { oneLine } from '../base/text.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import { liftsRefusal } from '../network/refusals.ts';
 import { settingsStepName } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
-import { removedDestinations } from '../spec/nics.ts';
+import { entriesOnlyIn } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
@@ -31,6 +32,8 @@ export const templateRecordSchema = z.strictObject({
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
+  /** A step may have tolerated one of these refusals, and would have another result without it. */
+  refused: z.array(z.strictObject({ node: text, destination: text })).exactOptional(),
   /** Saved before the last step. */
   checkpoint: z.literal(true).exactOptional(),
   /** How long the save took, as the estimate for the next one. */
@@ -171,14 +174,16 @@ interface Comparison {
   readonly isRelated: boolean;
 }
 
-function compareKeys({ key: stored, frozen }: TemplateRecord, wanted: WantedKey): Comparison {
+function compareKeys({ key: stored, frozen, refused = [] }: TemplateRecord, wanted: WantedKey): Comparison {
   const [before, after] = [valuesOf(stored), valuesOf(wanted)];
   const changed = [
     ...wanted.inputs.filter(({ name, value }) => before.get(name) !== value),
     ...stored.inputs.filter(({ name }) => !after.has(name)),
   ];
   for (const { spec } of frozen.nodes.map(({ applied }) => applied)) {
-    if (removedDestinations(spec, wanted.access.get(spec.name) ?? {}).length > 0)
+    const access = wanted.access.get(spec.name) ?? {};
+    const own = refused.filter(({ node }) => node === spec.name);
+    if (entriesOnlyIn(spec, access).length > 0 || liftsRefusal(entriesOnlyIn(access, spec), own))
       changed.push(...wanted.inputs.filter(({ name }) => name === `vm_internet of ${spec.name}`));
   }
   // Secrets are salted with the inputs, so steps are comparable only if those are equal.

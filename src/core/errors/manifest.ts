@@ -297,7 +297,10 @@ const manifestYamlTexts = {
     explanation: 'A mapping has the same key twice. Remove one of them.',
   },
   unknown_alias: {
-    ...positionedError((f) => `alias *${f.name} is undefined. Add the anchor &${f.name} to an earlier value`),
+    ...positionedError(
+      (f) =>
+        `alias *${f.name} is undefined. ${f.name.startsWith('.') ? `Put a pattern in quotes: '*${f.name}'` : `Add the anchor &${f.name} to an earlier value`}`,
+    ),
     explanation: 'A YAML alias has no matching anchor. Define the anchor before the alias.',
   },
   alias_cycle: {

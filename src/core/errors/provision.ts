@@ -67,7 +67,7 @@ export const provisionTexts = {
         : `vm_internet does not allow this proxy. Set vm_proxy: none, or add '${entry}' to the list, which lets the node reach all that the proxy does`,
     ),
     explanation:
-      'A node with vm_internet: false reaches only its peers. Its vm_proxy must be none, or the name or address of a peer. A node with a list can also use a listed proxy.',
+      'A closed node reaches only its peers and the destinations of its list. Its vm_proxy must be none, the name or address of a peer, or a listed destination.',
   },
   unknown_step_host: {
     ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),
@@ -126,10 +126,10 @@ export const provisionTexts = {
   up_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `${f.nodes.join(', ')} can still reach destinations that were removed from vm_internet`,
+    message: (f) => `${f.nodes.join(', ')}: the edit of vm_internet has not been applied yet`,
     next: (f) => [['up', '--no-provision', ...f.nodes]],
     explanation:
-      'Steps and Ansible commands do not run until up has applied a shorter vm_internet list. No node restarts.',
+      'Steps and Ansible commands do not run until up has applied an edited vm_internet list. No node restarts.',
     commands: ['up --no-provision <node>'],
   },
   step_blocked: {

@@ -86,6 +86,7 @@ export type NoticeReason =
   | 'ignored_key'
   | 'ignored_value'
   | 'image_too_large'
+  | 'way_out_proxy'
   | 'local_host_skipped'
   | 'look_alike_character'
   | 'misplaced_host'

@@ -6,7 +6,6 @@ import { withoutPrefix } from '../spec/addresses.ts';
 import { hasInternet, type NicLayout } from '../spec/nics.ts';
 import { namesOf } from '../spec/spec.ts';
 import { ipv4Octets, subnetOf } from '../spec/units.ts';
-import { internetWarningTexts } from '../warnings/internet.ts';
 import type { Notify } from './diagnostics.ts';
 import type { Host, HostVariables } from './hosts.ts';
 import type { ResolvedNode } from './model.ts';
@@ -28,6 +27,9 @@ export function resolveInternet(subject: string, vars: HostVariables, report: (f
   }
   return { internet: false, destinations, defaultRoute: 'inventory' };
 }
+
+const proxyWarning =
+  'vm_proxy is a way around vm_internet: a node that may reach its proxy reaches all that the proxy does';
 
 /** Any address of the inventory network is accepted, because it may float or belong to the host. */
 export function checkClosedProxies(
@@ -52,7 +54,7 @@ export function checkClosedProxies(
       const port = Number(/:(\d+)\/?$/u.exec(proxy.value)?.[1] ?? (/^https/iu.test(proxy.value) ? 443 : 80));
       // The host's proxy is unknown here. The log of refusals names it.
       if (proxy.value === 'host' || new AllowList(destinations).allowsServer(host, port))
-        notify({ level: 'warning', reason: 'way_out_proxy', at, message: internetWarningTexts.way_out_proxy() });
+        notify({ level: 'warning', reason: 'way_out_proxy', at, message: proxyWarning });
       else
         failures.push(
           failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy', entry: `${host}:${port}` }),

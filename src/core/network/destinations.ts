@@ -142,9 +142,11 @@ export class AllowList {
     return port !== null && address.range() !== 'linkLocal' && names.some((name) => this.allowsName(name, port));
   }
 
-  /** Whether a TCP connection to this name or address passes. */
-  allowsServer(host: string, port: number): boolean {
-    return ipaddr.IPv4.isValidFourPartDecimal(host) ? this.allowsAddress(host, port) : this.allowsName(host, port);
+  /** Whether a TCP connection to this name or address passes. Without a port, whether a lookup or a ping does. */
+  allowsServer(host: string, port?: number): boolean {
+    return ipaddr.IPv4.isValidFourPartDecimal(host)
+      ? this.allowsAddress(host, port ?? null)
+      : this.allowsName(host, port);
   }
 
   /** The names that the list itself spells out for this port. */

@@ -1,5 +1,5 @@
 // The destinations that `vm_internet` lists have refused, and how they are shown.
-import { AllowList, parseDestination } from './destinations.ts';
+import { AllowList } from './destinations.ts';
 
 /** Field names are public JSON keys, and are stored in a node's log. */
 export interface RefusedDestination {
@@ -54,6 +54,16 @@ export function refusedSince(refusals: readonly Refusal[], startedAt: string): r
     .toSorted((a, b) => Date.parse(b.lastAt) - Date.parse(a.lastAt));
 }
 
+/** Whether these new entries of a list may allow a destination that was refused. */
+export function liftsRefusal(added: readonly string[], refused: readonly Pick<Refusal, 'destination'>[]): boolean {
+  if (added.length === 0) return false;
+  const list = new AllowList(added);
+  return refused.some(({ destination }) => {
+    const [host = '', port] = destination.split(':');
+    return destination === olderDestinations || list.allowsServer(host, port === undefined ? undefined : Number(port));
+  });
+}
+
 export function refusalLine({ lastAt, node, protocol, destination, count }: Refusal): string {
   return `${lastAt}  ${node}  refused ${protocol} ${destination} (${count} ${count === 1 ? 'time' : 'times'})\n`;
 }
@@ -65,12 +75,10 @@ export function countRefusals(refused: readonly Refusal[]): string {
 
 const maxNamed = 10;
 
-/** `command` applies an edit of the list. */
+/** `command` applies an edit of the list. The advice proposes no destination, because any may be a real server. */
 export function adviseOnRefusals(refused: readonly Refusal[], command: string): string {
   const all = [...new Set(refused.map(({ destination }) => destination))];
   const more = all.length > maxNamed ? ` and ${all.length - maxNamed} more` : '';
   const named = `vm_internet refused ${all.slice(0, maxNamed).join(', ')}${more}`;
-  const example = all.find((destination) => 'entry' in parseDestination(destination));
-  if (example === undefined) return named;
-  return `${named}. If a destination is safe to reach, add it to that list, as in '${example}', and run ${command}`;
+  return `${named}. To allow a destination that is not one of your real servers, add NAME (for ports 80 and 443) or NAME:PORT to that list, and run ${command}`;
 }

@@ -21,6 +21,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     'Paddock cannot use a value in group_vars or host_vars. The manifest sets vm_address, so the value probably describes a real server, and the lab ignores it.',
   image_too_large:
     'The value of vm_disk is smaller than the last known size of the image, so creating the node will probably fail. Raise vm_disk.',
+  way_out_proxy:
+    'A vm_internet list cannot see the requests that pass through a listed proxy. To filter them, set vm_proxy: none.',
   local_host_skipped:
     'The host stands for the machine that runs Ansible, so it gets no VM. To confirm that, set vm_skip: true.',
   look_alike_character:

@@ -218,8 +218,6 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     "Closed nodes reach the host, and any network that it routes to, through the lab's bridge. To prevent that, use vm_network: user.",
   way_out_host_link:
     'Closed nodes reach the host through the host link. To remove the link, run paddock network disconnect.',
-  way_out_proxy:
-    'A vm_internet list cannot see the requests that pass through a listed proxy. To filter them, set vm_proxy: none.',
   way_out_ssh:
     'With ssh -A or -R, a closed node reaches your SSH agent or the outside. End the session to close that path.',
   udp_replies_dropped:

@@ -68,7 +68,7 @@ export function compareAccess(a: InternetAccess, b: InternetAccess): number {
 }
 
 /** The entries that only the list of `from` has. Empty unless both have a list. */
-export function removedDestinations(from: InternetAccess, to: InternetAccess): readonly string[] {
+export function entriesOnlyIn(from: InternetAccess, to: InternetAccess): readonly string[] {
   return from.destinations?.filter((entry) => to.destinations?.includes(entry) === false) ?? [];
 }
 

@@ -17,8 +17,6 @@ export const internetWarningTexts = {
   way_out_bridge: () => "closed nodes reach the host, and any network that it routes to, through the lab's bridge",
   way_out_host_link: (_: object, run: CommandFormatter) =>
     `closed nodes reach the host through the host link. To remove it, run ${run(['network', 'disconnect'])}`,
-  way_out_proxy: () =>
-    'vm_proxy is a way around vm_internet: a node that may reach its proxy reaches all that the proxy does',
   way_out_ssh: (f: { option: '-A' | '-R' }) =>
     `ssh ${f.option} lets this closed node reach ${f.option === '-A' ? 'your SSH agent' : 'the outside'} until the session ends`,
   udp_replies_dropped: (f: OnNodes) =>

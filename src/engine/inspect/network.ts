@@ -93,7 +93,10 @@ export async function readRefusals(
   if (records.length === 0) return [];
   const logs = await labSwitch.readRefusals(records.map(({ folder }) => layout.absolute(labPaths.networkLog(folder))));
   const refusals = records.flatMap(({ name, spec }, index) =>
-    withoutSearchDomains(logs[index] ?? [], spec.destinations ?? []).map((each) => ({ node: name, ...each })),
+    withoutSearchDomains(logs[index] ?? [], spec.destinations ?? [])
+      // During its first boot, a guest looks up its own name.
+      .filter(({ destination }) => destination !== name)
+      .map((each) => ({ node: name, ...each })),
   );
   return refusals.sort((a, b) => Date.parse(a.lastAt) - Date.parse(b.lastAt));
 }

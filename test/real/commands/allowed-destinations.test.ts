@@ -91,7 +91,11 @@ withRealQemu(() => {
   test('a failed step names its refusal, and the added entry keeps the checkpoint of a playbook', async () => {
     writeFileSync(join(lab.folder, 'slow.yml'), '- { hosts: all, gather_facts: false, tasks: [raw: echo ran >>mark] }');
     const first = { name: 'first', playbook: 'slow.yml', inputs: [] };
-    const steps = [first, { name: 'wait', run: 'sleep 15' }, { name: 'fetch', run: fetchFile('eu.cdn.test') }];
+    const steps = [
+      first,
+      { name: 'wait', run: `sleep 15; ${fetchFile('optional.test')} || true` },
+      { name: 'fetch', run: fetchFile('eu.cdn.test') },
+    ];
     edit({ internet: '[files.example.test]', steps });
     const failed = await lab.run('recreate --cache --yes');
     expect(failed.stdout + failed.stderr).toContain('vm_internet refused eu.cdn.test');
@@ -99,6 +103,8 @@ withRealQemu(() => {
     const rebuilt = await lab.json('recreate --cache --yes');
     expect(rebuilt.provisioning.steps.map(({ nodes }) => nodes[0].ran)).toEqual([false, false, true]);
     await internet.expectFiltered(lab);
+    edit({ internet: downloadList.replace('[', '[optional.test, '), steps });
+    expect((await lab.json('plan --cache')).rebuild.steps[1]).toMatchObject({ name: 'wait', cached: false });
     edit({ internet: '[eu.cdn.test]', steps });
     expect((await lab.json('plan --cache')).rebuild).toMatchObject({ result: 'miss', reason: 'nodes_changed' });
     edit({ steps });

@@ -51,8 +51,8 @@ test.each([
   expect(await access(cli)).toEqual(restored);
 });
 
-test('no step runs while a node has an entry that the manifest lacks', async () => {
-  const cli = edit(await runningLab(manifest([a, b])), [a], '[{ name: s, run: "true" }]');
+test.each([[[a]], [[a, b, 'c.test']]])('no step runs until up has applied the list %j', async (list) => {
+  const cli = edit(await runningLab(manifest([a, b])), list, '[{ name: s, run: "true" }]');
   expect((await cli.run('provision')).answer).toMatchObject({
     reason: 'up_required',
     next: ['paddock up --no-provision meta'],

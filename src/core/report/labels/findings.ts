@@ -26,7 +26,7 @@ const inventoryKinds: LabelSet<InventoryFindingKind> = {
       'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
     local_task: 'A play or a task acts on your computer instead of a node. Read it before you run the step.',
     real_address:
-      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or limit the nodes with init --internet packages. That does not limit local tasks and lookups.",
+      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or limit the nodes with init --internet packages, which does not limit local tasks and lookups.",
   },
 };
 

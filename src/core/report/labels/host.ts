@@ -1,4 +1,5 @@
 // The labels of host checks and of the lab's network.
+import type { Refusal } from '../../network/refusals.ts';
 import { toolPurposes } from '../../spec/host-tools.ts';
 import type { RuntimePolicy } from '../../spec/spec.ts';
 import type { NetworkFault } from '../../state/network-faults.ts';
@@ -125,6 +126,18 @@ const vmFaults: LabelSet<VmFault['kind']> = {
   },
 };
 
+const refusalProtocols: LabelSet<Refusal['protocol']> = {
+  title: 'protocol of a refusal',
+  shownIn: 'logs --source network',
+  labels: {
+    dns: 'The node looked up a name that its vm_internet list lacks.',
+    tcp: 'The node tried to open a TCP connection. An entry with the name or address and the port allows it.',
+    udp: 'The node sent a UDP datagram. Only an entry with the address allows it.',
+    icmp: 'The node sent a ping. Only an entry with the address and without a port allows it.',
+    ip: 'The node sent a packet of another IP protocol, which the gateway does not carry.',
+  },
+};
+
 export const hostLabels: readonly LabelSet[] = [
   checkStates,
   bootCheckStatuses,
@@ -137,4 +150,5 @@ export const hostLabels: readonly LabelSet[] = [
   hostLinks,
   faults,
   vmFaults,
+  refusalProtocols,
 ];

@@ -11,7 +11,7 @@ import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
-import type { Failure } from '../../../core/errors/result.ts';
+import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { Lockout } from '../../../core/guest/lockout.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
@@ -21,6 +21,7 @@ import { warning } from '../../../core/warnings/catalog.ts';
 import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
 import { findRefusal } from '../../inspect/lockout.ts';
+import { nodesWithList, readRefusals } from '../../inspect/network.ts';
 import { settleShares } from '../../inspect/saved-shares.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
@@ -71,6 +72,8 @@ export class TemplateSaver {
   #shareWrite: Refusal | null = null;
   /** When the steps began after the template that the nodes came from. Null if they have booted. */
   #start: Mark | null = null;
+  /** Those of the template from which the build has started. */
+  #earlierRefusals: TemplateRecord['refused'];
 
   constructor(ports: EnginePorts, build: Build) {
     this.#ports = ports;
@@ -83,6 +86,7 @@ export class TemplateSaver {
     const { key, budgetBytes } = this.#build;
     const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
     this.#cleanSteps = origin?.key.steps.length ?? -1;
+    this.#earlierRefusals = origin?.refused;
     this.#start = origin && {
       steps: origin.key.steps.length,
       atMs: clock.monotonicMs(),
@@ -239,11 +243,14 @@ export class TemplateSaver {
       this.#cleanSteps = steps;
       if (!isDescribedBy(frozen.value, key))
         return { reason: 'lab_changed', problem: 'another command has changed the lab' };
+      const refused = await this.#readRefusals();
+      if (!refused.ok) return failed(refused.failures);
       const id = templateId(key, identifiers.sha256);
       const published = await templates.publish(directory, id, {
         createdAt: clock.now(),
         key,
         frozen: frozen.value,
+        ...(refused.value.length > 0 && { refused: refused.value }),
         saveMs: Math.round(clock.monotonicMs() - startMs),
         ...(kind === 'checkpoint' && { checkpoint: true }),
       });
@@ -253,6 +260,13 @@ export class TemplateSaver {
     } finally {
       await templates.remove(directory);
     }
+  }
+
+  async #readRefusals(): Promise<Result<NonNullable<TemplateRecord['refused']>>> {
+    const state = await this.#ports.store.read();
+    if (!state.ok) return state;
+    const own = await readRefusals(this.#ports, state.value === null ? [] : nodesWithList(state.value));
+    return ok([...(this.#earlierRefusals ?? []), ...own.map(({ node, destination }) => ({ node, destination }))]);
   }
 
   /** The steps of a temporary snapshot would read as if the user's snapshots were being changed. */

@@ -2,7 +2,7 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { refusedSince } from '../../../core/network/refusals.ts';
-import { compareAccess, type InternetAccess, removedDestinations, writeAccess } from '../../../core/spec/nics.ts';
+import { compareAccess, type InternetAccess, entriesOnlyIn, writeAccess } from '../../../core/spec/nics.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { nodesWithList, readRefusals } from '../../inspect/network.ts';
@@ -11,7 +11,7 @@ import type { LockRequest } from '../../runtime/lock.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { repairSwitch } from '../network/faults.ts';
 
-/** The user's code must not run with internet access that the manifest denies. */
+/** The user's code must not run with internet access that the manifest denies, or with an outdated list. */
 export async function requireClosed(
   ports: EnginePorts,
   state: LabState,
@@ -32,8 +32,10 @@ export async function requireClosed(
     });
   const open = causes.map(({ name }) => name);
   if (open.length > 0) return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
-  const wider = compared.filter(({ actual, wanted }) => removedDestinations(actual, wanted).length > 0);
-  if (wider.length > 0) return fail(failure('up_required', { nodes: wider.map(({ name }) => name) }));
+  const edited = compared.filter(
+    ({ actual, wanted }) => entriesOnlyIn(actual, wanted).length + entriesOnlyIn(wanted, actual).length > 0,
+  );
+  if (edited.length > 0) return fail(failure('up_required', { nodes: edited.map(({ name }) => name) }));
   // After an interrupted `up`, the switch can still have the previous list.
   return nodesWithList(state).length > 0 ? repairSwitch(ports, lock) : ok(undefined);
 }

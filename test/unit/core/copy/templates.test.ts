@@ -30,7 +30,12 @@ function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env 
 }
 
 function template(id: string, key, problem: string | null = null) {
-  return { id, directory: `/${id}`, problem, record: { key, createdAt: '2026-01-01T00:00:00.000Z' } };
+  return {
+    id,
+    directory: `/${id}`,
+    problem,
+    record: { key, frozen: { nodes: [] }, createdAt: '2026-01-01T00:00:00.000Z' },
+  };
 }
 
 const choose = (stored, wanted) => chooseTemplate([template('t', stored)], wanted);
