@@ -1,10 +1,8 @@
 // Reads an Ansible project and translates its inventory. Nothing is written.
 import { availableParallelism } from 'node:os';
-import {
-  type InventoryConversion,
-  type InventoryConversionRequest,
-  translateInventory,
-} from '../convert/inventory/translate.ts';
+import { findAdditions } from '../convert/inventory/additions.ts';
+import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
+import { translateInventory } from '../convert/inventory/translate.ts';
 import { fail, failure, type Result } from '../core/errors/result.ts';
 import { inspectPath, listNames } from './adapters.ts';
 import { userHome } from './compose.ts';
@@ -25,6 +23,6 @@ export async function convertInventory(
   const machine = { cpus: availableParallelism(), memoryBytes: resources.memory().totalBytes };
   const files = { root: cwd, userHome: userHome(env), inspect: inspectPath, list: listNames };
   const lab = existing?.ok === true ? existing.value.desired : undefined;
-  if (replaces) return translateInventory(files, { ...request, machine, replaced: lab }, null);
-  return translateInventory(files, { ...request, machine }, lab ?? null);
+  if (replaces || lab === undefined) return translateInventory(files, { ...request, machine, replaced: lab });
+  return findAdditions(files, { ...request, machine }, lab);
 }

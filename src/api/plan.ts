@@ -20,8 +20,7 @@ import {
   sandboxNotices,
   type SharingNode,
 } from '../core/spec/share-semantics.ts';
-import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
-import type { MissingImage } from '../core/report/schemas.ts';
+import type { CachePlan, MissingImage, RebuildPlan } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';

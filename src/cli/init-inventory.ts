@@ -4,7 +4,7 @@ import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-
 import { convertInventory } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
-import type { InventoryConversion } from '../convert/inventory/translate.ts';
+import type { InventoryConversion } from '../convert/inventory/placement.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';

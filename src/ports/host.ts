@@ -2,7 +2,7 @@
 import type { Instant, Position, Uuid } from '../core/base/primitives.ts';
 import type { ShareListing } from '../core/copy/shares.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import type { HostFailures } from '../core/errors/host.ts';
+import type { PortUnusableFields } from '../core/errors/host.ts';
 import type { PortHolder } from '../core/errors/hints.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -234,7 +234,7 @@ export interface SshNameConflict {
 }
 
 /** Why a port cannot be bound. `no such address` means that the address is not local. */
-export type PortProblem = 'taken' | HostFailures['port_unusable']['problem'];
+export type PortProblem = 'taken' | PortUnusableFields['problem'];
 
 /** Read-only queries of the host's capacity. */
 export interface HostResources {

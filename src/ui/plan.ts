@@ -13,8 +13,14 @@ import { hasOpenSteps } from '../core/provision/status.ts';
 import { accessOf, describeNic } from '../core/spec/nics.ts';
 import type { Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
-import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
-import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
+import type {
+  CachePlan,
+  DestructionDocument,
+  MissingImage,
+  PlanDocument,
+  RebuildPlan,
+  ValidateDocument,
+} from '../core/report/schemas.ts';
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';

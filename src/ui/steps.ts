@@ -3,8 +3,8 @@ import { oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { StepStatus } from '../core/provision/model.ts';
-import type { CachePlan, RebuildPlan, StepsReport } from '../core/report/reports.ts';
-import type { PlanDocument } from '../core/report/schemas.ts';
+import type { StepsReport } from '../core/report/reports.ts';
+import type { CachePlan, PlanDocument, RebuildPlan } from '../core/report/schemas.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
 import { formatTable } from './format.ts';
 

@@ -13,7 +13,8 @@ type Renderer<Name extends WorkerOperation> = (
   view: SuggestionContext,
 ) => FinalOutcome | Promise<FinalOutcome>;
 
-const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
+/** The result of any other operation is its JSON. */
+const renderers: { readonly [Name in WorkerOperation]?: Renderer<Name> } = {
   plan: (_operation, _request, planned, view) => planOutcome(planned, { ...view, color: false }),
   status: (_operation, _request, report, view) => statusOutcome(report, view),
   up: changeOutcome,
@@ -32,21 +33,8 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'snapshot restore': changeOutcome,
   'snapshot delete': changeOutcome,
   clone: (_operation, _request, cloned, view) => cloneOutcome(null, cloned, view),
-  'snapshot list': unchanged,
-  exec: unchanged,
-  'run ansible': unchanged,
-  'node log': unchanged,
-  'network log': unchanged,
-  cp: unchanged,
-  port: unchanged,
   inventory: (_operation, _request, { hosts, ...files }) =>
     success({ json: connectionInventory(hosts, files), text: '' }),
-  'network partition': unchanged,
-  'network delay': unchanged,
-  'network heal': unchanged,
-  'fault disk': unchanged,
-  'fault pause': unchanged,
-  'fault heal': unchanged,
 };
 
 export async function callOperation<Name extends WorkerOperation>(
@@ -56,9 +44,5 @@ export async function callOperation<Name extends WorkerOperation>(
 ): Promise<FinalOutcome> {
   const result = await operations[operation](request, context);
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
-  return renderers[operation](operation, request, result.value, view);
-}
-
-function unchanged(_operation: string, _request: unknown, json: unknown): FinalOutcome {
-  return success({ json, text: '' });
+  return renderers[operation]?.(operation, request, result.value, view) ?? success({ json: result.value, text: '' });
 }

@@ -1,11 +1,11 @@
 // Connects the caller's streams to the serial console or the root shell of a node.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShellMode } from '../../ports/root-shell.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
 import { selectNode } from './nodes.ts';
-import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 const interruptedStatus = 130;
 const brokenPipeStatus = 141;
@@ -29,12 +29,10 @@ export async function attachConsole(
     const { findVm } = await import('../../engine/commands/guests/access.ts');
     const found = await findVm(ports, { node: selected.value, command: 'console' });
     if (!found.ok) return found;
-    const { target, evidence, record } = found.value;
+    const { target } = found.value;
     if (root === undefined) return attachSerial(ports, target, context.signal);
-    const faults = faultFailures(record, 'login', evidence);
-    if (faults.length > 0) return fail(...faults);
-    if (evidence.kind === 'running' && (evidence.paused || evidence.halt !== undefined))
-      return fail(failure('root_shell_unavailable', { node: target.name, problem: 'paused' }));
+    const refusals = vmRefusals(found.value, 'shell');
+    if (refusals.length > 0) return fail(...refusals);
     return openRootShell(ports, target, root, context.signal);
   });
 }

@@ -1,5 +1,5 @@
 // Runs one operation on the server, and connects it to the user's terminal and files.
-import { failureTexts } from '../../core/errors/catalog.ts';
+import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, failure, ok, type Result, type Failure } from '../../core/errors/result.ts';
 import { traits } from '../../core/traits.ts';
 import { composeDiscardGuard, composeReadOnly, composeState, withLabName } from '../compose.ts';

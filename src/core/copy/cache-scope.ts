@@ -1,6 +1,6 @@
 // Decides which nodes of a rebuild can come from a template, and which template fits a part of a lab.
 import type { NodeName } from '../base/primitives.ts';
-import { failureTexts } from '../errors/catalog.ts';
+import { failureTexts } from '../errors/reasons.ts';
 import type { Failure } from '../errors/result.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import type { DiskRef } from '../plan/actions.ts';

@@ -1,26 +1,17 @@
 // Errors in reading and writing the archive of a lab.
-import type { FailureTexts } from './classes.ts';
-
-export interface ArchiveFailures {
-  /** The bytes are not those that were exported. */
-  archive_damaged: { readonly file: string; readonly problem: string };
-  /** The file is intact, but is no archive or has unacceptable contents. */
-  archive_refused: { readonly file: string; readonly problem: string };
-  archive_newer: { readonly file: string; readonly version: number; readonly writtenBy: string };
-  lab_not_exportable: { readonly problem: string };
-}
+import { defineError } from './classes.ts';
 
 export const archiveTexts = {
-  archive_damaged: {
+  /** The bytes are not those that were exported. */
+  archive_damaged: defineError<{ file: string; problem: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.file}: the archive is damaged: ${f.problem}. Copy it again, or ask for a new export`,
     explanation: 'The archive is truncated or was changed after its export. Copy it again, or ask for a new export.',
     details: ['Every file must match its checksum in SHA256SUMS. A failed import leaves nothing behind.'],
-  },
-  archive_refused: {
+  }),
+  /** The file is intact, but is no archive or has unacceptable contents. */
+  archive_refused: defineError<{ file: string; problem: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.file}: cannot import it: ${f.problem}. Use an unchanged file from paddock export`,
     explanation: 'The file is not the archive of a lab, or contains something that paddock export never writes.',
     details: [
@@ -28,20 +19,18 @@ export const archiveTexts = {
       'Only the regular files that paddock-lab.json lists are extracted. Their sizes must match that list and fit the free space.',
       'A disk must be an intact qcow2 image without an external data file. Only a root disk may have a backing file, which must be its base image in the archive.',
     ],
-  },
-  archive_newer: {
+  }),
+  archive_newer: defineError<{ file: string; version: number; writtenBy: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.file}: has archive format ${f.version}, which this version cannot read. Install Paddock ${f.writtenBy} or newer`,
     explanation: 'A newer version of Paddock wrote the archive. Upgrade Paddock.',
-  },
-  lab_not_exportable: {
+  }),
+  lab_not_exportable: defineError<{ problem: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `the lab could not be imported from an archive: ${f.problem}. Finish its pending changes first`,
     next: () => [['plan']],
     explanation: 'The nodes do not form one valid lab, for example during a change of the subnet. Finish that change.',
     commands: ['plan'],
-  },
-} satisfies FailureTexts<ArchiveFailures>;
+  }),
+};

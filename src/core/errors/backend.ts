@@ -3,7 +3,7 @@ import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kv
 import type { UnfinishedChange } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailedCommand } from '../state/step-status.ts';
-import type { FailureTexts } from './classes.ts';
+import { defineError } from './classes.ts';
 import {
   applicableSuggestions,
   unfinishedOperationClause,
@@ -20,139 +20,88 @@ const rootShellProblems = {
   paused: 'its VM is paused or halted',
 };
 
-export interface QemuFailures {
-  /** QEMU is installed, but its BIOS firmware is not. */
-  bios_missing: { readonly problem: string };
-  accelerator_unavailable: { readonly accelerator: string; readonly detail: string; readonly kvmProblem?: KvmProblem };
-  firmware_mismatch: { readonly node: string; readonly file: string; readonly varsBytes: number };
-  qemu_exited: { readonly node: string; readonly command: FailedCommand };
-  command_failed: { readonly command: FailedCommand };
-  /** `remedy` is `force` only if the process is verified to be the VM and has not been signaled yet. */
-  stop_unconfirmed: { readonly node: string; readonly detail: string; readonly remedy: 'force' | null };
-  identity_mismatch: { readonly node: string; readonly detail: string };
-  /** The connection failed before the command was sent, so the command had no effect. */
-  vm_unreachable: { readonly node: string; readonly detail: string };
-  /**
-   * The disk file that the VM has open is no longer at its path. `remedy` is `force` for a VM that is not in the
-   * state, because SSH cannot reach it.
-   */
-  disk_deleted: {
-    readonly node: string;
-    readonly disk: string;
-    readonly file: string;
-    readonly remedy: 'poweroff' | 'force';
-  };
-  guest_still_up: { readonly node: string; readonly waitedMs: number };
-  /** A stop was requested while the VM was paused by a disk I/O error. */
-  guest_unwritten: {
-    readonly node: string;
-    readonly file: string | null;
-    readonly noSpace: boolean;
-    /** True if the guest received the shutdown request and will power off when it resumes. */
-    readonly shutdownRequested: boolean;
-  };
-  vm_halted: { readonly node: string; readonly halt: Halt };
-  vm_hangs: { readonly node: string; readonly pid: number | null; readonly silentMs: number };
-  vm_refused: { readonly node: string; readonly command: string; readonly detail: string };
-  /** The VM is paused by a disk I/O error. QEMU retries the write when the VM resumes. */
-  vm_disk_stalled: { readonly node: string; readonly file: string | null; readonly noSpace: boolean };
-  vm_paused: {
-    readonly node: string;
-    readonly unfinished: UnfinishedChange;
-    readonly registration: RegistrationStatus;
-  };
-  vm_outcome_unknown: { readonly node: string; readonly command: string; readonly detail: string };
-  switch_left: { readonly pid: number };
-  /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
-  name_server_unusable: { readonly server: string | null; readonly working: string };
-  /** `node` is the node whose forwards need the monitor. */
-  human_monitor_missing: { readonly node?: string };
-  relay_left: { readonly node: string; readonly pid: number };
-  faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
-  switch_required: { readonly command: string; readonly transport: 'multicast' | 'bridge' };
-  nothing_to_capture: object;
-  unknown_network: { readonly name: string; readonly known: readonly string[] };
-  console_busy: { readonly node: string };
-  root_shell_unavailable: { readonly node: string; readonly problem: keyof typeof rootShellProblems };
-  root_shell_lost: { readonly node: string };
-  image_unreadable: { readonly file: string; readonly problem: string };
-  disk_in_the_way: { readonly file: string; readonly problem: string };
-  qemu_too_old: { readonly emulator: string; readonly lacks: string };
-}
-
 export const qemuTexts = {
-  bios_missing: {
+  /** QEMU is installed, but its BIOS firmware is not. */
+  bios_missing: defineError<{ problem: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.problem}, so QEMU cannot boot BIOS guests. Reinstall the firmware, on Debian with: apt-get install --reinstall seabios`,
     explanation: "QEMU's BIOS firmware is missing. Reinstall the seabios package.",
-  },
-  accelerator_unavailable: {
+  }),
+  accelerator_unavailable: defineError<{ accelerator: string; detail: string; kvmProblem?: KvmProblem }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `vm_accel = ${f.accelerator}: does not work on this host (${f.detail}). ${f.kvmProblem === undefined ? 'Set' : `${kvmRemedies[f.kvmProblem]}. Otherwise, set`} vm_accel: auto to select a working accelerator`,
     explanation: 'The requested accelerator does not work on this host. Set vm_accel: auto.',
-  },
-  qemu_exited: {
+  }),
+  qemu_exited: defineError<{ node: string; command: FailedCommand }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: QEMU exited before the guest started`,
     explanation: 'QEMU exited before the guest started. Check its output in the error.',
-  },
-  command_failed: {
+  }),
+  command_failed: defineError<{ command: FailedCommand }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.command.name} failed`,
     explanation: 'An external program failed. Check its output in the error.',
-  },
-  stop_unconfirmed: {
+  }),
+  /** `remedy` is `force` only if the process is verified to be the VM and has not been signaled yet. */
+  stop_unconfirmed: defineError<{ node: string; detail: string; remedy: 'force' | null }>({
     class: 'integrity',
     left: 'unknown',
     message: (f) => `node ${f.node}: cannot confirm that QEMU has exited (${f.detail})`,
     next: (f) => (f.remedy === null ? [] : [['stop', '--force', f.node]]),
     explanation: 'Paddock cannot confirm that QEMU has exited, so its disks may still be in use.',
     commands: ['status <node>'],
-  },
-  identity_mismatch: {
+  }),
+  identity_mismatch: defineError<{ node: string; detail: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `node ${f.node}: cannot verify the identity of the VM: ${f.detail}`,
     explanation: "Paddock cannot verify that a process or socket belongs to the node's VM, so it did not act on it.",
-  },
-  vm_unreachable: {
+  }),
+  /** The connection failed before the command was sent, so the command had no effect. */
+  vm_unreachable: defineError<{ node: string; detail: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) => `node ${f.node}: cannot connect to QEMU (${f.detail})`,
     explanation: "Paddock could not connect to QEMU's monitor, so the request was not sent.",
-  },
-  disk_deleted: {
+  }),
+  /**
+   * The disk file that the VM has open is no longer at its path. `remedy` is `force` for a VM that is not in the
+   * state, because SSH cannot reach it.
+   */
+  disk_deleted: defineError<{ node: string; disk: string; file: string; remedy: 'poweroff' | 'force' }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the file of its ${f.disk} was deleted, moved or replaced while the VM was running (${f.file}). Data written since then will be missing at the next start. Copy out the data you need, then ${f.remedy === 'force' ? 'use stop --force' : 'shut down from inside the guest'}`,
     next: (f) => [f.remedy === 'force' ? ['stop', '--force', f.node] : ['ssh', f.node, '--', 'sudo', 'poweroff']],
     explanation:
       'A disk file was deleted, moved or replaced under a running VM. Copy out the data you need before stopping the VM.',
-  },
-  guest_still_up: {
+  }),
+  guest_still_up: defineError<{ node: string; waitedMs: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the guest did not shut down within ${formatSeconds(f.waitedMs)} and was left running, because it may still be writing. Run stop again to keep waiting, or use stop --force, which loses unwritten data`,
     explanation:
       'The guest did not shut down in time. Run stop again to keep waiting; stop --force loses unwritten data.',
-  },
-  guest_unwritten: {
+  }),
+  /** A stop was requested while the VM was paused by a disk I/O error. */
+  guest_unwritten: defineError<{
+    node: string;
+    file: string | null;
+    noSpace: boolean;
+    /** True if the guest received the shutdown request and will power off when it resumes. */
+    shutdownRequested: boolean;
+  }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
       `node ${f.node}: its VM ${stallCause(f)}. Fix that and run stop again, or use stop --force, which loses unwritten data`,
     explanation:
       "A disk error paused the VM, so it cannot shut down. Fix the host's storage and stop again; stop --force loses unwritten data.",
-  },
-  vm_halted: {
+  }),
+  vm_halted: defineError<{ node: string; halt: Halt }>({
     class: 'conflict',
     left: 'known',
     message: (f) =>
@@ -163,8 +112,8 @@ export const qemuTexts = {
     ],
     explanation: 'QEMU is still running, but the guest has halted, has panicked or was stopped by the accelerator.',
     commands: ['logs <node>', 'restart <node>'],
-  },
-  vm_hangs: {
+  }),
+  vm_hangs: defineError<{ node: string; pid: number | null; silentMs: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
@@ -172,24 +121,23 @@ export const qemuTexts = {
     next: (f) => [['stop', '--force', f.node]],
     explanation: 'Neither QEMU nor the guest responds. A forced stop ends the VM but loses unwritten data.',
     commands: ['stop --force <node>'],
-  },
-  vm_refused: {
+  }),
+  vm_refused: defineError<{ node: string; command: string; detail: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) => `node ${f.node}: QEMU refused ${f.command} (${f.detail})`,
     explanation: 'QEMU rejected a monitor command. The error quotes its reply.',
-  },
-  vm_disk_stalled: {
+  }),
+  /** The VM is paused by a disk I/O error. QEMU retries the write when the VM resumes. */
+  vm_disk_stalled: defineError<{ node: string; file: string | null; noSpace: boolean }>({
     class: 'resource',
     left: 'known',
     message: (f) => `node ${f.node}: its VM ${describeStall(f, 'start')}`,
     next: (f) => [['start', f.node]],
     explanation: 'A disk error, such as a full host file system, paused the VM. Fix the cause, then resume it.',
     commands: ['start <node>'],
-  },
-  vm_paused: {
+  }),
+  vm_paused: defineError<{ node: string; unfinished: UnfinishedChange; registration: RegistrationStatus }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: its VM is paused${unfinishedOperationClause(f.unfinished)}${registrationClause(f.registration)}. Run status to see why`,
     next: (f) => [
@@ -198,22 +146,22 @@ export const qemuTexts = {
     ],
     explanation: 'The command needs a running guest, but the VM is paused.',
     commands: ['status <node>', 'start <node>'],
-  },
-  vm_outcome_unknown: {
+  }),
+  vm_outcome_unknown: defineError<{ node: string; command: string; detail: string }>({
     class: 'integrity',
     left: 'unknown',
     message: (f) => `node ${f.node}: QEMU did not answer ${f.command}, so the result is unknown (${f.detail})`,
     explanation: 'QEMU did not answer a request, which may have taken effect. Check the node before retrying.',
-  },
-  switch_left: {
+  }),
+  switch_left: defineError<{ pid: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `the network switch (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
     explanation: "The lab's network switch did not exit. The error names its process.",
-  },
-  name_server_unusable: {
+  }),
+  /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
+  name_server_unusable: defineError<{ server: string | null; working: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `guests cannot resolve names: they use only the first IPv4 name server in /etc/resolv.conf, and ${
         f.server === null ? 'there is none' : `${f.server} does not answer`
@@ -223,36 +171,34 @@ export const qemuTexts = {
       'Paddock queries the servers only if /etc/resolv.conf lists a server that guests do not use. A start waits at most a second for them, and doctor waits longer.',
       'PADDOCK_DNS_CHECK=off prevents the queries.',
     ],
-  },
-  human_monitor_missing: {
+  }),
+  /** `node` is the node whose forwards need the monitor. */
+  human_monitor_missing: defineError<{ node?: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.node === undefined ? '' : `node ${f.node}: `}QEMU is built without its human monitor, so it cannot forward TCP ports or change the forwards of a running node. Install a QEMU with that monitor${f.node === undefined ? '' : ', or remove the TCP ports from vm_ports and restart the node'}`,
     explanation:
       'QEMU offers port forwards at run time only through human-monitor-command, which this build lacks. SSH still works, and so do the UDP forwards that a node starts with.',
     commands: ['doctor'],
-  },
-  relay_left: {
+  }),
+  relay_left: defineError<{ node: string; pid: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the port relay (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
     explanation: "The process that serves a node's port forwards did not exit. The error names it.",
-  },
-  faults_need_switch: {
+  }),
+  faults_need_switch: defineError<{ transport: 'multicast' | 'bridge' }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       f.transport === 'bridge'
         ? "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, select a network of vm_nics with --network, or recreate the lab with vm_network: user"
         : `network faults need the lab's switch, but the running nodes use ${f.transport}. Stop all nodes, then start them again`,
     next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
     explanation: "Only the lab's switch can inject network faults, and this lab uses another transport.",
-  },
-  switch_required: {
+  }),
+  switch_required: defineError<{ command: string; transport: 'multicast' | 'bridge' }>({
     class: 'conflict',
-    left: 'nothing',
     message(f) {
       if (f.transport === 'multicast')
         return `${f.command} needs the lab's switch, but the running nodes use multicast. Stop all nodes, then start them again`;
@@ -264,62 +210,55 @@ export const qemuTexts = {
     },
     next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
     explanation: "The command needs the lab's switch, and the inventory network uses another transport.",
-  },
-  nothing_to_capture: {
+  }),
+  nothing_to_capture: defineError({
     class: 'conflict',
-    left: 'nothing',
     message: () => 'no running node uses the network switch, so there is nothing to capture',
     next: () => [['start']],
     explanation: 'A capture needs at least one running node.',
     commands: ['start'],
-  },
-  unknown_network: {
+  }),
+  unknown_network: defineError<{ name: string; known: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `unknown network ${JSON.stringify(f.name)}. The lab has: ${f.known.join(', ')}`,
     next: () => [['network', 'status']],
     explanation: 'No node has a NIC on the given network. After adding one to vm_nics, run reload.',
     commands: ['network status'],
-  },
-  console_busy: {
+  }),
+  console_busy: defineError<{ node: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: another session is attached to the console. Detach that session first`,
     explanation: 'Another session is attached to the console. Detach it first.',
-  },
-  root_shell_unavailable: {
+  }),
+  root_shell_unavailable: defineError<{ node: string; problem: keyof typeof rootShellProblems }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: cannot open a root shell, because ${rootShellProblems[f.problem]}`,
     next: ({ node, problem }) => [
       [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
     ],
     explanation:
       'The root shell needs a running guest with systemd. A node from Paddock 0.5 or earlier needs up, and a restart if it was running.',
-  },
-  root_shell_lost: {
+  }),
+  root_shell_lost: defineError<{ node: string }>({
     class: 'conflict',
     left: 'unknown',
     message: (f) =>
       `node ${f.node}: the root shell ended without an exit status, so the script may not have finished. Check whether the node has stopped or rebooted`,
     next: (f) => [['status', f.node]],
     explanation: 'The guest stopped, rebooted or ended the root shell while console --root was running a script.',
-  },
-  image_unreadable: {
+  }),
+  image_unreadable: defineError<{ file: string; problem: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.file}: not a usable disk image (${f.problem})`,
     explanation: 'A file cannot be read as a disk image. Check that it is complete.',
-  },
-  disk_in_the_way: {
+  }),
+  disk_in_the_way: defineError<{ file: string; problem: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.file}: cannot create the disk because a different file already exists (${f.problem})`,
     explanation: 'A different file is at the path of a new disk. Move it and retry.',
-  },
-  firmware_mismatch: {
+  }),
+  firmware_mismatch: defineError<{ node: string; file: string; varsBytes: number }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: no installed UEFI firmware matches its variable store of ${f.varsBytes} bytes (${f.file}). Reinstall the firmware that the node was created with, or recreate the node, which erases its root disk`,
     explanation: "A node's UEFI variable store needs a firmware build of another flash size. Reinstall that build.",
@@ -327,11 +266,10 @@ export const qemuTexts = {
       "Paddock reads the firmware descriptors in /usr/share/qemu/firmware, QEMU's data directories and /etc/qemu/firmware in order of file name, and then tries each distribution's usual paths. A file in /etc replaces another of the same name.",
       'A new node uses the first firmware. An existing node uses the first firmware whose variable store has the size of its own.',
     ],
-  },
-  qemu_too_old: {
+  }),
+  qemu_too_old: defineError<{ emulator: string; lacks: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => `${f.emulator}: lacks ${f.lacks}. Install QEMU 7.2 or newer`,
     explanation: 'QEMU lacks a required feature. Install QEMU 7.2 or newer.',
-  },
-} satisfies FailureTexts<QemuFailures>;
+  }),
+};

@@ -1,61 +1,8 @@
-// The table of all reason codes, and the conversion of a failure into its message and suggested commands.
+// Converts a failure into its message and suggested commands.
 import { oneLine, shellQuote } from '../base/text.ts';
-import { archiveTexts } from './archive.ts';
-import { qemuTexts } from './backend.ts';
-import { bridgeTexts } from './bridge.ts';
-import type {
-  FailureClass,
-  FailureText,
-  FailureTexts,
-  RemainingChanges,
-  NextCommand,
-  CommandFormatter,
-} from './classes.ts';
-import { cliTexts } from './cli.ts';
-import { cloneTexts } from './clone.ts';
-import { diskTexts, resizeTexts } from './disk.ts';
-import { engineTexts } from './engine.ts';
-import { faultTexts } from './fault.ts';
-import { guestTexts } from './guest.ts';
-import { hostTexts } from './host.ts';
-import { imageTexts } from './image.ts';
-import { labTexts } from './lab.ts';
-import { manifestTexts } from './manifest.ts';
-import { nodeSelectionTexts } from './node-selection.ts';
-import { planTexts } from './plan.ts';
-import { provisionTexts } from './provision.ts';
-import { remoteTexts } from './remote.ts';
-import type { Failure, FailureFields, Result } from './result.ts';
-import { shareTexts } from './share.ts';
-import { savedVmTexts, snapshotTexts } from './snapshot.ts';
-import { stateTexts } from './state.ts';
-import { vagrantTexts } from './vagrant.ts';
-
-export const failureTexts = {
-  ...manifestTexts,
-  ...planTexts,
-  ...nodeSelectionTexts,
-  ...stateTexts,
-  ...hostTexts,
-  ...qemuTexts,
-  ...shareTexts,
-  ...imageTexts,
-  ...guestTexts,
-  ...provisionTexts,
-  ...engineTexts,
-  ...diskTexts,
-  ...resizeTexts,
-  ...snapshotTexts,
-  ...cloneTexts,
-  ...faultTexts,
-  ...savedVmTexts,
-  ...labTexts,
-  ...remoteTexts,
-  ...bridgeTexts,
-  ...archiveTexts,
-  ...vagrantTexts,
-  ...cliTexts,
-} satisfies FailureTexts<FailureFields>;
+import type { FailureClass, FailureText, RemainingChanges, NextCommand, CommandFormatter } from './classes.ts';
+import { failureTexts } from './reasons.ts';
+import type { Failure, Result } from './result.ts';
 
 export interface DescribedFailure {
   readonly class: FailureClass;

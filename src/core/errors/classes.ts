@@ -43,5 +43,9 @@ export interface FailureText<Fields> {
   readonly commands?: readonly string[];
 }
 
-/** A table with exactly one entry for each reason code. */
-export type FailureTexts<Reasons> = { readonly [R in keyof Reasons]: FailureText<Reasons[R]> };
+/** Defines a reason code with its fields. Unless `left` says otherwise, the failed command has changed nothing. */
+export function defineError<Fields = object>(
+  text: Omit<FailureText<Fields>, 'left'> & { readonly left?: RemainingChanges },
+): FailureText<Fields> {
+  return { left: 'nothing', ...text };
+}

@@ -1,30 +1,6 @@
 // Errors in command-line usage, confirmation prompts and output.
-import type { FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
-
-export interface CliFailures {
-  usage_error: { readonly problem: string };
-  unknown_command: { readonly name: string; readonly suggested: readonly string[] };
-  /** `next` is the same command with `--yes`. */
-  confirmation_required: { readonly command: string; readonly next: NextCommand };
-  /** `typed` is null if the input ended or the prompt was interrupted. */
-  declined: { readonly command: string; readonly typed: string | null; readonly expected: string };
-  command_not_available: { readonly command: string };
-  interrupted: { readonly command: string; readonly leaves?: 'machines' | 'copied' };
-  manifest_exists: { readonly path: string };
-  working_directory_gone: { readonly wanted: string };
-  log_absent: { readonly node: string; readonly source: string };
-  port_not_forwarded: {
-    readonly node: string;
-    readonly guestPort: number;
-    readonly protocol: 'tcp' | 'udp';
-    /** The node forwards this port for the other protocol. */
-    readonly hasOtherProtocol: boolean;
-  };
-  /** `code` is the errno name. */
-  output_failed: { readonly code: string };
-  internal_error: { readonly problem: string };
-}
 
 const interruptionEffects = {
   machines: 'Running VMs keep running',
@@ -32,84 +8,84 @@ const interruptionEffects = {
 } as const;
 
 export const cliTexts = {
-  usage_error: {
+  usage_error: defineError<{ problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => f.problem,
     explanation: 'An argument or option is missing or invalid. Run the command with --help.',
-  },
-  unknown_command: {
+  }),
+  unknown_command: defineError<{ name: string; suggested: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `unknown command ${JSON.stringify(f.name)}${f.suggested.length === 0 ? '. To list the commands, run paddock help' : didYouMean(f.suggested.join(' or '))}`,
     explanation: 'Paddock has no command with that name.',
     commands: ['help'],
-  },
-  confirmation_required: {
+  }),
+  /** `next` is the same command with `--yes`. */
+  confirmation_required: defineError<{ command: string; next: NextCommand }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.command} needs confirmation, but there is no terminal; nothing was changed. Use --yes to confirm`,
     next: (f) => [f.next],
     explanation: 'The command needs confirmation but has no terminal. Review its effects, then repeat it with --yes.',
-  },
-  declined: {
+  }),
+  /** `typed` is null if the input ended or the prompt was interrupted. */
+  declined: defineError<{ command: string; typed: string | null; expected: string }>({
     class: 'cancelled',
-    left: 'nothing',
     message: (f) =>
       `${f.command} was not confirmed${f.typed === null ? '' : `: expected ${f.expected}, got ${JSON.stringify(f.typed)}`}; nothing was changed`,
     explanation: 'The confirmation prompt was canceled or did not get the expected answer.',
-  },
-  command_not_available: {
+  }),
+  command_not_available: defineError<{ command: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${f.command} is not available`,
     explanation: 'Reserved for a command that cannot be used. No command causes this error.',
-  },
-  interrupted: {
+  }),
+  interrupted: defineError<{ command: string; leaves?: 'machines' | 'copied' }>({
     class: 'cancelled',
     left: 'known',
     message: (f) => `${f.command} was interrupted${f.leaves === undefined ? '' : `. ${interruptionEffects[f.leaves]}`}`,
     explanation: 'A signal, such as Ctrl-C, stopped the command. Completed changes remain in effect.',
-  },
-  manifest_exists: {
+  }),
+  manifest_exists: defineError<{ path: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: already exists, and init does not overwrite files. Edit that manifest, or move it away first`,
     explanation: 'The file already exists, and init does not overwrite files. Choose another path with -f.',
-  },
-  working_directory_gone: {
+  }),
+  working_directory_gone: defineError<{ wanted: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.wanted}: the working directory no longer exists. Change to another directory, or use an absolute path`,
     explanation: 'The working directory no longer exists. Change directory, or use absolute paths.',
-  },
-  log_absent: {
+  }),
+  log_absent: defineError<{ node: string; source: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node} has no ${f.source} log`,
     explanation: 'The node has not written the requested log.',
-  },
-  port_not_forwarded: {
+  }),
+  port_not_forwarded: defineError<{
+    node: string;
+    guestPort: number;
+    protocol: 'tcp' | 'udp';
+    /** The node forwards this port for the other protocol. */
+    hasOtherProtocol: boolean;
+  }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       f.hasOtherProtocol
         ? `node ${f.node} forwards guest port ${f.guestPort} only as ${f.guestPort}/${f.protocol === 'udp' ? 'tcp' : 'udp'}`
         : `node ${f.node} does not forward guest port ${f.guestPort}. Add "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports and run up`,
     next: (f) => [['port', f.node]],
     explanation: 'The node has no forward to that guest port and protocol. Add the port to vm_ports and run up.',
-  },
-  output_failed: {
+  }),
+  /** `code` is the errno name. */
+  output_failed: defineError<{ code: string }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `cannot write to stdout (${f.code}). The output is incomplete, but any changes remain in effect`,
     explanation: 'Paddock could not write to stdout. The output is incomplete, but any changes remain in effect.',
-  },
-  internal_error: {
+  }),
+  internal_error: defineError<{ problem: string }>({
     class: 'runtime',
     left: 'unknown',
     message: (f) => `this is a bug in paddock: ${f.problem}. Run the command again with -v and report the output`,
@@ -117,5 +93,5 @@ export const cliTexts = {
     details: [
       'A command whose work stops without a result also fails with this code, so exit status 0 always follows a result.',
     ],
-  },
-} satisfies FailureTexts<CliFailures>;
+  }),
+};

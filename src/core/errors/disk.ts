@@ -1,74 +1,7 @@
 // Errors about data disks, snapshots and resizing a node.
 import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
-
-export interface DiskFailures {
-  unknown_disk: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly known: readonly string[];
-    readonly isRetained?: true;
-  };
-  unknown_snapshot: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly snapshot: string;
-    readonly known: readonly string[];
-  };
-  /** `doing` completes "Stop the node to ...". */
-  disk_in_use: { readonly node: NodeName; readonly path: string; readonly doing: string };
-  /** `problem` follows the file name in the message. */
-  data_disk_broken: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly file: string;
-    readonly problem: string;
-  };
-  /** `persistent` is true for a persistent disk. */
-  disk_attached: { readonly node: NodeName; readonly path: string; readonly persistent: boolean };
-  disk_retained: { readonly node: NodeName; readonly path: string };
-  /** A restore first takes a snapshot, but the disk has the maximum number. `snapshot` is the restore target. */
-  snapshot_limit: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly snapshotCount: number;
-    readonly snapshot: string;
-  };
-  snapshot_exists: { readonly file: string; readonly snapshot: string };
-  restore_unfinished: { readonly node: NodeName; readonly path: string; readonly snapshot: string };
-  export_exists: { readonly path: string };
-  disk_import_refused: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly file: string;
-    readonly problem: string;
-  };
-}
-
-export interface ResizeFailures {
-  /** The state has the requested (`asked`) and observed (`seen`) sizes, so another resize can resume. */
-  resize_unfinished: {
-    readonly node: NodeName;
-    /** The manifest variable, such as `vm_mem`. */
-    readonly variable: string;
-    readonly asked: string;
-    readonly seen: string;
-    readonly detail: string;
-    /** Whether a restart would apply the size, or what prevents it: an unresponsive QEMU or an impossible size. */
-    readonly restart: 'helps' | 'does_not_help' | 'vm_unresponsive' | 'needs_larger_size';
-  };
-  resize_needs_restart: { readonly node: NodeName };
-  /** The running guest cannot release `takenBytes` and still have `reserveBytes` available. */
-  memory_in_use: {
-    readonly node: NodeName;
-    readonly memoryBytes: number;
-    readonly takenBytes: number;
-    readonly usedBytes: number;
-    readonly availableBytes: number;
-    readonly reserveBytes: number;
-  };
-}
+import { defineError, type NextCommand } from './classes.ts';
 
 /** Suggests a `disk export` to a file that is named after the node and the disk. */
 export function exportCommand(node: string, path: string): NextCommand {
@@ -80,18 +13,16 @@ export function retainedExportCommand(node: string, path: string): NextCommand {
 }
 
 export const diskTexts = {
-  unknown_disk: {
+  unknown_disk: defineError<{ node: NodeName; path: string; known: readonly string[]; isRetained?: true }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node} has no ${f.isRetained === true ? 'retained' : 'data'} disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
     explanation: 'The node has no data disk with that path or name.',
     commands: ['disk list'],
-  },
-  unknown_snapshot: {
+  }),
+  unknown_snapshot: defineError<{ node: NodeName; path: string; snapshot: string; known: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: disk ${f.path} has no snapshot ${f.snapshot}${f.known.length === 0 ? '; it has no snapshots' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
@@ -100,16 +31,17 @@ export const diskTexts = {
       'disk export and disk restore take the name of a lab snapshot, or any name that disk list shows. An exported snapshot has the size at which it was saved.',
     ],
     commands: ['disk list'],
-  },
-  disk_in_use: {
+  }),
+  /** `doing` completes "Stop the node to ...". */
+  disk_in_use: defineError<{ node: NodeName; path: string; doing: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: disk ${f.path} is in use by the running VM. Stop the node to ${f.doing}`,
     next: (f) => [['stop', f.node]],
     explanation: 'The disk operation needs a stopped VM.',
     commands: ['stop <node>'],
-  },
-  data_disk_broken: {
+  }),
+  /** `problem` follows the file name in the message. */
+  data_disk_broken: defineError<{ node: NodeName; path: string; file: string; problem: string }>({
     class: 'integrity',
     left: 'known',
     message: (f) =>
@@ -119,28 +51,27 @@ export const diskTexts = {
       'Paddock checks the file before it starts, grows, exports or reattaches the disk.',
       'The file must not be missing, truncated or too small, and may refer to no other file than the layer of a clone.',
     ],
-  },
-  disk_attached: {
+  }),
+  /** `persistent` is true for a persistent disk. */
+  disk_attached: defineError<{ node: NodeName; path: string; persistent: boolean }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. To detach it, remove it from vm_disks and reload ${f.node}${f.persistent ? '' : '. Otherwise it is deleted when the node is destroyed'}`,
     next: () => [['disk', 'list']],
     explanation: 'The disk belongs to an existing node. Only retained disks can be deleted separately.',
     commands: ['disk list'],
-  },
-  disk_retained: {
+  }),
+  disk_retained: defineError<{ node: NodeName; path: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the node was destroyed and disk ${f.path} is retained. Create the node again first, or copy the disk with disk export`,
     next: (f) => [['up', f.node]],
     explanation: "The disk's node was destroyed. Create the node again, or export the disk.",
     commands: ['up <node>'],
-  },
-  snapshot_limit: {
+  }),
+  /** A restore first takes a snapshot, but the disk has the maximum number. `snapshot` is the restore target. */
+  snapshot_limit: defineError<{ node: NodeName; path: string; snapshotCount: number; snapshot: string }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: disk ${f.path} already has ${f.snapshotCount} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
     // Only the user can decide which snapshot to delete.
@@ -148,31 +79,27 @@ export const diskTexts = {
     explanation:
       'A restore first takes a snapshot, but the disk is at its limit. Delete a snapshot that you do not need.',
     commands: ['disk list'],
-  },
-  snapshot_exists: {
+  }),
+  snapshot_exists: defineError<{ file: string; snapshot: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `${f.file}: snapshot ${f.snapshot} already exists`,
     explanation: 'The disk already has a snapshot with that name.',
-  },
-  restore_unfinished: {
+  }),
+  restore_unfinished: defineError<{ node: NodeName; path: string; snapshot: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the restore of disk ${f.path} was interrupted, so its contents are inconsistent. Finish the restore first`,
     next: (f) => [['disk', 'restore', f.node, f.path, f.snapshot]],
     explanation: 'An interrupted restore left the disk inconsistent. Run the restore again.',
     commands: ['disk restore <node> <path> <snapshot>'],
-  },
-  export_exists: {
+  }),
+  export_exists: defineError<{ path: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `${f.path}: already exists. Choose another file name for the export`,
     explanation: 'The export destination already exists. Choose another file name.',
-  },
-  disk_import_refused: {
+  }),
+  disk_import_refused: defineError<{ node: NodeName; path: string; file: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `node ${f.node}: cannot import ${f.file} to disk ${f.path}: ${f.problem}`,
     explanation:
       'The file is not a self-contained qcow2 or raw image, is larger than the disk, or cannot boot the node.',
@@ -181,11 +108,21 @@ export const diskTexts = {
       'To import a file that is larger than the disk, raise the size in the manifest and run resize first. The rest of a disk that is larger than the file is zeroed.',
       'A file for the root disk needs a boot record, and for a UEFI node an EFI system partition.',
     ],
-  },
-} satisfies FailureTexts<DiskFailures>;
+  }),
+};
 
 export const resizeTexts = {
-  resize_unfinished: {
+  /** The state has the requested (`asked`) and observed (`seen`) sizes, so another resize can resume. */
+  resize_unfinished: defineError<{
+    node: NodeName;
+    /** The manifest variable, such as `vm_mem`. */
+    variable: string;
+    asked: string;
+    seen: string;
+    detail: string;
+    /** Whether a restart would apply the size, or what prevents it: an unresponsive QEMU or an impossible size. */
+    restart: 'helps' | 'does_not_help' | 'vm_unresponsive' | 'needs_larger_size';
+  }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: requested ${f.variable} = ${f.asked}, but observed ${f.seen} (${f.detail})`,
@@ -197,24 +134,30 @@ export const resizeTexts = {
     explanation:
       'The node did not reach the requested size. Another resize resumes the change, and some changes need --restart.',
     commands: ['resize <node>'],
-  },
-  resize_needs_restart: {
+  }),
+  resize_needs_restart: defineError<{ node: NodeName }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the VM is running, although the state lists it as stopped. To apply the new size, resize with --restart`,
     next: (f) => [['resize', '--restart', f.node]],
     explanation: 'The new size cannot be applied while the VM runs.',
     commands: ['resize --restart <node>'],
-  },
-  memory_in_use: {
+  }),
+  /** The running guest cannot release `takenBytes` and still have `reserveBytes` available. */
+  memory_in_use: defineError<{
+    node: NodeName;
+    memoryBytes: number;
+    takenBytes: number;
+    usedBytes: number;
+    availableBytes: number;
+    reserveBytes: number;
+  }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} would remove ${displaySize(f.takenBytes)}, but the guest uses ${displaySize(f.usedBytes)} and has ${displaySize(f.availableBytes)} available, of which ${displaySize(f.reserveBytes)} is reserved. Free memory in the guest, or resize with --restart`,
     next: (f) => [['resize', '--restart', f.node]],
     explanation:
       'The guest is using the memory that the resize would remove. Free memory in the guest, or resize with a restart.',
     commands: ['resize --restart <node>'],
-  },
-} satisfies FailureTexts<ResizeFailures>;
+  }),
+};

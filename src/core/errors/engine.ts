@@ -3,77 +3,48 @@ import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import type { UnfinishedChange, Deletable } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
-import type { FailureTexts, CommandFormatter } from './classes.ts';
+import { defineError, type CommandFormatter } from './classes.ts';
 import { exportCommand, retainedExportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
 
-/** A `remedy` field selects the remedy to suggest. It is null if no command applies. */
-export interface EngineFailures {
-  evidence_unknown: {
-    readonly node: NodeName;
-    readonly why: UnknownStatusReason;
-    readonly detail: string;
-    /** `status` probes again. `accept` lets the user confirm that the VM is stopped. */
-    readonly remedy: 'status' | 'accept' | null;
-  };
-  /** The lab directory was copied, and the VM runs from the other copy, which `detail` names. */
-  vm_of_other_home: { readonly node: NodeName; readonly detail: string };
-  /** `remedy` is set only if the base image has changed. */
-  image_chain_broken: ForeignArch & {
-    readonly node: NodeName;
-    readonly problem: string;
-    readonly remedy:
-      | { readonly kind: 'build'; readonly recipe: string }
-      | { readonly kind: 'import'; readonly alias: string }
-      /** The image name now refers to another image, so a build or import cannot restore the original. */
-      | { readonly kind: 'recreate' }
-      | { readonly kind: 'pull'; readonly alias: string }
-      | null;
-  };
-  /** `remedy` is a command that replaces the missing file without deleting surviving data. */
-  node_file_missing: { readonly node: NodeName; readonly file: string; readonly remedy: 'recreate' | 'destroy' | null };
-  /** A truncated disk file. `path` is null for the root disk. The `remedy` command discards the remaining data. */
-  disk_cut_off: {
-    readonly node: NodeName;
-    readonly path: string | null;
-    readonly file: string;
-    readonly remedy: 'recreate' | 'destroy' | null;
-  };
-  retained_incompatible: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly problem: string;
-    /** How to avoid the conflict without deleting the disk. */
-    readonly remedy: string;
-    readonly deletable: Deletable;
-  };
-  /** The file of a retained disk is missing or truncated. */
-  kept_disk_lost: {
-    readonly node: NodeName;
-    readonly path: string;
-    readonly file: string;
-    readonly problem: 'missing' | 'cut_off';
-    readonly deletable: Exclude<Deletable, 'after_its_node'>;
-  };
-  disk_space_short: { readonly mountPoint: string; readonly freeBytes: number; readonly neededBytes: number };
-  memory_short: { readonly node: NodeName; readonly memoryBytes: number; readonly totalBytes: number };
-  vm_not_running: {
-    readonly node: NodeName;
-    readonly unfinished: UnfinishedChange;
-    readonly registration: RegistrationStatus;
-  };
-  /** `unknownLab` is the selected name, if no lab has it. */
-  no_deployment: { readonly command: string; readonly unknownLab?: string };
-  nothing_desired: { readonly command: string };
-  image_too_large: {
-    readonly node: NodeName;
-    readonly image: string;
-    readonly imageBytes: number;
-    readonly diskBytes: number;
-  };
-  /** Only the manifest has the file's path. Either there is no manifest, or the file changed after creation began. */
-  user_data_absent: { readonly nodes: readonly NodeName[] };
+/** `remedy` is set only if the base image has changed. */
+type ImageChainBrokenFields = ForeignArch & {
+  readonly node: NodeName;
+  readonly problem: string;
+  readonly remedy:
+    | { readonly kind: 'build'; readonly recipe: string }
+    | { readonly kind: 'import'; readonly alias: string }
+    /** The image name now refers to another image, so a build or import cannot restore the original. */
+    | { readonly kind: 'recreate' }
+    | { readonly kind: 'pull'; readonly alias: string }
+    | null;
+};
+
+/** A truncated disk file. `path` is null for the root disk. The `remedy` command discards the remaining data. */
+export interface DiskCutOffFields {
+  readonly node: NodeName;
+  readonly path: string | null;
+  readonly file: string;
+  readonly remedy: 'recreate' | 'destroy' | null;
+}
+
+interface RetainedIncompatibleFields {
+  readonly node: NodeName;
+  readonly path: string;
+  readonly problem: string;
+  /** How to avoid the conflict without deleting the disk. */
+  readonly remedy: string;
+  readonly deletable: Deletable;
+}
+
+/** The file of a retained disk is missing or truncated. */
+interface KeptDiskLostFields {
+  readonly node: NodeName;
+  readonly path: string;
+  readonly file: string;
+  readonly problem: 'missing' | 'cut_off';
+  readonly deletable: Exclude<Deletable, 'after_its_node'>;
 }
 
 /** Why a VM's status is unknown. `other_home`: a VM with this UUID runs from a copy of the lab directory. */
@@ -87,7 +58,13 @@ const rebuildAdvice = {
 } as const;
 
 export const engineTexts = {
-  evidence_unknown: {
+  evidence_unknown: defineError<{
+    node: NodeName;
+    why: UnknownStatusReason;
+    detail: string;
+    /** `status` probes again. `accept` lets the user confirm that the VM is stopped. */
+    remedy: 'status' | 'accept' | null;
+  }>({
     class: 'integrity',
     left: 'unknown',
     message: (f) =>
@@ -97,14 +74,14 @@ export const engineTexts = {
     explanation:
       'Paddock cannot determine whether the VM is running. Use recover --accept only if you are sure that it has stopped, because two VMs on one disk can corrupt it.',
     commands: ['status <node>'],
-  },
-  vm_of_other_home: {
+  }),
+  /** The lab directory was copied, and the VM runs from the other copy, which `detail` names. */
+  vm_of_other_home: defineError<{ node: NodeName; detail: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: ${f.detail}. Use the VM from that lab directory, or stop it there first`,
     explanation: 'The VM runs from another copy of the lab directory. Use it from there, or stop it there first.',
-  },
-  image_chain_broken: {
+  }),
+  image_chain_broken: defineError<ImageChainBrokenFields>({
     class: 'integrity',
     left: 'known',
     message: (f) => `node ${f.node}: root disk ${f.problem}. ${baseImageAdvice(f.remedy)}`,
@@ -115,19 +92,18 @@ export const engineTexts = {
     },
     explanation:
       'A root disk or its base image is damaged or has changed. Restore the original; a recreate erases the root disk and non-persistent data disks.',
-  },
-  node_file_missing: {
+  }),
+  /** `remedy` is a command that replaces the missing file without deleting surviving data. */
+  node_file_missing: defineError<{ node: NodeName; file: string; remedy: 'recreate' | 'destroy' | null }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: ${f.file} ${fileProblems.missing}, so the node cannot start. Restore the file, or ${f.remedy === 'recreate' ? rebuildAdvice.recreate : rebuildAdvice.destroy}`,
     next: (f) => (f.remedy === null ? [] : [[f.remedy, f.node]]),
     explanation:
       'A file that the node needs is missing or empty. Restore it; rebuilding the node erases the root disk and non-persistent data disks.',
-  },
-  disk_cut_off: {
+  }),
+  disk_cut_off: defineError<DiskCutOffFields>({
     class: 'integrity',
-    left: 'nothing',
     message: (f, run) => `node ${f.node}: ${describeTruncatedDisk(f, run)}`,
     // For a data disk, suggest saving the remaining data instead of rebuilding the node.
     next: (f) => {
@@ -137,10 +113,9 @@ export const engineTexts = {
     explanation:
       'A disk file is truncated. Restore the complete file, or export the readable part of a data disk before rebuilding the node.',
     commands: ['disk export <node> <path> <file>'],
-  },
-  retained_incompatible: {
+  }),
+  retained_incompatible: defineError<RetainedIncompatibleFields>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${deletionAdvice(f)}`,
     explanation:
       'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
@@ -148,10 +123,9 @@ export const engineTexts = {
       'A retained raw disk is never attached as a mounted disk, or the reverse, so a change from osd0 to /osd0 is refused.',
       'recreate --delete-persistent rebuilds the node and deletes the disk in one step.',
     ],
-  },
-  kept_disk_lost: {
+  }),
+  kept_disk_lost: defineError<KeptDiskLostFields>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the retained disk for ${f.path} is unusable: ${f.file} ${fileProblems[f.problem]}. Restore the complete file to keep its data. ${deletionAdvice(f)}; the next up then creates an empty disk`,
     next: (f) => {
@@ -163,33 +137,30 @@ export const engineTexts = {
     explanation:
       'The file of a retained disk is missing or truncated. Restore it, or delete the disk to start with an empty one.',
     commands: ['disk list'],
-  },
-  disk_space_short: {
+  }),
+  disk_space_short: defineError<{ mountPoint: string; freeBytes: number; neededBytes: number }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `file system at ${f.mountPoint}: ${displaySize(f.freeBytes)} free, at least ${displaySize(f.neededBytes)} needed. Free some space, then run the command again`,
     explanation: 'The host has too little free disk space for the operation. Free some space and retry.',
-  },
-  memory_short: {
+  }),
+  memory_short: defineError<{ node: NodeName; memoryBytes: number; totalBytes: number }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} is more than the ${displaySize(f.totalBytes)} that this host has. Lower vm_mem`,
     explanation: 'A node requests more memory than the host has in total. Lower vm_mem.',
-  },
-  vm_not_running: {
+  }),
+  vm_not_running: defineError<{ node: NodeName; unfinished: UnfinishedChange; registration: RegistrationStatus }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: its VM is not running${unfinishedOperationClause(f.unfinished)}${registrationClause(f.registration)}`,
     next: (f) => applicableSuggestions(f.registration, [[commandToResume(f.unfinished), f.node]]),
     explanation: 'The command needs a running VM.',
     commands: ['start <node>'],
-  },
-  no_deployment: {
+  }),
+  /** `unknownLab` is the selected name, if no lab has it. */
+  no_deployment: defineError<{ command: string; unknownLab?: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}`,
     next: (f) => {
@@ -199,37 +170,32 @@ export const engineTexts = {
     },
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
-  },
-  nothing_desired: {
+  }),
+  nothing_desired: defineError<{ command: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${f.command}: no manifest found, and none has been applied before`,
     next: () => [['init']],
     explanation: 'No manifest was found, and none has been applied before. Select one with -f, or create one.',
     commands: ['init'],
-  },
-  image_too_large: {
+  }),
+  image_too_large: defineError<{ node: NodeName; image: string; imageBytes: number; diskBytes: number }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_disk = ${displaySize(f.diskBytes)} is smaller than image ${f.image}. Set it to at least ${displaySize(f.imageBytes)}`,
     explanation: 'The root disk is smaller than its image. Increase vm_disk.',
-  },
-  user_data_absent: {
+  }),
+  /** Only the manifest has the file's path. Either there is no manifest, or the file changed after creation began. */
+  user_data_absent: defineError<{ nodes: readonly NodeName[] }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: the original vm_user_data file is unavailable or has changed. Run the command with a manifest that points to the original file`,
     explanation:
       'The original vm_user_data file is unavailable or has changed. Use a manifest that points to the original.',
-  },
-} satisfies FailureTexts<EngineFailures>;
+  }),
+};
 
 /** Describes a truncated disk and its remedies, for errors and status warnings. The caller adds the node prefix. */
-export function describeTruncatedDisk(
-  { node, path, file, remedy }: EngineFailures['disk_cut_off'],
-  run: CommandFormatter,
-): string {
+export function describeTruncatedDisk({ node, path, file, remedy }: DiskCutOffFields, run: CommandFormatter): string {
   const disk = path === null ? 'its root disk' : `its disk ${path}`;
   const remedies = ['Restore the complete file'];
   if (path !== null)
@@ -238,7 +204,7 @@ export function describeTruncatedDisk(
   return `${disk} is truncated (${file}), so the node cannot start. ${remedies.join(', or ')}`;
 }
 
-function baseImageAdvice(remedy: EngineFailures['image_chain_broken']['remedy']): string {
+function baseImageAdvice(remedy: ImageChainBrokenFields['remedy']): string {
   switch (remedy?.kind) {
     case 'build':
       return 'Rebuild the image, then run the same command again';
@@ -253,7 +219,7 @@ function baseImageAdvice(remedy: EngineFailures['image_chain_broken']['remedy'])
   }
 }
 
-function deletionAdvice({ node, path, deletable }: EngineFailures['retained_incompatible' | 'kept_disk_lost']): string {
+function deletionAdvice({ node, path, deletable }: RetainedIncompatibleFields | KeptDiskLostFields): string {
   const command = `run disk delete ${node} ${path}`;
   const steps = {
     now: command,

@@ -1,77 +1,32 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
 import type { Lockout } from '../guest/lockout.ts';
 import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
-import type { CommandFormatter, FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type CommandFormatter, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 import { describeLockout, lockoutCommands } from './lockout.ts';
 
-export interface GuestFailures {
-  /** `waitedMs` is null if the login failed without a timeout. */
-  guest_not_ready: {
-    readonly node: string;
-    readonly waitedMs: number | null;
-    readonly lastError: string;
-    /** The kernel's reason, if the guest halted in a panic. */
-    readonly panic?: string;
-    /** Present if the connection ended during a user's command. */
-    readonly connectionLost?: true;
-    /** Present if a longer `vm_boot_timeout` would have extended the wait. */
-    readonly bootTimedOut?: true;
-    /** Present if the console shows a state that no guest leaves by itself. */
-    readonly deadEnd?: StoppedBoot;
-    readonly lockout?: Lockout | undefined;
-    /** The lines of the console that show the dead end, or else its last lines. */
-    readonly console?: readonly string[];
-  };
-  cloud_init_unfinished: { readonly node: string; readonly timeoutMs: number };
-  guest_script_refused: {
-    readonly node: string;
-    readonly script: string;
-    readonly detail: string;
-    readonly lockout?: Lockout | undefined;
-  };
-  guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
-  /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
-  guest_script_cut_off: {
-    readonly node: string;
-    readonly script: string;
-    readonly detail: string;
-    readonly connectionLost: boolean;
-  };
-  /** The spec hash that the guest reports differs from the expected hash. */
-  guest_spec_unexplained: { readonly node: string; readonly guest: string; readonly wanted: string };
-  /** `differs` is the identifier that did not match. */
-  guest_identity: {
-    readonly node: string;
-    readonly detail: string;
-    readonly differs: 'host key' | 'instance id';
-    readonly lockout?: Lockout | undefined;
-  };
-  /** `limit` comes from ssh or from the guest's SSH server. */
-  command_too_long: { readonly node: string; readonly bytes: number; readonly limit: number };
-  copy_failed: { readonly node: string; readonly exitStatus: number; readonly output: string };
-  /** A host path from the command line. `problem` follows the path in the message. */
-  path_unusable: { readonly path: string; readonly problem: string };
-  path_in_home: { readonly path: string; readonly home: string };
-  path_above_home: { readonly path: string; readonly home: string };
-  script_unreadable: { readonly path: string; readonly problem: string };
-  exec_failed: { readonly node: string; readonly exitStatus: number };
-  script_failed: { readonly node: string; readonly exitStatus: number };
-  script_timed_out: { readonly node: string; readonly seconds: number };
-  /** Paddock cannot edit the user's SSH configuration, so the user has to add or remove `line`. */
-  ssh_config_left_alone: {
-    readonly path: string;
-    readonly why: string;
-    readonly line: string;
-    readonly todo: 'add' | 'remove';
-  };
-  ssh_config_path: { readonly path: string; readonly character: string };
+/** `waitedMs` is null if the login failed without a timeout. */
+interface GuestNotReadyFields {
+  readonly node: string;
+  readonly waitedMs: number | null;
+  readonly lastError: string;
+  /** The kernel's reason, if the guest halted in a panic. */
+  readonly panic?: string;
+  /** Present if the connection ended during a user's command. */
+  readonly connectionLost?: true;
+  /** Present if a longer `vm_boot_timeout` would have extended the wait. */
+  readonly bootTimedOut?: true;
+  /** Present if the console shows a state that no guest leaves by itself. */
+  readonly deadEnd?: StoppedBoot;
+  readonly lockout?: Lockout | undefined;
+  /** The lines of the console that show the dead end, or else its last lines. */
+  readonly console?: readonly string[];
 }
 
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
 const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
 
-function describeNotReady(f: GuestFailures['guest_not_ready'], run: CommandFormatter): string {
+function describeNotReady(f: GuestNotReadyFields, run: CommandFormatter): string {
   if (f.deadEnd !== undefined) return `node ${f.node}: ${describeStoppedBoot(f.deadEnd, f.panic)}`;
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
   if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout, run)}`;
@@ -80,14 +35,14 @@ function describeNotReady(f: GuestFailures['guest_not_ready'], run: CommandForma
   return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
 }
 
-function notReadyCommands({ node, deadEnd, panic, lockout }: GuestFailures['guest_not_ready']): readonly NextCommand[] {
+function notReadyCommands({ node, deadEnd, panic, lockout }: GuestNotReadyFields): readonly NextCommand[] {
   if (deadEnd !== undefined) return [['logs', node], ...stoppedBootCommands(node, deadEnd)];
   if (lockout !== undefined) return lockoutCommands(node, lockout);
   return [['logs', node], ...(panic === undefined ? [] : [['stop', '--force', node]])];
 }
 
 export const guestTexts = {
-  guest_not_ready: {
+  guest_not_ready: defineError<GuestNotReadyFields>({
     class: 'runtime',
     left: 'known',
     message: describeNotReady,
@@ -99,8 +54,8 @@ export const guestTexts = {
       'A closed or filtered port gets one minute, or two under TCG. A tenth of vm_boot_timeout applies if that is longer.',
     ],
     commands: ['logs <node>', 'console <node>'],
-  },
-  cloud_init_unfinished: {
+  }),
+  cloud_init_unfinished: defineError<{ node: string; timeoutMs: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
@@ -109,119 +64,120 @@ export const guestTexts = {
     explanation:
       'Steps and templates wait for cloud-init, which did not finish in time. The VMs keep running, the steps stay pending, and no template is saved.',
     commands: ['up'],
-  },
-  guest_script_refused: {
+  }),
+  guest_script_refused: defineError<{ node: string; script: string; detail: string; lockout?: Lockout | undefined }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f, run) =>
       `node ${f.node}: the guest did not run ${f.script}${f.lockout === undefined ? ` (${f.detail})` : `: ${describeLockout(f.node, f.lockout, run)}`}`,
     next: (f) => lockoutCommands(f.node, f.lockout),
     explanation: "The guest did not run one of Paddock's scripts. Check that SSH and sudo work in the guest.",
-  },
-  guest_script_late: {
+  }),
+  guest_script_late: defineError<{ node: string; script: string; timeoutMs: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}${f.script === 'set-up' ? bootTimeoutAdvice : ''}`,
     explanation: "One of Paddock's scripts timed out in the guest. Check the load and retry.",
-  },
-  guest_script_cut_off: {
+  }),
+  /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
+  guest_script_cut_off: defineError<{ node: string; script: string; detail: string; connectionLost: boolean }>({
     class: 'runtime',
     left: 'unknown',
     message: (f) => `node ${f.node}: the result of ${f.script} in the guest is unknown (${f.detail})`,
     explanation:
       "One of Paddock's scripts ended without a result, for example during a reboot. Check the guest and retry.",
-  },
-  guest_spec_unexplained: {
+  }),
+  /** The spec hash that the guest reports differs from the expected hash. */
+  guest_spec_unexplained: defineError<{ node: string; guest: string; wanted: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: its guest was set up for another configuration (spec ${f.guest.slice(0, 12)}, expected ${f.wanted.slice(0, 12)}). Restore the matching disk, or recreate the node, which erases the root disk and non-persistent data disks`,
     next: (f) => [['recreate', f.node]],
     explanation:
       'The guest was set up for a different configuration. Restore the matching disk, or recreate the node, which erases the root disk and non-persistent data disks.',
     commands: ['recreate <node>'],
-  },
-  guest_identity: {
+  }),
+  /** `differs` is the identifier that did not match. */
+  guest_identity: defineError<{
+    node: string;
+    detail: string;
+    differs: 'host key' | 'instance id';
+    lockout?: Lockout | undefined;
+  }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f, run) =>
       `node ${f.node}: ${f.lockout === undefined ? f.detail : describeLockout(f.node, f.lockout, run)}${f.differs === 'host key' ? '' : instanceIdAdvice}`,
     next: (f) => lockoutCommands(f.node, f.lockout),
     explanation:
       "The guest's SSH host key or instance ID does not match the node. Either it changed in the guest, or another machine answered.",
-  },
-  command_too_long: {
+  }),
+  /** `limit` comes from ssh or from the guest's SSH server. */
+  command_too_long: defineError<{ node: string; bytes: number; limit: number }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the quoted command is ${f.bytes} bytes, but the limit is ${f.limit}. Send long input on stdin, or copy it to the guest as a file`,
     explanation: 'The guest command exceeds the SSH length limit. Send long input on stdin, or copy it as a file.',
-  },
-  path_unusable: {
+  }),
+  /** A host path from the command line. `problem` follows the path in the message. */
+  path_unusable: defineError<{ path: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `host path ${f.path}: ${f.problem}`,
     explanation: 'A host path on the command line cannot be used. Check its location, type and permissions.',
-  },
-  path_in_home: {
+  }),
+  path_in_home: defineError<{ path: string; home: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: is inside the lab directory ${f.home}, which is reserved for Paddock's files. Choose a path outside it`,
     explanation: 'The path is inside the lab directory, which is reserved for Paddock. Choose a path outside it.',
-  },
-  path_above_home: {
+  }),
+  path_above_home: defineError<{ path: string; home: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: contains the lab directory ${f.home}, so the copy could overwrite the state or a disk. Choose a new directory`,
     explanation: 'The destination contains the lab directory, so the copy could overwrite it. Choose a new directory.',
-  },
-  copy_failed: {
+  }),
+  copy_failed: defineError<{ node: string; exitStatus: number; output: string }>({
     class: 'runtime',
     left: 'known',
     message: (f, run) =>
       `node ${f.node}: the copy failed with exit status ${f.exitStatus}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C DESTINATION` : ''}`,
     explanation: 'A copy to or from the guest failed. Some files may have been copied.',
-  },
-  script_unreadable: {
+  }),
+  script_unreadable: defineError<{ path: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `cannot run script ${f.path}: ${f.problem}`,
     explanation: 'The provision script cannot be read. Check its path and permissions.',
-  },
-  exec_failed: {
+  }),
+  exec_failed: defineError<{ node: string; exitStatus: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: the command failed with exit status ${f.exitStatus}`,
     explanation: 'The command of exec --all returned a nonzero status on a node. The other nodes still ran it.',
-  },
-  script_failed: {
+  }),
+  script_failed: defineError<{ node: string; exitStatus: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the script failed with exit status ${f.exitStatus}${f.exitStatus === 255 ? ', or ssh did not reach the guest' : ''}`,
     explanation: 'The provision script returned a nonzero status. Status 255 can also mean that SSH failed.',
-  },
-  script_timed_out: {
+  }),
+  script_timed_out: defineError<{ node: string; seconds: number }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: the script timed out after ${f.seconds} s and was terminated`,
     explanation: 'The provision script exceeded its timeout and was terminated. Its changes remain in the guest.',
-  },
-  ssh_config_left_alone: {
+  }),
+  /** Paddock cannot edit the user's SSH configuration, so the user has to add or remove `line`. */
+  ssh_config_left_alone: defineError<{ path: string; why: string; line: string; todo: 'add' | 'remove' }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: ${f.why}, so it was not edited. ${f.todo === 'add' ? 'Add this line at the top' : 'Remove this line'}: ${f.line}`,
     explanation: 'Paddock cannot safely edit your SSH configuration. Make the edit that the error shows.',
-  },
-  ssh_config_path: {
+  }),
+  ssh_config_path: defineError<{ path: string; character: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: an OpenSSH configuration cannot contain a path with ${JSON.stringify(f.character)}. Connect with paddock ssh`,
     explanation: 'A path has a character that an OpenSSH configuration cannot contain. Connect with paddock ssh.',
-  },
-} satisfies FailureTexts<GuestFailures>;
+  }),
+};

@@ -2,7 +2,7 @@
 import { type NodeName, unreachable } from '../base/primitives.ts';
 import { neededTools, type PackageAdvice } from '../spec/host-tools.ts';
 import { describeEmulation, type KvmProblem } from '../spec/vm.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { describeProgram, type PortHolder } from './hints.ts';
 
 /** Why a path cannot be used as the lab directory. */
@@ -13,54 +13,37 @@ export type LabDirectoryProblem =
   | { readonly kind: 'too_long'; readonly what: 'path' | 'name'; readonly bytes: number; readonly limit: number }
   | { readonly kind: 'not_writable'; readonly code: string };
 
-export interface HostFailures {
-  ping_denied: object;
-  boot_check_failed: { readonly problem: string };
-  disk_full: { readonly path: string; readonly mountPoint: string };
-  read_only: { readonly path: string; readonly mountPoint: string };
-  file_error: { readonly path: string; readonly doing: string; readonly code: string };
-  /** `part` is the path that has the problem: the lab directory (`home`) or one of its ancestors. */
-  home_unusable: { readonly home: string; readonly part: string; readonly problem: LabDirectoryProblem };
-  foreign_file: { readonly path: string; readonly kind: string };
-  unknown_file: {
-    readonly folder: string;
-    readonly names: readonly string[];
-    /** What was kept because of the unknown files: everything, the rest of the lab directory, or this directory. */
-    readonly stays: 'everything' | 'home' | 'folder';
-  };
-  path_too_long: { readonly path: string; readonly bytes: number; readonly limit: number };
-  network_port_taken: { readonly port: number };
-  /** `holder` is the node that uses the port, or null for another program. */
-  port_taken: {
-    readonly port: number;
-    readonly address: string;
-    readonly protocol?: 'udp';
-    readonly holder: NodeName | null;
-    /** The holder's lab, if it is another lab. A lab that was selected by its directory has no name. */
-    readonly holderLab?: { readonly name: string | null; readonly home: string };
-    readonly program?: PortHolder | null;
-    /** The node that needs the port. */
-    readonly node?: string;
-  };
-  port_unusable: {
-    readonly port: number;
-    readonly address: string;
-    readonly problem: 'privileged' | 'no such address';
-  };
-  proxy_port_unavailable: { readonly port: number };
-  kvm_unusable: { readonly problem: KvmProblem; readonly detail: string };
-  tool_missing: PackageAdvice & { readonly tool: string; readonly linuxOnly?: true };
-  /** The host has no supported package manager. */
-  packages_unmanaged: { readonly packages: readonly string[] };
-  /** `install` is the command to run as root. */
-  packages_need_root: { readonly packages: readonly string[]; readonly install: string };
-  packages_incomplete: { readonly tools: readonly string[] };
+interface UnknownFileFields {
+  readonly folder: string;
+  readonly names: readonly string[];
+  /** What was kept because of the unknown files: everything, the rest of the lab directory, or this directory. */
+  readonly stays: 'everything' | 'home' | 'folder';
 }
 
+/** `holder` is the node that uses the port, or null for another program. */
+interface PortTakenFields {
+  readonly port: number;
+  readonly address: string;
+  readonly protocol?: 'udp';
+  readonly holder: NodeName | null;
+  /** The holder's lab, if it is another lab. A lab that was selected by its directory has no name. */
+  readonly holderLab?: { readonly name: string | null; readonly home: string };
+  readonly program?: PortHolder | null;
+  /** The node that needs the port. */
+  readonly node?: string;
+}
+
+export interface PortUnusableFields {
+  readonly port: number;
+  readonly address: string;
+  readonly problem: 'privileged' | 'no such address';
+}
+
+type ToolMissingFields = PackageAdvice & { readonly tool: string; readonly linuxOnly?: true };
+
 export const hostTexts = {
-  boot_check_failed: {
+  boot_check_failed: defineError<{ problem: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) => f.problem,
     explanation:
       'A step of doctor --boot failed on this host or with this image. Attach the output of --json to a bug report.',
@@ -70,70 +53,66 @@ export const hostTexts = {
       "The JSON report has the versions, the image's digest, the guest's system, failed units and SELinux denials, and the console log of a failed boot.",
     ],
     commands: ['doctor --boot --json'],
-  },
-  disk_full: {
+  }),
+  disk_full: defineError<{ path: string; mountPoint: string }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
       `${f.path}: no space left on the file system at ${f.mountPoint}. Free some space, then run the same command again`,
     explanation: 'A host file system is full. Free some space and retry.',
-  },
-  read_only: {
+  }),
+  read_only: defineError<{ path: string; mountPoint: string }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
       `${f.path}: the file system at ${f.mountPoint} is read-only. Make it writable, then run the same command again`,
     explanation: 'A host file system is read-only. Make it writable and retry.',
-  },
-  file_error: {
+  }),
+  file_error: defineError<{ path: string; doing: string; code: string }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.path}: cannot ${f.doing} (${f.code})`,
     explanation: 'A file operation failed on the host. The error gives the path and the system error code.',
-  },
-  home_unusable: {
+  }),
+  /** `part` is the path that has the problem: the lab directory (`home`) or one of its ancestors. */
+  home_unusable: defineError<{ home: string; part: string; problem: LabDirectoryProblem }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${abbreviatePath(f.part)}: ${describeDirectoryProblem(f.problem)}, so ${f.part === f.home ? 'it' : abbreviatePath(f.home)} cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME`,
     explanation: 'The path cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME.',
     details: [
       'Under WSL, a new lab directory cannot be on a Windows drive such as /mnt/c. An existing lab there still opens.',
     ],
-  },
-  foreign_file: {
+  }),
+  foreign_file: defineError<{ path: string; kind: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: is a ${f.kind} that paddock did not create. Move it elsewhere, then run the same command again`,
     explanation: 'A file that Paddock did not create is at a path that it needs. Move the file and retry.',
-  },
-  unknown_file: {
+  }),
+  unknown_file: defineError<UnknownFileFields>({
     class: 'integrity',
     left: 'known',
     message: (f) =>
       `${f.folder}: contains files that paddock does not track (${f.names.join(', ')}), so ${unknownFileEffects[f.stays]}. Move them elsewhere, then run the same command again`,
     next: (f) => (f.stays === 'everything' ? [['status']] : []),
     explanation: 'A directory contains files that Paddock does not track and will not delete. Move them and retry.',
-  },
-  path_too_long: {
+  }),
+  path_too_long: defineError<{ path: string; bytes: number; limit: number }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${f.path}: the socket path is ${f.bytes} bytes, but the limit is ${f.limit}. Set XDG_RUNTIME_DIR to a shorter path`,
     explanation: 'A socket path exceeds the system limit. Set XDG_RUNTIME_DIR to a shorter path.',
     details: ['On macOS, a socket path has at most 103 bytes. The default location fits.'],
-  },
-  network_port_taken: {
+  }),
+  network_port_taken: defineError<{ port: number }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `UDP port ${f.port} carries the private network of this lab and is in use by another program. Free the port, then run the same command again`,
     explanation: "Another program uses the UDP port of the lab's private network. Free the port and retry.",
-  },
-  port_taken: {
+  }),
+  port_taken: defineError<PortTakenFields>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${f.port} is in use by ${describePortUser(f)}`,
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
@@ -142,27 +121,24 @@ export const hostTexts = {
       'An SSH port or an automatic port does not fail a start, but moves to a free port.',
       'After destroy, a clone asks for its fixed ports again, and fails while its source uses them.',
     ],
-  },
-  port_unusable: {
+  }),
+  port_unusable: defineError<PortUnusableFields>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       f.problem === 'no such address'
         ? `port ${f.address}:${f.port === 0 ? 'auto' : f.port}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
         : `port ${f.address}:${f.port}: only root may listen on this port. Choose a higher port in vm_ports, such as ${8000 + (f.port % 1000)}, or allow it as root with: sysctl net.ipv4.ip_unprivileged_port_start=${f.port}`,
     explanation:
       'A forward uses a privileged port or an address that this host does not have. Choose a higher port or a local address in vm_ports.',
-  },
-  proxy_port_unavailable: {
+  }),
+  proxy_port_unavailable: defineError<{ port: number }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `port 127.0.0.1:${f.port} is in use${f.port < 1024 ? ' or needs root' : ''}. Choose another port with --port, or a free port with --port 0`,
     explanation: 'The proxy cannot listen on its port. Choose another port with --port.',
-  },
-  kvm_unusable: {
+  }),
+  kvm_unusable: defineError<{ problem: KvmProblem; detail: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => describeEmulation(f.problem, f.detail),
     explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
     details: [
@@ -171,10 +147,9 @@ export const hostTexts = {
       'doctor and vm_accel: kvm ignore a remembered failure.',
     ],
     commands: ['doctor'],
-  },
-  tool_missing: {
+  }),
+  tool_missing: defineError<ToolMissingFields>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       f.linuxOnly === true
         ? `${f.tool} is available only on Linux`
@@ -182,46 +157,45 @@ export const hostTexts = {
     next: (f) => (f.linuxOnly === true ? [] : setupCommands(f)),
     explanation: 'A required program is not installed or not on PATH.',
     commands: ['doctor'],
-  },
-  packages_unmanaged: {
+  }),
+  /** The host has no supported package manager. */
+  packages_unmanaged: defineError<{ packages: readonly string[] }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `this host has no apt, dnf, pacman or Homebrew. Install the equivalents of these packages: ${f.packages.join(', ')}`,
     explanation:
       "Setup needs apt, dnf, pacman or Homebrew. Install the equivalent packages with this host's package manager.",
-  },
-  packages_need_root: {
+  }),
+  /** `install` is the command to run as root. */
+  packages_need_root: defineError<{ packages: readonly string[]; install: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `installing packages needs root, and sudo is missing or needs a password. Run as root: ${f.install}`,
     explanation: 'Setup cannot become root to install packages. Run the command in the error as root.',
-  },
-  packages_incomplete: {
+  }),
+  packages_incomplete: defineError<{ tools: readonly string[] }>({
     class: 'capability',
     left: 'known',
     message: (f) => `the packages were installed, but these tools are still missing: ${f.tools.join(', ')}. Check PATH`,
     explanation: 'Some tools are still missing after their packages were installed. Check PATH.',
-  },
-  ping_denied: {
+  }),
+  ping_denied: defineError({
     class: 'capability',
-    left: 'nothing',
     message: () =>
       'guests cannot ping outside addresses, although TCP and UDP work. To allow it, run sudo sysctl net.ipv4.ping_group_range="0 2147483647"',
     explanation:
       'None of your groups is in net.ipv4.ping_group_range, so QEMU cannot send the pings of guests. Pings between nodes still work.',
-  },
-} satisfies FailureTexts<HostFailures>;
+  }),
+};
 
 const unknownFileEffects = {
   everything: 'nothing was changed',
   home: 'the rest of the lab directory was kept',
   folder: 'the directory was kept',
-} as const satisfies { readonly [S in HostFailures['unknown_file']['stays']]: string };
+} as const satisfies { readonly [S in UnknownFileFields['stays']]: string };
 
 /** The `setup` command that installs a tool, if any. Large packages need `--all`. */
-function setupCommands({ tool, foreignArch }: HostFailures['tool_missing']): readonly NextCommand[] {
+function setupCommands({ tool, foreignArch }: ToolMissingFields): readonly NextCommand[] {
   if (foreignArch !== undefined) return [['setup', '--arch', foreignArch]];
   const known = (['amd64', 'arm64'] as const)
     .flatMap((arch) => neededTools({ arch, platform: 'linux', manager: 'apt' }, 'ordinary'))
@@ -259,7 +233,7 @@ function describeDirectoryProblem(problem: LabDirectoryProblem): string {
   }
 }
 
-function describePortUser({ node, holder, holderLab, program = null }: HostFailures['port_taken']): string {
+function describePortUser({ node, holder, holderLab, program = null }: PortTakenFields): string {
   if (holder === null)
     return `${describeProgram(program)}. Free the port and retry${node === undefined ? '' : ', or change vm_ports and run up'}`;
   if (holderLab === undefined)

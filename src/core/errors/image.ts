@@ -2,7 +2,7 @@
 import { displaySize } from '../base/text.ts';
 import { boxAdvice } from '../image/boxes.ts';
 import type { FailedCommand } from '../state/step-status.ts';
-import type { FailureTexts } from './classes.ts';
+import { defineError } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
 /** The architecture of an image, if it differs from that of the host. */
@@ -10,50 +10,9 @@ export interface ForeignArch {
   readonly foreignArch?: 'amd64' | 'arm64';
 }
 
-export interface ImageFailures {
-  image_unknown: { readonly selector: string; readonly nearest: string | null };
-  image_absent: ForeignArch & { readonly selector: string; readonly recipe: string | null };
-  /** A catalog image that has not been pulled. */
-  image_not_local: ForeignArch & { readonly selector: string };
-  /** The checksum file or index at `url` has no entry for the image. */
-  image_not_published: { readonly alias: string; readonly arch: string; readonly url: string };
-  image_pin_unavailable: { readonly alias: string; readonly arch: string };
-  /** The image's kernel needs a page size that Apple silicon lacks. */
-  image_needs_emulation: { readonly image: string; readonly nodes: readonly string[] };
-  download_failed: {
-    readonly url: string;
-    readonly problem: string;
-    readonly httpStatus: number | null;
-    readonly attempts: number;
-    /** The variable that names the proxy, or null for a direct connection. */
-    readonly proxyVariable: string | null;
-  };
-  checksum_mismatch: { readonly url: string; readonly expected: string; readonly actual: string };
-  /** `other` is the digest of the new image, or null if it has not been written. */
-  image_exists: { readonly alias: string; readonly digest: string; readonly other: string | null };
-  guest_never_set_up: { readonly node: string };
-  image_damaged: ForeignArch & {
-    readonly alias: string;
-    readonly file: string;
-    readonly problem: string;
-    readonly recipe: string | null;
-  };
-  image_record_damaged: { readonly file: string };
-  image_refused: { readonly file: string; readonly problem: string };
-  /** `freeBytes` includes the space that the unfinished decompression had taken. */
-  image_space_short: { readonly file: string; readonly mountPoint: string; readonly freeBytes: number };
-  image_name_wrong: { readonly name: string };
-  template_directory_unsafe: { readonly directory: string; readonly problem: 'owner' | 'mode' };
-  recipe_unknown: { readonly name: string; readonly known: readonly string[] };
-  /** The host lacks a build dependency. `detail` is the recipe's own explanation. */
-  recipe_needs: { readonly recipe: string; readonly detail: string; readonly lacksTools?: boolean };
-  recipe_failed: { readonly recipe: string; readonly command: FailedCommand };
-}
-
 export const imageTexts = {
-  image_unknown: {
+  image_unknown: defineError<{ selector: string; nearest: string | null }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       f.selector.startsWith('sha256:')
         ? `${f.selector}: no single cached image has this checksum, and no manifest gives its URL. Set vm_image: { url: URL, sha256: DIGEST }`
@@ -67,27 +26,26 @@ export const imageTexts = {
       'vm_image: sha256:DIGEST needs the image in the cache, and image pull sha256:DIGEST takes the URL from the manifest. Image commands also accept the start of a digest.',
     ],
     commands: ['image list'],
-  },
-  image_absent: {
+  }),
+  image_absent: defineError<ForeignArch & { selector: string; recipe: string | null }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `vm_image = ${f.selector}: not in the image cache yet. ${f.recipe === null ? 'Add it with image import' : 'Build it first'}`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f)]]),
     explanation: 'The image is not in the cache. Build or import it first.',
     commands: ['image build <recipe>'],
-  },
-  image_not_local: {
+  }),
+  /** A catalog image that has not been pulled. */
+  image_not_local: defineError<ForeignArch & { selector: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `image ${f.selector} has not been downloaded`,
     next: (f) => [['image', 'pull', f.selector, ...archOption(f)]],
     explanation: 'The catalog image has not been downloaded.',
     commands: ['image pull <image>'],
-  },
-  image_not_published: {
+  }),
+  /** The checksum file or index at `url` has no entry for the image. */
+  image_not_published: defineError<{ alias: string; arch: string; url: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) =>
       `image ${f.alias} (${f.arch}): found no matching build or checksum in ${f.url}; check the version and that the URL serves the publisher's list`,
     explanation: 'The publisher lists no matching build or checksum. Check the version, architecture and mirror.',
@@ -98,10 +56,9 @@ export const imageTexts = {
       'Paddock also looks in dl.rockylinux.org/vault/rocky/, vault.almalinux.org/ and, for Fedora 41 and later, archives.fedoraproject.org/pub/archive/.',
       'For an exact Ubuntu build, it also looks in s3.us-east-1.amazonaws.com/cloud-images-archive.ubuntu.com/releases/.',
     ],
-  },
-  image_pin_unavailable: {
+  }),
+  image_pin_unavailable: defineError<{ alias: string; arch: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `image ${f.alias}: the cached file is missing or damaged, and the pinned build is no longer published`,
     next: (f) => [['image', 'update', f.alias, '--arch', f.arch]],
@@ -111,18 +68,24 @@ export const imageTexts = {
       'Each architecture and version selector has its own pin. If a cached file is missing or damaged, Paddock downloads the pinned build again.',
     ],
     commands: ['image update <image>'],
-  },
-  image_needs_emulation: {
+  }),
+  /** The image's kernel needs a page size that Apple silicon lacks. */
+  image_needs_emulation: defineError<{ image: string; nodes: readonly string[] }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: image ${f.image} does not boot with HVF on Apple silicon, because its kernel needs 64 KiB pages. Set vm_image: el9, or vm_accel: tcg for slow software emulation`,
     explanation:
       "The image's arm64 kernel needs 64 KiB pages, which Apple silicon lacks. Use a newer release, or set vm_accel: tcg.",
-  },
-  download_failed: {
+  }),
+  download_failed: defineError<{
+    url: string;
+    problem: string;
+    httpStatus: number | null;
+    attempts: number;
+    /** The variable that names the proxy, or null for a direct connection. */
+    proxyVariable: string | null;
+  }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) => {
       const route = f.proxyVariable === null ? '' : ` through the proxy in ${f.proxyVariable}`;
       const remedy = f.proxyVariable === null ? 'set PADDOCK_MIRROR to another server' : 'check the proxy';
@@ -140,18 +103,17 @@ export const imageTexts = {
       'The proxy resolves host names. Loopback addresses and the domains in NO_PROXY are reached directly.',
       "If one of the lab's nodes has an image of the same name, up and recreate only warn and use that copy.",
     ],
-  },
-  checksum_mismatch: {
+  }),
+  checksum_mismatch: defineError<{ url: string; expected: string; actual: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.url}: checksum mismatch: expected ${f.expected}, got ${f.actual}; the file was not added to the cache`,
     explanation: 'The file does not match its expected checksum and was not cached. Check the source and retry.',
     details: ['The checksum of a compressed image is that of the compressed file.'],
-  },
-  image_exists: {
+  }),
+  /** `other` is the digest of the new image, or null if it has not been written. */
+  image_exists: defineError<{ alias: string; digest: string; other: string | null }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       f.other === null
         ? `image ${f.alias} already exists. Choose another name, or remove it first with image rm`
@@ -159,45 +121,41 @@ export const imageTexts = {
     next: () => [['image', 'list']],
     explanation: 'A different image already has that name. Import under another name.',
     commands: ['image list'],
-  },
-  guest_never_set_up: {
+  }),
+  guest_never_set_up: defineError<{ node: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: its guest has never been set up, so it cannot become an image yet. Run up first`,
     next: (f) => [['up', f.node]],
     explanation: 'A node can be committed as an image only after its first complete start.',
     commands: ['up <node>'],
-  },
-  image_damaged: {
+  }),
+  image_damaged: defineError<ForeignArch & { alias: string; file: string; problem: string; recipe: string | null }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `image ${f.alias}: ${f.file} ${f.problem}. ${f.recipe === null ? 'Pull or import' : 'Build'} the image again`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f), '--force']]),
     explanation: 'A cached image is missing or has changed. Pull, build or import it again.',
     commands: ['image build <recipe> --force'],
-  },
-  image_record_damaged: {
+  }),
+  image_record_damaged: defineError<{ file: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.file}: the image metadata is damaged or has an unsupported format. Move the file elsewhere, then pull, build or import the image again`,
     explanation:
       "An image's metadata file is unreadable. Move it elsewhere, then pull, build or import the image again.",
-  },
-  image_refused: {
+  }),
+  image_refused: defineError<{ file: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${f.file}: cannot be a base image: ${f.problem}`,
     explanation: 'The file cannot be a base image. The error names the requirement that it fails.',
     details: [
       'An image cannot have a backing file, an external data file or encryption.',
       'A compressed file cannot be truncated or corrupt, or hold a tar archive or a Vagrant box. A refused download is deleted.',
     ],
-  },
-  image_space_short: {
+  }),
+  /** `freeBytes` includes the space that the unfinished decompression had taken. */
+  image_space_short: defineError<{ file: string; mountPoint: string; freeBytes: number }>({
     class: 'resource',
-    left: 'nothing',
     message: (f) =>
       `${f.file}: decompressing the image needs more than the ${displaySize(f.freeBytes)} free at ${f.mountPoint}. Free some space, or set PADDOCK_CACHE to a directory on another file system`,
     explanation:
@@ -205,47 +163,43 @@ export const imageTexts = {
     details: [
       'Downloads and decompression leave at least 64 MiB free. After this error, the output and the download are deleted.',
     ],
-  },
-  image_name_wrong: {
+  }),
+  image_name_wrong: defineError<{ name: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `image name ${JSON.stringify(f.name)}: must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore, for example debian-12`,
     explanation: 'An image name must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore.',
-  },
-  template_directory_unsafe: {
+  }),
+  template_directory_unsafe: defineError<{ directory: string; problem: 'owner' | 'mode' }>({
     class: 'integrity',
-    left: 'nothing',
     message: ({ directory, problem }) =>
       problem === 'mode'
         ? `${directory}: other users have access to it. Set its mode to 700, or delete it`
         : `${directory}: is not a directory that belongs to you. Move it elsewhere, or set PADDOCK_CACHE`,
     explanation: 'Templates hold guest memory and a login key, so their directory must be private to the user.',
-  },
-  recipe_unknown: {
+  }),
+  recipe_unknown: defineError<{ name: string; known: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `unknown recipe ${JSON.stringify(f.name)}. Available recipes: ${f.known.join(', ')}`,
     explanation: 'No build recipe has that name. The error lists the recipes.',
-  },
-  recipe_needs: {
+  }),
+  /** The host lacks a build dependency. `detail` is the recipe's own explanation. */
+  recipe_needs: defineError<{ recipe: string; detail: string; lacksTools?: boolean }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => `image build ${f.recipe}: ${f.detail}`,
     next: (f) => (f.lacksTools === true ? [f.recipe === 'debian' ? ['setup', '--all'] : ['setup']] : []),
     explanation: 'The host lacks a dependency of the image recipe. Install it and build again.',
     details: [
       "An apt source must offer the architecture. A build for another architecture needs no root, and does not change the host's apt configuration.",
     ],
-  },
-  recipe_failed: {
+  }),
+  recipe_failed: defineError<{ recipe: string; command: FailedCommand }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) =>
       `image build ${f.recipe}: the recipe failed. A downloaded image, such as vm_image: u24, needs no build`,
     explanation: "The image build failed. Check the recipe's output in the error.",
-  },
-} satisfies FailureTexts<ImageFailures>;
+  }),
+};
 
 /** The arguments that make a suggested `image` command select the right architecture. */
 export function archOption({ foreignArch }: ForeignArch): readonly string[] {

@@ -1,38 +1,17 @@
 // Errors in selecting a lab and in attaching it to a project directory.
-import type { FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
-export interface LabFailures {
-  lab_unknown: { readonly name: string; readonly nearest: string | null };
-  lab_ambiguous: { readonly name: string; readonly home: string };
-  /** `move` is set if `owner` no longer exists. */
-  lab_name_taken: { readonly name: string; readonly owner: string; readonly move?: { readonly selectedLab: string } };
-  /** `directory` is the project of the working directory. */
-  lab_of_other_project: {
-    readonly name: string;
-    readonly owner: string;
-    readonly directory: string;
-    readonly isOwnerGone: boolean;
-    readonly separateLab: NextCommand;
-  };
-  /** `isTarget`: the lab was to become a copy. */
-  lab_not_empty: { readonly name: string; readonly isTarget?: true; readonly isRemote?: true };
-  lab_record_damaged: { readonly name: string; readonly path: string };
-  project_moved: { readonly name: string; readonly directory: string };
-}
-
 export const labTexts = {
-  lab_unknown: {
+  lab_unknown: defineError<{ name: string; nearest: string | null }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `no lab is named ${f.name}${didYouMean(f.nearest)}`,
     next: () => [['list']],
     explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only init, up, clone and import create a lab.',
     commands: ['list'],
-  },
-  lab_ambiguous: {
+  }),
+  lab_ambiguous: defineError<{ name: string; home: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data or changes disks, so omit --lab, or omit --home and unset PADDOCK_HOME`,
     next: () => [],
@@ -42,19 +21,25 @@ export const labTexts = {
       'This covers the commands that delete disk data or change disks, and stop --force on a suspended node. Other commands warn and use the lab directory.',
     ],
     commands: ['list'],
-  },
-  lab_name_taken: {
+  }),
+  /** `move` is set if `owner` no longer exists. */
+  lab_name_taken: defineError<{ name: string; owner: string; move?: { readonly selectedLab: string } }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `lab ${f.name} belongs to ${f.owner}. Choose another name, or attach the lab here if the project has moved`,
     next: (f) => (f.move === undefined ? [['list']] : [['list'], ['attach', f.move.selectedLab]]),
     explanation: 'The lab belongs to another project. Choose another name, or attach the lab to this project.',
     commands: ['list'],
-  },
-  lab_of_other_project: {
+  }),
+  /** `directory` is the project of the working directory. */
+  lab_of_other_project: defineError<{
+    name: string;
+    owner: string;
+    directory: string;
+    isOwnerGone: boolean;
+    separateLab: NextCommand;
+  }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would discard its data or change its disks from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
     next: (f) => [f.separateLab],
@@ -67,24 +52,22 @@ export const labTexts = {
       "It does not apply outside every project, in a new checkout with a byte-identical manifest after the owner's directory has gone, or where up -f created the nodes from the owner's manifest.",
     ],
     commands: ['list', 'up --lab .'],
-  },
-  lab_not_empty: {
+  }),
+  /** `isTarget`: the lab was to become a copy. */
+  lab_not_empty: defineError<{ name: string; isTarget?: true; isRemote?: true }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `lab ${f.name} is not empty. ${f.isTarget ? 'Choose another name, or purge that lab first' : 'Only a purged lab can be forgotten'}${f.isRemote ? '. To leave it on its server instead, add --detach' : ''}`,
     explanation: 'The lab still has nodes, disks or state. Purge it before you forget it or copy a lab into it.',
     commands: ['list'],
-  },
-  lab_record_damaged: {
+  }),
+  lab_record_damaged: defineError<{ name: string; path: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.path}: damaged. Delete the file, then run paddock attach ${f.name} in the project directory`,
     explanation: 'The file that names the project of a lab is invalid. Delete it and attach the lab again.',
-  },
-  project_moved: {
+  }),
+  project_moved: defineError<{ name: string; directory: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `the project of lab ${f.name} has moved to ${f.directory}. Attach the lab to the new directory`,
     next: (f) => [['attach', f.name, f.directory]],
     explanation: 'The project directory was renamed or moved. Attach its lab to the new directory.',
@@ -93,5 +76,5 @@ export const labTexts = {
       'Attach the lab that the project should select. Its other labs follow and keep their order.',
     ],
     commands: ['list'],
-  },
-} satisfies FailureTexts<LabFailures>;
+  }),
+};

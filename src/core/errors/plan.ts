@@ -4,7 +4,7 @@ import { type Change, changesFor, hasChange } from '../plan/changes.ts';
 import { commandArguments } from '../plan/command.ts';
 import type { PlanNode } from '../plan/model.ts';
 import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { describeFieldChange } from './hints.ts';
 
 /** Nodes that were created with an `--image` which the command does not repeat. */
@@ -41,165 +41,143 @@ interface RefusedDrift extends RefusedNodes {
   readonly blockedNodes: readonly NodeName[];
 }
 
-export interface PlanFailures {
-  reload_required: RefusedChanges;
-  resize_required: RefusedChanges;
-  recreate_required: RefusedChanges;
-  /** `owner` is the lab's project directory, if the manifest belongs to another project. */
-  nodes_removed: RefusedChanges & { readonly owner?: string; readonly renames: readonly TakenAddress[] };
-  envelope_changed: RefusedDrift;
-  whole_recreate_required: RefusedDrift;
-  not_created: RefusedNodes;
-  address_taken: TakenAddress;
-  name_held: HeldName;
-  creation_unfinished: { readonly nodes: readonly NodeName[] };
-  destruction_unfinished: { readonly nodes: readonly NodeName[] };
-  node_protected: { readonly nodes: readonly NodeName[]; readonly command: string };
-  plan_changed: {
-    readonly expected: string;
-    readonly actual: string;
-    /** The nodes whose part of the plan hash differs. `changed` has their current actions. */
-    readonly nodes: readonly NodeName[];
-    readonly changed: readonly { readonly node: NodeName; readonly now: string; readonly changes: readonly Change[] }[];
-    /** The pending changes to lab-wide settings, or null if that part of the hash matches. */
-    readonly shared: readonly Change[] | null;
-    /** True if the difference concerns a node outside the current plan. */
-    readonly elsewhere: boolean;
-    readonly next: NextCommand;
-  };
-  not_supported_yet: { readonly nodes: readonly NodeName[]; readonly variable: string };
+/** `owner` is the lab's project directory, if the manifest belongs to another project. */
+type NodesRemovedFields = RefusedChanges & { readonly owner?: string; readonly renames: readonly TakenAddress[] };
+
+interface NodeProtectedFields {
+  readonly nodes: readonly NodeName[];
+  readonly command: string;
+}
+
+export interface PlanChangedFields {
+  readonly expected: string;
+  readonly actual: string;
+  /** The nodes whose part of the plan hash differs. `changed` has their current actions. */
+  readonly nodes: readonly NodeName[];
+  readonly changed: readonly { readonly node: NodeName; readonly now: string; readonly changes: readonly Change[] }[];
+  /** The pending changes to lab-wide settings, or null if that part of the hash matches. */
+  readonly shared: readonly Change[] | null;
+  /** True if the difference concerns a node outside the current plan. */
+  readonly elsewhere: boolean;
+  readonly next: NextCommand;
 }
 
 const jointRecreateWarning =
   '. Revert the change to keep all data; recreate erases root disks and non-persistent data disks';
 
 export const planTexts = {
-  reload_required: {
+  reload_required: defineError<RefusedChanges>({
     class: 'conflict',
-    left: 'nothing',
     message: describeChanges,
     next: (f) => f.next,
     explanation:
       'The NICs, their names, vm_default_route or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
-  },
-  resize_required: {
+  }),
+  resize_required: defineError<RefusedChanges>({
     class: 'conflict',
-    left: 'nothing',
     message: describeChanges,
     next: (f) => f.next,
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
-  },
-  recreate_required: {
+  }),
+  recreate_required: defineError<RefusedChanges>({
     class: 'conflict',
-    left: 'nothing',
     message: describeChanges,
     next: (f) => f.next,
     explanation:
       'A change needs more than up, and paddock plan names the command. reload applies added or removed disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
     commands: ['plan', 'reload <node>', 'recreate <node>'],
-  },
-  nodes_removed: {
+  }),
+  nodes_removed: defineError<NodesRemovedFields>({
     class: 'conflict',
-    left: 'nothing',
     message: describeRemovedNodes,
     next: (f) => f.next,
     explanation:
       'An existing node is missing, renamed or skipped in the manifest. Restore its entry and name, or destroy it, which deletes all but its persistent disks.',
     commands: ['destroy <node>'],
-  },
-  envelope_changed: {
+  }),
+  envelope_changed: defineError<RefusedDrift>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `lab-wide settings changed (${f.paths.join(', ')}). They cannot be applied to ${f.nodes.join(', ')} until ${describeJointRecreate(f)}${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
     next: (f) => f.next,
     explanation:
       'A lab-wide setting, such as the subnet, changed. Revert it, or recreate the nodes, which erases root disks and non-persistent data disks.',
     commands: ['plan', 'recreate'],
-  },
-  whole_recreate_required: {
+  }),
+  whole_recreate_required: defineError<RefusedDrift>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: lab-wide settings changed, so ${f.outdatedNodes.length === 0 ? 'all nodes' : f.outdatedNodes.join(', ')} must be recreated together${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
     next: (f) => f.next,
     explanation:
       'A lab-wide change cannot be applied to only some nodes. Revert it, or recreate them together, which erases root disks and non-persistent data disks.',
     commands: ['plan', 'recreate'],
-  },
-  not_created: {
+  }),
+  not_created: defineError<RefusedNodes>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: not created yet`,
     next: (f) => f.next,
     explanation: 'The node is in the manifest but has not been created.',
     commands: ['up <node>'],
-  },
-  address_taken: {
+  }),
+  address_taken: defineError<TakenAddress>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: address ${f.address} ${describeAddressHolder(f)}`,
     next: (f) => (f.next === null ? [] : [commandArguments(f.next)]),
     explanation: 'Another node still has the address. Choose a different address, or move or destroy that node first.',
     commands: ['plan'],
-  },
-  name_held: {
+  }),
+  name_held: defineError<HeldName>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `leave it out until the changes of ${f.holder} are applied`}`,
     next: (f) => f.next.map(commandArguments),
     explanation:
       'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',
     commands: ['plan'],
-  },
-  creation_unfinished: {
+  }),
+  creation_unfinished: defineError<{ nodes: readonly NodeName[] }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: creation did not finish, and the requested configuration has changed since it began`,
     next: (f) => [['destroy', ...f.nodes]],
     explanation:
       'The configuration changed after an unfinished creation began. Revert the change, or destroy the node and create it again.',
     commands: ['destroy <node>'],
-  },
-  destruction_unfinished: {
+  }),
+  destruction_unfinished: defineError<{ nodes: readonly NodeName[] }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: an earlier destroy did not finish. Finish it first`,
     next: (f) => [['destroy', ...f.nodes]],
     explanation: 'An earlier destroy did not finish. Finish it before using the node name again.',
     commands: ['destroy <node>'],
-  },
-  node_protected: {
+  }),
+  node_protected: defineError<NodeProtectedFields>({
     class: 'conflict',
-    left: 'nothing',
     // There is no command to suggest until the user edits the manifest.
     message: (f) => `${f.nodes.join(', ')}: vm_protect is set, so ${f.command} is not allowed. ${unprotectAdvice(f)}`,
     explanation:
       'The command would delete data of a protected node. To allow it, set vm_protect: false and run up, or run unprotect.',
-  },
-  plan_changed: {
+  }),
+  plan_changed: defineError<PlanChangedFields>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `the plan has changed since it was reviewed: ${describePlanDifference(f)}; expected ${f.expected}, now ${f.actual}`,
     next: (f) => [f.next],
     explanation:
       'The plan no longer matches the hash given to --expect-plan. Review it again, with --dry-run for destroy and purge, and use the new hash.',
     commands: ['plan'],
-  },
-  not_supported_yet: {
+  }),
+  not_supported_yet: defineError<{ nodes: readonly NodeName[]; variable: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: ${f.variable} is not supported`,
     explanation: 'Reserved for a valid setting that cannot be applied. No setting causes this error.',
-  },
-} satisfies FailureTexts<PlanFailures>;
+  }),
+};
 
-function describeRemovedNodes(f: PlanFailures['nodes_removed']): string {
+function describeRemovedNodes(f: NodesRemovedFields): string {
   const absent = (nodes: readonly NodeName[]): string =>
     `${nodes.join(', ')}: in the lab, but missing or skipped in the manifest`;
   if (f.owner !== undefined) return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab`;
@@ -217,7 +195,7 @@ function describeRemovedNodes(f: PlanFailures['nodes_removed']): string {
   return `${[...renamed, advice].join('. ')}, or destroy the node${blocked}`;
 }
 
-function describeAddressHolder({ node, holder, freedBy, isRename, next }: PlanFailures['address_taken']): string {
+function describeAddressHolder({ node, holder, freedBy, isRename, next }: TakenAddress): string {
   if (isRename === true) {
     return `belongs to ${holder}, and a node cannot be renamed. To keep ${holder}, set nodename: ${holder} for that host. To replace it with an empty node, destroy ${holder} first`;
   }
@@ -262,7 +240,7 @@ function describeBlockedRecreate(blockedNodes: readonly string[]): string {
   return blockedNodes.length === 0 ? '' : `. Recreate is blocked for ${blockedNodes.join(', ')}`;
 }
 
-function describeJointRecreate({ outdatedNodes }: PlanFailures['envelope_changed']): string {
+function describeJointRecreate({ outdatedNodes }: RefusedDrift): string {
   if (outdatedNodes.length === 0) return 'all nodes are recreated together';
   return outdatedNodes.length === 1
     ? `${outdatedNodes.join()} is recreated`
@@ -270,7 +248,7 @@ function describeJointRecreate({ outdatedNodes }: PlanFailures['envelope_changed
 }
 
 /** `recreate` reads the manifest. Other commands see only the protection that `up` has saved in the state. */
-function unprotectAdvice({ command }: PlanFailures['node_protected']): string {
+function unprotectAdvice({ command }: NodeProtectedFields): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'
     : 'Set vm_protect: false in the manifest and run up in this lab, or run unprotect in this lab';
@@ -293,7 +271,7 @@ function shrinkAdvice(nodes: readonly RefusalCause[]): string {
 }
 
 /** Describes the difference from the reviewed plan, of which only the hash is known. */
-function describePlanDifference({ changed, shared, elsewhere }: PlanFailures['plan_changed']): string {
+function describePlanDifference({ changed, shared, elsewhere }: PlanChangedFields): string {
   const differences = [
     ...changed.map(
       ({ node, now, changes }) => `${node} (now ${[now, ...changes.map(describeFieldChange)].join(', ')})`,
@@ -304,6 +282,6 @@ function describePlanDifference({ changed, shared, elsewhere }: PlanFailures['pl
   return differences.length === 0 ? 'the hash does not show what changed' : `it differs in ${differences.join(', ')}`;
 }
 
-function formatLabChanges(changes: NonNullable<PlanFailures['plan_changed']['shared']>): string {
+function formatLabChanges(changes: NonNullable<PlanChangedFields['shared']>): string {
   return changes.length === 0 ? '' : ` (now ${changes.map(describeFieldChange).join(', ')})`;
 }

@@ -1,40 +1,12 @@
-// Errors from the provisioning steps and guest settings of a manifest.
-import type { Position } from '../base/primitives.ts';
 import { adviseOnRefusals, type Refusal } from '../network/refusals.ts';
 import type { FailedCommand } from '../state/step-status.ts';
-import type { FailureTexts } from './classes.ts';
+import { defineError } from './classes.ts';
 import { didYouMean } from './hints.ts';
-import { positionedError, valueError, type ValueLocation } from './manifest.ts';
+import { positionedError, valueError } from './manifest.ts';
 
 interface StepOnNodes {
   readonly step: string;
   readonly nodes: readonly string[];
-}
-
-export interface ProvisionFailures {
-  bad_step: ValueLocation & { readonly rule: string };
-  bad_setting: ValueLocation & { readonly rule: string };
-  proxy_unreachable: ValueLocation & { readonly entry?: string };
-  unknown_step_host: {
-    readonly at: Position;
-    readonly step: string;
-    readonly name: string;
-    readonly nearest: string | null;
-  };
-  /** `subject` is the step or the variable that names the file. */
-  step_file_unusable: { readonly subject: string; readonly path: string; readonly problem: string };
-  secret_missing: { readonly step: string; readonly variable: string; readonly problem: string };
-  unknown_step: { readonly name: string; readonly nearest: string | null };
-  /** `command.stderr` holds the last output. */
-  step_failed: StepOnNodes & {
-    readonly problem: string;
-    readonly command: FailedCommand;
-    readonly refused?: readonly Refusal[];
-  };
-  up_required: { readonly nodes: readonly string[] };
-  step_blocked: StepOnNodes & { readonly problem: string };
-  step_unfinished: StepOnNodes & { readonly problem: string };
-  step_outcome_unknown: StepOnNodes;
 }
 
 function onNodes({ step, nodes }: StepOnNodes): string {
@@ -46,8 +18,8 @@ function showLog({ nodes }: StepOnNodes): readonly string[] {
 }
 
 export const provisionTexts = {
-  bad_step: {
-    ...valueError((f) => f.rule),
+  bad_step: valueError<{ rule: string }>({
+    message: (f) => f.rule,
     explanation: 'A step in vm_provision, or a variable in vm_env, is not valid. The error states the rule.',
     details: [
       'A string in the args of run or script cannot contain an unmatched quote, a comment, or an unquoted operator such as ; or >.',
@@ -55,32 +27,31 @@ export const provisionTexts = {
       'extra_vars can have up to a million characters, or 30,000 with run_on: control.',
       'A manual step cannot have rerun.',
     ],
-  },
-  bad_setting: {
-    ...valueError((f) => f.rule),
+  }),
+  bad_setting: valueError<{ rule: string }>({
+    message: (f) => f.rule,
     explanation: 'The value of a guest setting, such as vm_proxy, is not valid. The error states the rule.',
-  },
-  proxy_unreachable: {
-    ...valueError(({ entry }) =>
+  }),
+  proxy_unreachable: valueError<{ entry?: string }>({
+    message: ({ entry }) =>
       entry === undefined
         ? 'a node with vm_internet: false cannot reach this proxy. Use a proxy on a peer, or set vm_proxy: none'
         : `vm_internet does not allow this proxy. Set vm_proxy: none, or add '${entry}' to the list, which lets the node reach all that the proxy does`,
-    ),
     explanation:
       'A closed node reaches only its peers and the destinations of its list. Its vm_proxy must be none, the name or address of a peer, or a listed destination.',
-  },
-  unknown_step_host: {
-    ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),
+  }),
+  unknown_step_host: positionedError<{ step: string; name: string; nearest: string | null }>({
+    message: (f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`,
     explanation:
       'The hosts of a step must be names of groups or nodes, each with an optional ! or &. Wildcards are not supported.',
     details: [
       'Paddock takes the nodes of all plain names, keeps those that are in every & name, and removes those of every ! name. The order does not matter.',
       'A step may name hosts with vm_skip: true. It has no nodes there until you remove vm_skip.',
     ],
-  },
-  step_file_unusable: {
+  }),
+  /** `subject` is the step or the variable that names the file. */
+  step_file_unusable: defineError<{ subject: string; path: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${f.subject}: ${f.path} ${f.problem}`,
     explanation: 'A file that a step or vm_ca_certs names cannot be used. Relative paths start at the manifest.',
     details: [
@@ -89,25 +60,24 @@ export const provisionTexts = {
       'With run_on: control, the project can have up to 256 MiB. .git, .hg, .venv and node_modules are left out.',
       'The files of a step without nodes need not exist. Those of a manual step are needed only when it runs.',
     ],
-  },
-  secret_missing: {
+  }),
+  secret_missing: defineError<{ step: string; variable: string; problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `step ${f.step} needs the secret ${f.variable}, but ${f.problem}`,
     explanation: 'A step that would run needs a secret. Provide it, or skip the steps with --no-provision.',
     details: [
       'A secret is needed until its step is recorded as done, and for a cache hit.',
       'A from_file secret is UTF-8 text of up to 32 KiB. Its last line break is dropped.',
     ],
-  },
-  unknown_step: {
+  }),
+  unknown_step: defineError<{ name: string; nearest: string | null }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `the selected nodes have no step named ${f.name}${didYouMean(f.nearest)}`,
     next: () => [['plan']],
     explanation: 'The name given to --step is not in vm_provision, or the step names none of the selected nodes.',
-  },
-  step_failed: {
+  }),
+  /** `command.stderr` holds the last output. */
+  step_failed: defineError<StepOnNodes & { problem: string; command: FailedCommand; refused?: readonly Refusal[] }>({
     class: 'runtime',
     left: 'known',
     message: (f, run) =>
@@ -122,23 +92,22 @@ export const provisionTexts = {
       'The failure or unknown outcome of a manual step does not stop other steps.',
     ],
     commands: ['logs --source provision <node>', 'up'],
-  },
-  up_required: {
+  }),
+  up_required: defineError<{ nodes: readonly string[] }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: the edit of vm_internet has not been applied yet`,
     next: (f) => [['up', '--no-provision', ...f.nodes]],
     explanation:
       'Steps and Ansible commands do not run until up has applied an edited vm_internet list. No node restarts.',
     commands: ['up --no-provision <node>'],
-  },
-  step_blocked: {
+  }),
+  step_blocked: defineError<StepOnNodes & { problem: string }>({
     class: 'conflict',
     left: 'known',
     message: (f) => `${onNodes(f)} was not started, because ${f.problem}`,
     explanation: 'A node is not ready for a provisioning step. The step stays pending.',
-  },
-  step_unfinished: {
+  }),
+  step_unfinished: defineError<StepOnNodes & { problem: string }>({
     class: 'runtime',
     left: 'unknown',
     message: (f) => `${onNodes(f)} has no result yet, because ${f.problem}. The next up asks the guest how it ended`,
@@ -148,8 +117,8 @@ export const provisionTexts = {
       'The next up waits for a step that is still running, records one that succeeded, and runs one that failed or never started.',
     ],
     commands: ['up'],
-  },
-  step_outcome_unknown: {
+  }),
+  step_outcome_unknown: defineError<StepOnNodes>({
     class: 'conflict',
     left: 'unknown',
     message: (f) =>
@@ -168,5 +137,5 @@ export const provisionTexts = {
       '--mark-done leaves no mark, so repeat it after an adoption.',
     ],
     commands: ['provision --step <name> --mark-done', 'provision --step <name>'],
-  },
-} satisfies FailureTexts<ProvisionFailures>;
+  }),
+};

@@ -1,35 +1,16 @@
 // Errors in reaching the server of a remote lab.
-import { type FailureTexts, type CommandFormatter } from './classes.ts';
+import { defineError, type CommandFormatter } from './classes.ts';
 
-export interface RemoteFailures {
-  /** `unusedLab` names a lab that has nothing on the server yet, so that the user can still choose another place. */
-  remote_unreachable: { readonly server: string; readonly detail: string; readonly unusedLab?: string };
-  remote_login_refused: { readonly server: string; readonly detail: string };
-  remote_host_key: { readonly server: string; readonly hasChanged: boolean };
-  /** `found` is the version of Node.js, or null if there is none. */
-  remote_node_unusable: { readonly server: string; readonly found: string | null; readonly detail: string };
-  remote_start_failed: { readonly server: string; readonly detail: string };
-  remote_connection_lost: { readonly server: string; readonly command: string };
-  remote_unsupported: { readonly server: string; readonly command?: string };
-  /** `server` is null for this machine. */
-  lab_on_other_machine: { readonly lab: string; readonly server: string | null; readonly requested: string | null };
-  remote_lab_exists: { readonly server: string; readonly name: string };
-  /** `lab` is the name on this machine, and `path` is its record. */
-  remote_lab_replaced: {
-    readonly server: string;
-    readonly name: string;
-    readonly lab: string | null;
-    readonly path: string;
-  };
-  remote_record_damaged: { readonly path: string };
+/** `server` is null for this machine. */
+interface LabOnOtherMachineFields {
+  readonly lab: string;
+  readonly server: string | null;
+  readonly requested: string | null;
 }
 
 const machine = (server: string | null): string => server ?? 'this machine';
 
-function otherMachineRemedy(
-  { lab, server, requested }: RemoteFailures['lab_on_other_machine'],
-  run: CommandFormatter,
-): string {
+function otherMachineRemedy({ lab, server, requested }: LabOnOtherMachineFields, run: CommandFormatter): string {
   if (requested === null)
     return `Name another lab. If this lab has no nodes there, release its name with ${run(['forget', lab])}`;
   const remedy = 'Omit --remote and PADDOCK_REMOTE, or name another lab with --lab';
@@ -39,9 +20,9 @@ function otherMachineRemedy(
 }
 
 export const remoteTexts = {
-  remote_unreachable: {
+  /** `unusedLab` names a lab that has nothing on the server yet, so that the user can still choose another place. */
+  remote_unreachable: defineError<{ server: string; detail: string; unusedLab?: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f, run) =>
       `cannot reach ${f.server}: ${f.detail}. ${
         f.unusedLab === undefined
@@ -52,25 +33,23 @@ export const remoteTexts = {
     details: [
       'While a server is unreachable, no command falls back to a local lab, forgets the lab or creates another.',
     ],
-  },
-  remote_login_refused: {
+  }),
+  remote_login_refused: defineError<{ server: string; detail: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => `${f.server} refused the login: ${f.detail}. Check the user name, and add your key to the agent`,
     explanation: 'OpenSSH could not log in to the server. Paddock uses the same configuration and agent as ssh.',
-  },
-  remote_host_key: {
+  }),
+  remote_host_key: defineError<{ server: string; hasChanged: boolean }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       f.hasChanged
         ? `the host key of ${f.server} has changed, so this may be another machine. Verify the new key with its administrator before you replace it in known_hosts`
         : `the host key of ${f.server} is not trusted. Log in once with ssh and verify the key`,
     explanation: "OpenSSH did not accept the server's host key. Paddock sent nothing to that machine.",
-  },
-  remote_node_unusable: {
+  }),
+  /** `found` is the version of Node.js, or null if there is none. */
+  remote_node_unusable: defineError<{ server: string; found: string | null; detail: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.server} has ${f.found === null ? 'no Node.js on the PATH of SSH commands' : `Node.js ${f.found}`}, and ${f.detail}. Install an LTS release there, 20.19 or later, or link one to ~/.local/bin/node`,
     explanation:
@@ -78,15 +57,14 @@ export const remoteTexts = {
     details: [
       'An SSH command often does not see the Node.js of a version manager. On the server, run: mkdir -p ~/.local/bin && ln -s "$(command -v node)" ~/.local/bin/node',
     ],
-  },
-  remote_start_failed: {
+  }),
+  remote_start_failed: defineError<{ server: string; detail: string }>({
     class: 'runtime',
-    left: 'nothing',
     message: (f) =>
       `cannot start Paddock on ${f.server}: ${f.detail}. The account needs sh, tar, gzip, sha256sum and free space in ~/.cache`,
     explanation: 'Paddock logged in to the server, but could not install or start its own build there.',
-  },
-  remote_connection_lost: {
+  }),
+  remote_connection_lost: defineError<{ server: string; command: string }>({
     class: 'runtime',
     left: 'unknown',
     message: (f) =>
@@ -96,35 +74,32 @@ export const remoteTexts = {
       'The connection ended during a change. The server stops the command at its next safe point and releases the lock.',
     details: ['If the network fails silently, the client gives up after about 40 seconds and the server after 45.'],
     commands: ['status', 'history'],
-  },
-  remote_unsupported: {
+  }),
+  remote_unsupported: defineError<{ server: string; command?: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `the lab is on ${f.server}, and ${f.command ?? 'this command'} works only for a lab on this machine`,
     explanation: 'The command changes the machine that runs the VMs as root, so it does not work for a remote lab.',
-  },
-  lab_on_other_machine: {
+  }),
+  lab_on_other_machine: defineError<LabOnOtherMachineFields>({
     class: 'conflict',
-    left: 'nothing',
     message: (f, run) =>
       `lab ${f.lab} is on ${machine(f.server)}, not on ${machine(f.requested)}. ${otherMachineRemedy(f, run)}`,
     next: () => [['list']],
     explanation: 'A lab stays on its machine until it is purged. Use a second lab for another machine.',
     commands: ['list'],
-  },
-  remote_lab_exists: {
+  }),
+  remote_lab_exists: defineError<{ server: string; name: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f, run) =>
       `${f.server} already has a lab named ${f.name}, which this machine does not know. Choose another name with --lab. If that lab is this project's own, run ${run(['attach', f.name, '--remote', f.server])}`,
     next: (f) => [['up', '--lab', `${f.name.slice(0, 38)}-2`, '--remote', f.server]],
     explanation:
       'Another machine or project created a lab of that name on the server. Attach it, or choose another name.',
-  },
-  remote_lab_replaced: {
+  }),
+  /** `lab` is the name on this machine, and `path` is its record. */
+  remote_lab_replaced: defineError<{ server: string; name: string; lab: string | null; path: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f, run) =>
       `lab ${f.name} on ${f.server} was deleted, and another lab now has its name. ${
         f.lab === null
@@ -136,11 +111,10 @@ export const remoteTexts = {
     details: [
       "The client records the lab's ID. A record without an ID takes that of the server's current lab at the next status, session or change.",
     ],
-  },
-  remote_record_damaged: {
+  }),
+  remote_record_damaged: defineError<{ path: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.path}: damaged. Delete the file, then run paddock attach NAME --remote SERVER`,
     explanation: 'The file that names the server of a lab is invalid. Delete it and attach the lab again.',
-  },
-} satisfies FailureTexts<RemoteFailures>;
+  }),
+};

@@ -1,25 +1,5 @@
 // Expected failures are values: a reason code with typed fields, returned in a Result. Only bugs throw.
-import type { ArchiveFailures } from './archive.ts';
-import type { QemuFailures } from './backend.ts';
-import type { BridgeFailures } from './bridge.ts';
-import type { CliFailures } from './cli.ts';
-import type { CloneFailures } from './clone.ts';
-import type { DiskFailures, ResizeFailures } from './disk.ts';
-import type { EngineFailures } from './engine.ts';
-import type { FaultFailures } from './fault.ts';
-import type { GuestFailures } from './guest.ts';
-import type { HostFailures } from './host.ts';
-import type { ImageFailures } from './image.ts';
-import type { LabFailures } from './lab.ts';
-import type { ManifestFailures } from './manifest.ts';
-import type { NodeSelectionFailures } from './node-selection.ts';
-import type { PlanFailures } from './plan.ts';
-import type { ProvisionFailures } from './provision.ts';
-import type { RemoteFailures } from './remote.ts';
-import type { ShareFailures } from './share.ts';
-import type { SavedVmFailures, SnapshotFailures } from './snapshot.ts';
-import type { StateFailures } from './state.ts';
-import type { VagrantFailures } from './vagrant.ts';
+import type { failureTexts } from './reasons.ts';
 
 /** A value, or a list of failures so that the user sees all problems at once. */
 export type Result<T> = Ok<T> | Failed;
@@ -53,33 +33,10 @@ export function all<T>(results: readonly Result<T>[]): Result<readonly T[]> {
   return failures.length === 0 ? ok(values) : fail(...failures);
 }
 
-/** Maps each reason code to its fields. catalog.ts collects the messages. */
-export interface FailureFields
-  extends ManifestFailures,
-    PlanFailures,
-    FaultFailures,
-    NodeSelectionFailures,
-    StateFailures,
-    HostFailures,
-    QemuFailures,
-    ShareFailures,
-    ImageFailures,
-    GuestFailures,
-    ProvisionFailures,
-    EngineFailures,
-    DiskFailures,
-    ResizeFailures,
-    SnapshotFailures,
-    CloneFailures,
-    SavedVmFailures,
-    LabFailures,
-    RemoteFailures,
-    BridgeFailures,
-    ArchiveFailures,
-    VagrantFailures,
-    CliFailures {}
+export type Reason = keyof typeof failureTexts;
 
-export type Reason = keyof FailureFields;
+/** Maps each reason code to the fields that its definition declares. */
+export type FailureFields = { [R in Reason]: Readonly<Parameters<(typeof failureTexts)[R]['message']>[0]> };
 
 export type FailureOf<R extends Reason> = { readonly reason: R } & FailureFields[R];
 

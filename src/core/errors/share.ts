@@ -1,100 +1,55 @@
 // Errors about shared directories and their servers.
 import type { NodeName } from '../base/primitives.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
-
-export interface ShareFailures {
-  /** `problem` says why virtiofsd cannot run in a user namespace. `appArmor` means that AppArmor restricts them. */
-  share_needs_root: { readonly server: string; readonly problem: string; readonly appArmor?: boolean };
-  share_no_sandbox: { readonly server: string; readonly appArmor: boolean };
-  /** `guest` is the mount point of a read-only share. */
-  share_readonly_unsupported: { readonly server: string; readonly guest: string };
-  share_needs_9p: { readonly image: string };
-  /** `lacking` names the kernel or the QEMU that does not support the transport. */
-  share_transport_unavailable: { readonly node: NodeName; readonly transport: string; readonly lacking: string };
-  /** `uid` is the login user's. `isDefault` means that the manifest does not set it. */
-  share_uid_differs: {
-    readonly node: NodeName;
-    readonly server: string;
-    readonly uid: number;
-    readonly hostUid: number;
-    readonly isDefault: boolean;
-  };
-  /** `next` comes before the `up` that mounts the share. */
-  share_not_mounted: {
-    readonly node: NodeName;
-    readonly step: string;
-    readonly guest: string;
-    readonly problem: string | null;
-    readonly next: readonly NextCommand[];
-  };
-  /** Neither share transport is available. `next` installs virtiofsd. */
-  share_no_way: {
-    readonly node: NodeName;
-    readonly image: string;
-    readonly problem: string;
-    readonly next: readonly NextCommand[];
-  };
-  share_server_left: { readonly sockets: readonly string[] };
-  share_source: { readonly node: NodeName; readonly source: string; readonly problem: string };
-  /** `other` is one of Paddock's own directories or another share. */
-  share_overlap: {
-    readonly node: NodeName;
-    readonly source: string;
-    readonly other: string;
-    readonly isOurs: boolean;
-  };
-}
+import { defineError, type NextCommand } from './classes.ts';
 
 const appArmorRemedy =
   '. AppArmor restricts user namespaces on this host (kernel.apparmor_restrict_unprivileged_userns is 1). Use virtiofsd 1.13 or newer with an AppArmor profile that allows userns, or set that sysctl to 0';
 
 export const shareTexts = {
-  share_needs_root: {
+  /** `problem` says why virtiofsd cannot run in a user namespace. `appArmor` means that AppArmor restricts them. */
+  share_needs_root: defineError<{ server: string; problem: string; appArmor?: boolean }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}${f.appArmor === true ? appArmorRemedy : ''}`,
     explanation:
       "Without root, virtiofsd before version 1.13 needs user namespaces and subordinate IDs (usermod --add-subuids and --add-subgids) to map IDs. QEMU 7's cannot run without user namespaces, which AppArmor can deny on Ubuntu.",
-  },
-  share_no_sandbox: {
+  }),
+  share_no_sandbox: defineError<{ server: string; appArmor: boolean }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.server} runs without its sandbox, because this host denies it a user namespace. It has all of your rights, so share directories only with guests that you trust${f.appArmor ? appArmorRemedy : ''}`,
     explanation:
       'This is only a warning: user namespaces are denied, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
     commands: ['doctor'],
-  },
-  share_readonly_unsupported: {
+  }),
+  /** `guest` is the mount point of a read-only share. */
+  share_readonly_unsupported: defineError<{ server: string; guest: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `${f.server} cannot keep the share ${f.guest} read-only on this host. Set readonly: false, or use virtiofsd 1.13 or newer`,
     explanation:
       'Before version 1.13, virtiofsd needs a user namespace and subordinate IDs to enforce a read-only share. Paddock uses 9p instead if it can.',
     commands: ['doctor'],
-  },
-  share_needs_9p: {
+  }),
+  share_needs_9p: defineError<{ image: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => `the kernel of ${f.image} has no virtiofs, so its shares need a QEMU with 9p`,
     explanation:
       'Linux has virtiofs only from version 5.4, so Paddock uses 9p for an older image. If QEMU has no 9p, use a newer image.',
     commands: ['doctor'],
-  },
-  share_transport_unavailable: {
+  }),
+  /** `lacking` names the kernel or the QEMU that does not support the transport. */
+  share_transport_unavailable: defineError<{ node: NodeName; transport: string; lacking: string }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_shares sets transport: ${f.transport}, which ${f.lacking} does not support. Remove transport, so that Paddock chooses it`,
     explanation:
       'QEMU or the guest kernel lacks the transport that a share selects. Remove the key, or use another image or QEMU.',
     commands: ['doctor'],
-  },
-  share_uid_differs: {
+  }),
+  /** `uid` is the login user's. `isDefault` means that the manifest does not set it. */
+  share_uid_differs: defineError<{ node: NodeName; server: string; uid: number; hostUid: number; isDefault: boolean }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_shares: ${f.server} cannot map IDs on this host, so the login user needs your uid (${f.hostUid}) to write to a share, but ${f.isDefault ? `keeps ${f.uid} because of a persistent disk` : `node_admin_uid is ${f.uid}`}. Set node_admin_uid: host`,
     explanation:
@@ -103,8 +58,15 @@ export const shareTexts = {
       'A new node gets your uid automatically, unless node_admin_uid names another uid or the node has a persistent disk.',
     ],
     commands: ['doctor'],
-  },
-  share_not_mounted: {
+  }),
+  /** `next` comes before the `up` that mounts the share. */
+  share_not_mounted: defineError<{
+    node: NodeName;
+    step: string;
+    guest: string;
+    problem: string | null;
+    next: readonly NextCommand[];
+  }>({
     class: 'conflict',
     left: 'known',
     message: (f) =>
@@ -113,23 +75,23 @@ export const shareTexts = {
     explanation:
       "Steps do not run on a node until all of its shares are mounted, because they would use the guest's own disk instead. Fix the cause and run up, or skip the steps with --no-provision.",
     commands: ['up', 'doctor'],
-  },
-  share_no_way: {
+  }),
+  /** Neither share transport is available. `next` installs virtiofsd. */
+  share_no_way: defineError<{ node: NodeName; image: string; problem: string; next: readonly NextCommand[] }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_shares: the kernel of ${f.image} has no 9p, and virtiofs cannot be used (${f.problem})`,
     next: (f) => f.next,
     explanation: 'The guest kernel has no 9p, and virtiofs is unavailable. Install virtiofsd, or use another image.',
     commands: ['doctor'],
-  },
-  share_server_left: {
+  }),
+  share_server_left: defineError<{ sockets: readonly string[] }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `virtiofsd did not exit for these sockets: ${f.sockets.join(', ')}`,
     explanation: 'A virtiofsd process did not exit. The error lists its socket.',
-  },
-  share_source: {
+  }),
+  share_source: defineError<{ node: NodeName; source: string; problem: string }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
@@ -138,10 +100,10 @@ export const shareTexts = {
     details: [
       'The host directory must exist and have no symbolic link in its path. A missing directory stops only the nodes that share it.',
     ],
-  },
-  share_overlap: {
+  }),
+  /** `other` is one of Paddock's own directories or another share. */
+  share_overlap: defineError<{ node: NodeName; source: string; other: string; isOurs: boolean }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       f.isOurs
         ? `node ${f.node}: share ${f.source} overlaps with ${f.other}. Paddock's own directories cannot be shared, even read-only. Share a directory beside it, or set PADDOCK_HOME and PADDOCK_CACHE outside the share`
@@ -152,5 +114,5 @@ export const shareTexts = {
       'Several nodes may share exactly the same directory, even if it is writable.',
       'The lab directory and the image cache hold keys and disks. To share the project directory, keep PADDOCK_HOME outside it.',
     ],
-  },
-} satisfies FailureTexts<ShareFailures>;
+  }),
+};

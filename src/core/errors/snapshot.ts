@@ -1,40 +1,10 @@
 // Errors about lab snapshots, and about saving and loading a VM's memory.
 import type { NodeName } from '../base/primitives.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
-
-export interface SnapshotFailures {
-  snapshot_not_found: { readonly snapshot: string; readonly known: readonly string[] };
-  snapshot_name_taken: {
-    readonly snapshot: string;
-    /** Set if only a disk still holds the snapshot. */
-    readonly disk?: { readonly node: NodeName; readonly path: string; readonly tag: string };
-  };
-  snapshot_unusable: {
-    readonly snapshot: string;
-    readonly nodes: readonly NodeName[];
-    readonly intact: readonly NodeName[];
-    readonly purpose: 'restore' | 'copy';
-  };
-  snapshot_damaged: {
-    readonly snapshot: string;
-    readonly node: NodeName;
-    readonly file: string;
-    readonly wasDeleted?: true;
-  };
-  snapshot_memory_unusable: { readonly snapshot: string; readonly node: NodeName; readonly problem: string };
-  snapshot_restore_unfinished: { readonly snapshot: string; readonly node: NodeName };
-  disk_snapshot_in_use: { readonly snapshot: string; readonly node: NodeName; readonly path: string };
-  change_unfinished: {
-    readonly node: NodeName;
-    readonly change: 'start' | 'resize' | 'recreate';
-    readonly next: NextCommand;
-  };
-}
+import { defineError, type NextCommand } from './classes.ts';
 
 export const snapshotTexts = {
-  snapshot_not_found: {
+  snapshot_not_found: defineError<{ snapshot: string; known: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `the lab has no snapshot ${f.snapshot}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['snapshot', 'list']],
@@ -44,10 +14,13 @@ export const snapshotTexts = {
       'A snapshot cannot be restored once its deletion has begun. Repeat the deletion.',
     ],
     commands: ['snapshot list'],
-  },
-  snapshot_name_taken: {
+  }),
+  snapshot_name_taken: defineError<{
+    snapshot: string;
+    /** Set if only a disk still holds the snapshot. */
+    disk?: { readonly node: NodeName; readonly path: string; readonly tag: string };
+  }>({
     class: 'conflict',
-    left: 'nothing',
     message: ({ snapshot, disk }) =>
       `snapshot ${snapshot} already exists${disk === undefined ? '' : ` on disk ${disk.path} of ${disk.node}`}. Choose another name, or delete the snapshot first`,
     next: ({ disk }) =>
@@ -59,10 +32,14 @@ export const snapshotTexts = {
           ],
     explanation: 'A save never overwrites a snapshot. Choose another name, or delete the snapshot.',
     commands: ['snapshot list'],
-  },
-  snapshot_unusable: {
+  }),
+  snapshot_unusable: defineError<{
+    snapshot: string;
+    nodes: readonly NodeName[];
+    intact: readonly NodeName[];
+    purpose: 'restore' | 'copy';
+  }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       f.purpose === 'copy'
         ? `snapshot ${f.snapshot} cannot be copied, because it has destroyed or recreated nodes: ${f.nodes.join(', ')}. Save a new snapshot, or omit --snapshot to copy the lab as it is now`
@@ -77,29 +54,26 @@ export const snapshotTexts = {
       'To rewind a persistent disk of a recreated node, stop the node and run disk restore with the name of the snapshot.',
     ],
     commands: ['snapshot restore <name> <node>'],
-  },
-  snapshot_damaged: {
+  }),
+  snapshot_damaged: defineError<{ snapshot: string; node: NodeName; file: string; wasDeleted?: true }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       f.wasDeleted === true
         ? `node ${f.node}: snapshot ${f.snapshot} needs a data disk that was deleted (${f.file}). Choose another snapshot, or copy the remaining disks with disk export --snapshot`
         : `node ${f.node}: ${f.file} is missing or lacks the data of snapshot ${f.snapshot}. Restore the original file, or choose another snapshot`,
     next: () => [['snapshot', 'list']],
     explanation: 'A file that holds part of the snapshot was deleted or replaced. Restore the original file.',
-  },
-  snapshot_memory_unusable: {
+  }),
+  snapshot_memory_unusable: defineError<{ snapshot: string; node: NodeName; problem: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: its memory in snapshot ${f.snapshot} cannot be used: ${f.problem}. Undo that, or add --disk-only to boot from the saved disks`,
     next: () => [],
     explanation:
       'The saved memory needs the shared directories that it was saved with, and virtiofsd. Put them back, or repeat the command with --disk-only.',
-  },
-  snapshot_restore_unfinished: {
+  }),
+  snapshot_restore_unfinished: defineError<{ snapshot: string; node: NodeName }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: the restore of snapshot ${f.snapshot} did not finish, so the disks may be from different moments. Finish the restore first`,
     next: (f) => [['snapshot', 'restore', f.snapshot, f.node]],
@@ -108,31 +82,23 @@ export const snapshotTexts = {
       'Once any disk has changed, no node of the restore can start until all disks are rewound. Naming one of these nodes selects them all.',
     ],
     commands: ['snapshot restore <name> <node>'],
-  },
-  disk_snapshot_in_use: {
+  }),
+  disk_snapshot_in_use: defineError<{ snapshot: string; node: NodeName; path: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `node ${f.node}: this snapshot of disk ${f.path} is part of the lab snapshot ${f.snapshot}. Use snapshot delete to delete it from all disks`,
     next: () => [['snapshot', 'list']],
     explanation: 'The disk snapshot is part of a lab snapshot, which can be deleted only as a whole.',
     commands: ['snapshot delete <name>'],
-  },
-  change_unfinished: {
+  }),
+  change_unfinished: defineError<{ node: NodeName; change: 'start' | 'resize' | 'recreate'; next: NextCommand }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: an earlier ${f.change} did not finish. Finish it first`,
     next: (f) => [f.next],
     explanation: 'A snapshot command needs an interrupted start, resize or recreate to be finished first.',
     commands: ['status'],
-  },
-} satisfies FailureTexts<SnapshotFailures>;
-
-export interface SavedVmFailures {
-  memory_not_savable: { readonly node: string; readonly problem: string; readonly purpose: 'snapshot' | 'suspend' };
-  saved_memory_unusable: { readonly node: string; readonly problem: string };
-  node_suspended: { readonly node: string };
-}
+  }),
+};
 
 const alternatives = {
   snapshot: 'You can also add --disk-only to save only the disks',
@@ -140,9 +106,8 @@ const alternatives = {
 } as const;
 
 export const savedVmTexts = {
-  memory_not_savable: {
+  memory_not_savable: defineError<{ node: string; problem: string; purpose: 'snapshot' | 'suspend' }>({
     class: 'capability',
-    left: 'nothing',
     message: (f) => `node ${f.node}: its memory cannot be saved: ${f.problem}. ${alternatives[f.purpose]}`,
     next: (f) => (f.purpose === 'suspend' ? [['stop', f.node]] : []),
     explanation:
@@ -153,8 +118,8 @@ export const savedVmTexts = {
       'A program with a shared, writable mmap of a shared file could later write pages of old data over newer data. Stop that program first.',
       'suspend checks all nodes before it suspends any.',
     ],
-  },
-  saved_memory_unusable: {
+  }),
+  saved_memory_unusable: defineError<{ node: string; problem: string }>({
     class: 'integrity',
     left: 'known',
     message: (f) =>
@@ -170,10 +135,9 @@ export const savedVmTexts = {
       'Memory loads with the CPU model that it was saved with.',
     ],
     commands: ['stop --force <node>', 'start <node>'],
-  },
-  node_suspended: {
+  }),
+  node_suspended: defineError<{ node: string }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node} is suspended. Resume it first`,
     next: (f) => [['resume', f.node]],
     explanation: 'The command cannot act on a node whose memory is saved. Resume the node first.',
@@ -183,5 +147,5 @@ export const savedVmTexts = {
       'recreate, destroy, purge and snapshot restore discard the saved memory after confirmation.',
     ],
     commands: ['start <node>'],
-  },
-} satisfies FailureTexts<SavedVmFailures>;
+  }),
+};

@@ -8,80 +8,33 @@ import {
   describeOrphanedDisk,
   describeOrphanedNode,
 } from '../state/orphans.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 
-export interface StateFailures {
-  state_stale: { readonly version: number };
-  state_not_durable: { readonly folder: string; readonly problem: string };
-  state_damaged: {
-    readonly file: string;
-    readonly problem: string;
-    readonly lastGood: string | null;
-    /** The file has the highest possible version number, so no later version can be written. */
-    readonly isMaxVersion?: true;
-  };
-  state_outdated: object;
-  state_newer_schema: { readonly file: string; readonly writtenBy: string };
-  /** This command lost the lab lock to another command. */
-  fenced: { readonly epoch: number };
-  deployment_busy: {
-    readonly command: string;
-    readonly pid: number;
-    readonly since: Instant;
-    readonly waitedMs: number;
-  };
-  owner_unverifiable: { readonly command: string; readonly pid: number; readonly since: Instant };
-  operation_interrupted: {
-    readonly operationId: string;
-    readonly command: string;
-    readonly evidence: readonly string[];
-    readonly next: readonly NextCommand[];
-  };
-  /** Recovery cannot determine the outcome of some steps. `manual` is true if the user has to check them. */
-  recovery_undecided: {
-    readonly operationId: string;
-    readonly command: string;
-    readonly evidence: readonly string[];
-    readonly manual: boolean;
-  };
-  /** The user declared a VM stopped, but it is running. */
-  vm_runs: { readonly node: NodeName };
-  /** Node directories that Paddock created but the state does not list, because it was lost or replaced. */
-  unregistered_nodes: {
-    readonly found: readonly OrphanedNode[];
-    /** The lab ID in the state, if it differs from the lab ID of the nodes on disk. */
-    readonly stateLabId: Uuid | null;
-  };
-  /** Orphaned nodes that `recover --adopt` skipped. They block other commands until the user resolves them. */
-  not_adopted: { readonly found: readonly OrphanedNode[] };
-  /** Retained disks that the state does not list. They block the creation of a node or a purge. */
-  unregistered_disks: { readonly found: readonly OrphanedDisk[]; readonly blockedAction: 'creation' | 'purge' };
-  /** The orphaned nodes cannot be combined into one state. */
-  adoption_conflict: { readonly problems: readonly string[] };
-  /** The ID or prefix matches no operation in the history, or more than one. */
-  operation_unknown: { readonly id: string; readonly matching: readonly string[] };
-  outcome_unrecorded: { readonly step: string };
+interface StateDamagedFields {
+  readonly file: string;
+  readonly problem: string;
+  readonly lastGood: string | null;
+  /** The file has the highest possible version number, so no later version can be written. */
+  readonly isMaxVersion?: true;
 }
 
 export const stateTexts = {
-  state_stale: {
+  state_stale: defineError<{ version: number }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `another command changed the state before this one could save state version ${f.version}. Run the command again`,
     explanation: 'Another command changed the state first. Run the command again.',
-  },
-  state_not_durable: {
+  }),
+  state_not_durable: defineError<{ folder: string; problem: string }>({
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.folder}: cannot sync the state to disk (${f.problem}), so no further steps were started`,
     explanation:
       "The state could not be synced to disk, so the command stopped. Check the host's storage before retrying.",
-  },
-  state_damaged: {
+  }),
+  state_damaged: defineError<StateDamagedFields>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => `${f.file}: cannot read the state (${f.problem}), so nothing was changed. ${damagedStateAdvice(f)}`,
     next: (f) => [
       ...(f.isMaxVersion === true ? [] : [['recover', '--adopt']]),
@@ -90,56 +43,63 @@ export const stateTexts = {
     ],
     explanation: "The latest state file is unreadable. Restore it, or rebuild the state from the lab's files.",
     commands: ['recover --adopt', 'status'],
-  },
-  state_outdated: {
+  }),
+  state_outdated: defineError({
     class: 'integrity',
-    left: 'nothing',
     message: () =>
       "the state is older than the lab's files or operation history, so nothing was changed. Restore the newer state directory, or update the state from the lab's files with recover --adopt",
     next: () => [['recover', '--adopt'], ['status']],
     explanation:
       "The state is older than the lab's files or history. Restore the newer state, or update it from those files.",
     commands: ['recover --adopt', 'status'],
-  },
-  state_newer_schema: {
+  }),
+  state_newer_schema: defineError<{ file: string; writtenBy: string }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.file}: written by paddock ${f.writtenBy} in a newer format. Use paddock ${f.writtenBy} or newer to change or recover the lab. This version can still run status, ssh and stop`,
     next: () => [['status']],
     explanation: 'A newer Paddock wrote the state. Upgrade to change the lab; status, ssh and stop still work.',
     commands: ['status'],
-  },
-  fenced: {
+  }),
+  /** This command lost the lab lock to another command. */
+  fenced: defineError<{ epoch: number }>({
     class: 'conflict',
     left: 'known',
     message: (f) => `another command took over the lab lock (epoch ${f.epoch}), so this command stopped`,
     explanation: 'Another command took over the lab lock, so this command stopped.',
-  },
-  deployment_busy: {
+  }),
+  deployment_busy: defineError<{ command: string; pid: number; since: Instant; waitedMs: number }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `${f.command} (pid ${f.pid}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}. Try again when that command has finished`,
     explanation: 'Another command holds the lab lock. Retry when it has finished.',
-  },
-  owner_unverifiable: {
+  }),
+  owner_unverifiable: defineError<{ command: string; pid: number; since: Instant }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.command} (pid ${f.pid}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with recover --accept`,
     explanation:
       'A command on another machine or in another pid namespace holds the lab lock. Use recover --accept only if you are sure that it has exited.',
-  },
-  operation_interrupted: {
+  }),
+  operation_interrupted: defineError<{
+    operationId: string;
+    command: string;
+    evidence: readonly string[];
+    next: readonly NextCommand[];
+  }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `operation ${f.operationId} (${f.command}) was interrupted: ${f.evidence.join('; ')}`,
     next: (f) => f.next,
     explanation: 'An earlier operation was interrupted and must be resolved first.',
     commands: ['recover --dry-run'],
-  },
-  recovery_undecided: {
+  }),
+  /** Recovery cannot determine the outcome of some steps. `manual` is true if the user has to check them. */
+  recovery_undecided: defineError<{
+    operationId: string;
+    command: string;
+    evidence: readonly string[];
+    manual: boolean;
+  }>({
     class: 'integrity',
     left: 'unknown',
     message: (f) =>
@@ -148,25 +108,30 @@ export const stateTexts = {
     explanation:
       'Recovery cannot determine the outcome of an interrupted step. Use recover --accept only after checking it yourself.',
     commands: ['recover --dry-run'],
-  },
-  vm_runs: {
+  }),
+  /** The user declared a VM stopped, but it is running. */
+  vm_runs: defineError<{ node: NodeName }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) => `node ${f.node}: its VM is running, so it cannot be recorded as stopped`,
     next: (f) => [['stop', f.node]],
     explanation: 'A VM cannot be recorded as stopped, because it is running.',
     commands: ['stop <node>'],
-  },
-  unregistered_nodes: {
+  }),
+  /** Node directories that Paddock created but the state does not list, because it was lost or replaced. */
+  unregistered_nodes: defineError<{
+    found: readonly OrphanedNode[];
+    /** The lab ID in the state, if it differs from the lab ID of the nodes on disk. */
+    stateLabId: Uuid | null;
+  }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) =>
       `${f.stateLabId === null ? '' : `the state belongs to another lab (${f.stateLabId}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found)}`,
     next: (f) => (f.found.some(isAdoptable) ? [['recover', '--adopt'], ['status']] : [['status']]),
     explanation: 'Paddock found nodes that the state does not list. Restore the state directory, or adopt them.',
     commands: ['recover --adopt', 'status'],
-  },
-  not_adopted: {
+  }),
+  /** Orphaned nodes that `recover --adopt` skipped. They block other commands until the user resolves them. */
+  not_adopted: defineError<{ found: readonly OrphanedNode[] }>({
     class: 'integrity',
     left: 'known',
     message: (f) => `not adopted: ${f.found.map(describeOrphanedNode).join('; ')}${orphanAdvice(f.found)}`,
@@ -176,10 +141,10 @@ export const stateTexts = {
       'Adoption rejects copied or renamed node directories, and nodes that may be running where Paddock cannot see them.',
       'The command fails if it leaves out any node. Adopted disks keep their persistence.',
     ],
-  },
-  unregistered_disks: {
+  }),
+  /** Retained disks that the state does not list. They block the creation of a node or a purge. */
+  unregistered_disks: defineError<{ found: readonly OrphanedDisk[]; blockedAction: 'creation' | 'purge' }>({
     class: 'integrity',
-    left: 'nothing',
     message: (f) => {
       const them = f.found.length === 1 ? 'it' : 'them';
       return `${f.found.map(describeOrphanedDisk).join('; ')}: retained from an earlier node but missing from the state, so ${f.blockedAction === 'purge' ? 'nothing was deleted' : 'the node was not created'}. Adopt ${them}, or move ${them} out of the lab directory`;
@@ -188,19 +153,19 @@ export const stateTexts = {
     explanation:
       'The lab directory has retained disks that the state does not list. Adopt them, or move them out of the directory.',
     commands: ['recover --adopt'],
-  },
-  adoption_conflict: {
+  }),
+  /** The orphaned nodes cannot be combined into one state. */
+  adoption_conflict: defineError<{ problems: readonly string[] }>({
     class: 'conflict',
-    left: 'nothing',
     message: (f) =>
       `nothing was adopted: ${f.problems.join('; ')}. Stop the unwanted node, move its directory out of the lab directory, then retry recover --adopt`,
     explanation:
       'The orphaned nodes cannot form one lab. Stop the unwanted node, move its directory out of the lab, and adopt again.',
     details: ['Two nodes cannot share an address, an SSH port or a disk.'],
-  },
-  operation_unknown: {
+  }),
+  /** The ID or prefix matches no operation in the history, or more than one. */
+  operation_unknown: defineError<{ id: string; matching: readonly string[] }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       f.matching.length === 0
         ? `operation ${f.id}: not found in the history`
@@ -208,17 +173,17 @@ export const stateTexts = {
     next: () => [['history']],
     explanation: 'The ID matches no operation in the history, or more than one.',
     commands: ['history'],
-  },
-  outcome_unrecorded: {
+  }),
+  outcome_unrecorded: defineError<{ step: string }>({
     class: 'runtime',
     left: 'unknown',
     message: (f) => `step ${f.step} completed, but the state still lists it as running`,
     explanation: 'A step completed, but its result could not be saved in the state.',
     commands: ['recover --dry-run'],
-  },
-} satisfies FailureTexts<StateFailures>;
+  }),
+};
 
-function damagedStateAdvice({ lastGood, isMaxVersion }: StateFailures['state_damaged']): string {
+function damagedStateAdvice({ lastGood, isMaxVersion }: StateDamagedFields): string {
   if (isMaxVersion === true) return 'Its version number is too high to have come from paddock. Move the file elsewhere';
   if (lastGood === null) return 'There is no readable earlier version';
   return `The last good version is ${lastGood}. To rebuild the state from it and the lab's files, run recover --adopt`;

@@ -1,28 +1,10 @@
 // Errors of `init --from`, which converts a Vagrantfile or an inventory.
-import type { FailureTexts } from './classes.ts';
+import { defineError } from './classes.ts';
 
 /** Line 0 stands for the whole file. */
 interface SourceLine {
   readonly file: string;
   readonly line: number;
-}
-
-export interface VagrantFailures {
-  inventory_refused: SourceLine & { readonly problem: string };
-  ruby_missing: object;
-  vagrantfile_failed: SourceLine & {
-    readonly problem: string;
-    /** The variables that the file read and did not get. */
-    readonly variables: readonly string[];
-    /** The host commands and writes that it attempted. */
-    readonly skipped: readonly string[];
-  };
-  box_unknown: SourceLine & {
-    readonly box: string | null;
-    readonly machine: string;
-    /** The operating system, if it is known not to be Linux. */
-    readonly system: string | null;
-  };
 }
 
 function locate({ file, line }: SourceLine): string {
@@ -35,9 +17,8 @@ function listIfAny(introduction: string, items: readonly string[]): string {
 }
 
 export const vagrantTexts = {
-  inventory_refused: {
+  inventory_refused: defineError<SourceLine & { problem: string }>({
     class: 'usage',
-    left: 'nothing',
     message: (f) => `${locate(f)}: ${f.problem}`,
     explanation:
       'The inventory is invalid, dynamic or encrypted, or has no Linux server or too many. Nothing was written.',
@@ -45,19 +26,25 @@ export const vagrantTexts = {
       'The limits are 4 MiB for a file, 1000 files in a directory, 4096 hosts in a range and 200 nodes.',
       'If other files of the inventory have hosts, a file that cannot be used is only left out, with a finding.',
     ],
-  },
-  ruby_missing: {
+  }),
+  ruby_missing: defineError({
     class: 'capability',
-    left: 'nothing',
     message: () =>
       "a Vagrantfile is a Ruby program, but neither Ruby nor Vagrant is installed. Install Ruby, or run setup in the Vagrantfile's directory",
     next: () => [['setup']],
     explanation:
       'Converting a Vagrantfile needs Ruby on PATH, or the Ruby that Vagrant bundles. No other command does.',
-  },
-  vagrantfile_failed: {
+  }),
+  vagrantfile_failed: defineError<
+    SourceLine & {
+      problem: string;
+      /** The variables that the file read and did not get. */
+      variables: readonly string[];
+      /** The host commands and writes that it attempted. */
+      skipped: readonly string[];
+    }
+  >({
     class: 'usage',
-    left: 'nothing',
     message: (f) =>
       `${locate(f)}: ${f.problem}${listIfAny('It read these variables, which only --env passes', f.variables)}${listIfAny('These commands and writes were not performed', f.skipped)}`,
     explanation:
@@ -71,10 +58,16 @@ export const vagrantTexts = {
       'Every plugin appears to be installed. Disk files and machine IDs of an earlier vagrant up appear to be absent.',
       'Without --provider, the virtualbox blocks are read, unless the file has only libvirt blocks or sets VAGRANT_DEFAULT_PROVIDER.',
     ],
-  },
-  box_unknown: {
+  }),
+  box_unknown: defineError<
+    SourceLine & {
+      box: string | null;
+      machine: string;
+      /** The operating system, if it is known not to be Linux. */
+      system: string | null;
+    }
+  >({
     class: 'usage',
-    left: 'nothing',
     message: (f) => {
       if (f.system !== null)
         return `${locate(f)}: machine ${f.machine} runs ${f.system}, and Paddock runs only Linux guests. Keep this machine in Vagrant`;
@@ -85,5 +78,5 @@ export const vagrantTexts = {
     next: (f) => (f.system === null ? [['image', 'list']] : []),
     explanation: 'The name of the box is not a distribution and release of the catalog. Choose an image with --image.',
     commands: ['image list'],
-  },
-} satisfies FailureTexts<VagrantFailures>;
+  }),
+};

@@ -2,7 +2,7 @@
 import type { Sha256 } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { NextCommand } from '../errors/classes.ts';
-import type { PlanFailures } from '../errors/plan.ts';
+import type { PlanChangedFields } from '../errors/plan.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type { AffectedDisk, Destruction } from './destroy.ts';
@@ -42,8 +42,8 @@ export function destructionHash({ nodes, retained, home }: Destruction, sha256: 
   return lanedHash({ shared: { format: 1, retained: retained.map(releasedFields), home }, named }, sha256);
 }
 
-type ChangedNode = PlanFailures['plan_changed']['changed'][number];
-type Shared = NonNullable<PlanFailures['plan_changed']['shared']>;
+type ChangedNode = PlanChangedFields['changed'][number];
+type Shared = NonNullable<PlanChangedFields['shared']>;
 
 export interface CurrentPlan {
   readonly hash: string;

@@ -1,5 +1,7 @@
 // A plan: for each node, its changes, the action that applies them, and the effects and blockers of that action.
+import * as z from 'zod';
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
+import type { Infer } from '../base/schema.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
@@ -63,27 +65,23 @@ export interface NodeDiff {
   readonly isResizing: boolean;
 }
 
-/** What an action would do to a node. */
-export interface Effects {
-  /** A VM that does not run would be started. */
-  readonly starts: boolean;
-  /** The VM would be stopped and started. */
-  readonly restarts: boolean;
-  /** Artifacts whose bytes would be replaced, for example `root disk`, `disk /data`. */
-  readonly replaces: readonly string[];
-  /** Disks that would be deleted without replacement. */
-  readonly removes: readonly string[];
-  /** Artifacts that would be kept where they are. */
-  readonly keeps: readonly string[];
-  /** Disks that would be detached and retained. */
-  readonly setsAside: readonly string[];
-  /** Retained disks that would be reattached, with their files. */
-  readonly attaches: readonly string[];
-  /** Disks that would be created. */
-  readonly makes: readonly string[];
-  /** The running control node whose known SSH hosts would get this node's new host key, if any. */
-  readonly introducedTo: NodeName | null;
-}
+export type Effects = Infer<typeof effectsSchema>;
+export const effectsSchema = z.strictObject({
+  starts: z.boolean().describe('The VM is not running and would be started'),
+  restarts: z.boolean().describe('The VM would be stopped and started'),
+  replaces: z.array(z.string()).describe('Artifacts, such as disks, whose contents would be replaced'),
+  removes: z.array(z.string()).describe('Disks that would be deleted without replacement'),
+  keeps: z.array(z.string()).describe('Artifacts, such as disks, that would be kept in place'),
+  setsAside: z.array(z.string()).describe('Disks that would be detached and retained'),
+  attaches: z
+    .array(z.string())
+    .describe('Retained disks that would be reattached, with files relative to the lab directory'),
+  makes: z.array(z.string()).describe('Disks that would be created'),
+  introducedTo: z
+    .string()
+    .nullable()
+    .describe("The running control node that would be set up to trust this node's new SSH host key; null if none"),
+});
 
 export interface PlanNode extends NodeDiff {
   readonly action: PlanAction;

@@ -1,7 +1,4 @@
-// Which faults a VM has, and which work they prevent.
-import { failure, type Failure } from '../errors/result.ts';
 import type { Evidence } from '../recovery/evidence.ts';
-import { rootDiskPath } from '../spec/disks.ts';
 import type { NodeRecord } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { withOutputs } from '../state/resources.ts';
@@ -33,16 +30,6 @@ function diskOf(fault: VmFault): string | null {
   return fault.kind === 'pause' ? null : fault.disk;
 }
 
-const prevents = {
-  /** A check that needs only the root disk, or the user's session, which may use a faulty data disk on purpose. */
-  login: (fault) => fault.kind === 'pause' || (fault.kind !== 'disk_iops' && fault.disk === rootDiskPath),
-  /** Paddock's scripts and the user's steps, which can touch every disk. */
-  script: (fault) => fault.kind !== 'disk_iops',
-  /** Any change to the VM or its snapshots. */
-  change: () => true,
-} satisfies Record<string, (fault: VmFault) => boolean>;
-
-export function faultFailures(record: NodeRecord, work: keyof typeof prevents, vm?: Evidence): readonly Failure[] {
-  const faults = vmFaults(record, vm).filter(prevents[work]);
-  return faults.length === 0 ? [] : [failure('fault_active', { node: record.name, faults })];
+export function hasPause(record: NodeRecord, vm?: Evidence): boolean {
+  return vmFaults(record, vm).some(({ kind }) => kind === 'pause');
 }

@@ -1,9 +1,8 @@
-// The protocol of run-step.sh, and the shell text that launches each kind of step in a guest.
+// The protocol of run-step.sh, and the variables that it gives to every step.
 import type { NodeName } from '../base/primitives.ts';
 import { findFullMountPoint } from '../guest/commands.ts';
-import { interpreterOf, selectsInterpreter } from '../guest/interpreter.ts';
-import type { LoadedAction, Provisioning, ShellOptions, StepArguments, Variables } from './model.ts';
-import { quote } from './quote.ts';
+import type { Provisioning, Variables } from './model.ts';
+import { newline, payloadFile, quote, sequence } from './quote.ts';
 
 /** How an attempt ended. run-step.sh describes the kinds. */
 export type StepEnd = (
@@ -16,7 +15,7 @@ export type StepEnd = (
 };
 
 export interface StepLaunch {
-  /** Shell text on one line. It finds the payload in the file `$1`. */
+  /** Shell text on one line. It finds the payload in `payloadFile`. */
   readonly command: string;
   readonly variables: Variables;
   /** `settings` stands for the bundled script that applies guest settings. */
@@ -51,9 +50,15 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
  * is not an argument. The subshell keeps `exit` from running ~/.bash_logout, which can change the status.
  */
 function inLoginShell(text: string): string {
-  const start =
-    'builtin cd "$PADDOCK_PWD" || exit; set -- "$0" "$PADDOCK_NEWLINE" "$PADDOCK_LAUNCH"; unset PADDOCK_PWD PADDOCK_NEWLINE PADDOCK_LAUNCH; (eval "$3")';
-  return `export PADDOCK_PWD="$PWD" PADDOCK_NEWLINE="$2" PADDOCK_LAUNCH=${quote(text)}; exec bash -l -c ${quote(start)} "$1"`;
+  const handOver = `export PADDOCK_PWD="$PWD" PADDOCK_NEWLINE=${newline} PADDOCK_LAUNCH=${quote(text)}`;
+  const afterProfiles = sequence(
+    'builtin cd "$PADDOCK_PWD" || exit',
+    // Restores the two arguments of the launch text, and adds the text itself as the third.
+    'set -- "$0" "$PADDOCK_NEWLINE" "$PADDOCK_LAUNCH"',
+    'unset PADDOCK_PWD PADDOCK_NEWLINE PADDOCK_LAUNCH',
+    '(eval "$3")',
+  );
+  return sequence(handOver, `exec bash -l -c ${quote(afterProfiles)} ${payloadFile}`);
 }
 
 /** Null if the session ended without an outcome. A start-up file can leave an unfinished line before it. */
@@ -64,87 +69,6 @@ export function parseStepEnd(stderr: string): StepEnd | null {
   if (kind === 'exit') return { kind, status: Number(value), ...disk };
   if (kind === 'earlier') return { kind, id: value };
   return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind, ...disk } : null;
-}
-
-/**
- * The payload is `script`. It is made executable, because a script may run itself again. A login shell reads a script
- * without `#!` itself, so the functions of the profiles are available.
- */
-export function executeCommand(script: Uint8Array | string, { args, login }: ShellOptions = {}): string {
-  const start =
-    login === true && !selectsInterpreter(script) ? sourcePayload(args) : runPayload(interpreterOf(script), args);
-  return `chmod 700 "$1" || exit; ${start}`;
-}
-
-const applyStepPath = '[ -z "${paddock_path+set}" ] || export PATH="$paddock_path"';
-
-/** The step's `PATH` can select a Bash, but need not contain one. */
-const findBash =
-  'paddock_bash=bash; [ -z "${paddock_path+set}" ] || paddock_bash=$(PATH=$paddock_path:$PATH; command -v bash || echo bash)';
-
-function runPayload(interpreter: readonly string[] | 'bash', args?: StepArguments): string {
-  const program = interpreter === 'bash' ? '"$paddock_bash" -e' : interpreter.map(quote).join(' ');
-  const prepare = interpreter === 'bash' ? `${findBash}; ${applyStepPath}` : applyStepPath;
-  if (args === undefined) return `${prepare}; exec ${program} "$1"`;
-  return `${prepare}; paddock_file=$1; ${setArguments(args)}; exec ${program} "$paddock_file" "$@"`;
-}
-
-/** Only for a login shell. */
-function sourcePayload(args: StepArguments = []): string {
-  return `${applyStepPath}; ${setArguments(args)}; . "$0"`;
-}
-
-function setArguments(args: StepArguments): string {
-  if (typeof args !== 'string') return ['set --', ...args.map(quote)].join(' ');
-  // The words must not see the parameters of the launch, which hold secrets.
-  return `eval ${quote(`set --; set -- ${args}`)} || exit`;
-}
-
-type ShellAction = Extract<LoadedAction, { readonly kind: 'run' | 'wait' }>;
-
-/** The guest reads the launch text one byte at a time. */
-const maxInlineCharacters = 1024;
-
-/** A short command travels in the launch text, which saves the guest the programs that receive a payload. */
-export function shellStep(
-  action: ShellAction,
-  options: ShellOptions = {},
-): { readonly command: string; readonly payload: string } {
-  const text = `${action.command}\n`;
-  const command = shellStepCommand(action, options);
-  if (text.length > maxInlineCharacters) return { command, payload: text };
-  return { command: `printf %s ${quote(text)} >"$1" || exit; ${command}`, payload: '' };
-}
-
-function shellStepCommand({ kind, command }: ShellAction, options: ShellOptions): string {
-  const { args, login } = options;
-  if (kind === 'run' && command.startsWith('#!')) return executeCommand(command, options);
-  const once = login === true ? `set -e; ${sourcePayload(args)}` : runPayload('bash', args);
-  return kind === 'wait' ? repeatUntilSuccess(`(${once})`) : once;
-}
-
-/**
- * Prints the output of the command, then its status. The status marks the end, because a background job can hold the
- * pipe open. The job's further output is discarded. BusyBox sed reads one line ahead.
- */
-function tryOnce(command: string): string {
-  return (
-    `{ ${command} 2>&1; echo "paddock-status:$?$2"; } | ` +
-    `{ sed '/paddock-status:[0-9][0-9]*$/q'; exec 3<&0 >/dev/null 2>&1; cat <&3 & }`
-  );
-}
-
-/** Does not print the same failure twice in a row. */
-function repeatUntilSuccess(command: string): string {
-  return [
-    'before=',
-    `while :; do now=$(${tryOnce(command)})`,
-    'said=${now%paddock-status:*}',
-    `[ "$now" = "$before" ] || [ -z "$said" ] || printf '%s\\n' "\${said%"$2"}"`,
-    'case $now in *paddock-status:0) exit 0 ;; esac',
-    'before=$now',
-    'sleep 1; done',
-  ].join('; ');
 }
 
 /** The variables that describe the node and the lab to a step. */

@@ -1,6 +1,15 @@
-// Quoting for the launch text of a step.
+// The words of a step's launch text. That text is one line, which run-step.sh evaluates with two arguments.
 
-/** One shell word on one line. run-step.sh passes a newline as `$2`. */
+/** Expands to the path of the step's payload. */
+export const payloadFile = '"$1"';
+export const newline = '"$2"';
+
+/** One shell word on one line. */
 export function quote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$2"'`)}'`;
+  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'${newline}'`)}'`;
+}
+
+/** Joins commands into one line. */
+export function sequence(...commands: readonly string[]): string {
+  return commands.join('; ');
 }

@@ -378,12 +378,6 @@ export function needsReboot(evidence: Evidence | undefined): evidence is Evidenc
   return evidence?.kind === 'running' && evidence.halt !== undefined && evidence.halt.cause !== 'panic';
 }
 
-/** Refuses a halted VM, for commands that need a guest that can run. */
-export function haltFailures(node: string, evidence: Evidence | undefined): readonly Failure[] {
-  const halt = evidence?.kind === 'running' ? evidence.halt : undefined;
-  return halt === undefined ? [] : [failure('vm_halted', { node, halt })];
-}
-
 /** Returns null unless the VM is running and its monitor is unusable. */
 export function findMonitorProblem(evidence: Evidence | undefined): MonitorProblem | null {
   if (evidence?.kind !== 'running' || evidence.qmp === 'ours' || evidence.qmp === 'not_asked') return null;

@@ -1,7 +1,7 @@
 // Looks up the codes, labels and manifest variables that `paddock explain` describes.
 import { nearestName } from '../base/text.ts';
-import { failureTexts } from '../errors/catalog.ts';
 import { exitCodes, type FailureClass, type FailureText, type RemainingChanges } from '../errors/classes.ts';
+import { failureTexts } from '../errors/reasons.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 import type { Outcome } from '../plan/model.ts';
 import { findingLabels } from './labels/findings.ts';

@@ -205,24 +205,6 @@ export interface BootedNode {
   readonly disks: readonly string[];
 }
 
-/** What `recreate --cache` would do in a lab that exists. */
-export interface RebuildPlan extends CachePlan {
-  /** A node that is not cached boots. One that keeps a persistent disk always does. */
-  readonly nodes: readonly {
-    readonly name: NodeName;
-    readonly cached: boolean;
-    readonly keptDisks: readonly string[];
-  }[];
-}
-
-/** What `up --cache` would do. With `prefix`, the reason and the message explain the first step that is not cached. */
-export interface CachePlan extends Pick<CacheReport, 'result' | 'template' | 'reason' | 'message'> {
-  /** A cached step with `rerun: always` runs again. */
-  readonly steps: readonly { readonly name: string; readonly cached: boolean; readonly willRun: boolean }[];
-  /** The inputs that the plan assumes or cannot know. */
-  readonly unchecked: readonly string[];
-}
-
 export interface StepsReport {
   /** The step that `--mark-done` recorded. */
   readonly markedDone?: string;

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import type { Infer } from '../base/schema.ts';
 import { manifestJsonSchema } from '../manifest/json-schema.ts';
+import { effectsSchema } from '../plan/model.ts';
 import { nodeSpecSchema } from '../spec/spec.ts';
 
 /** The generator of each file that `npm run generate` writes. */
@@ -235,23 +236,6 @@ const change = z
   .strictObject({ path: z.string(), from: z.unknown(), to: z.unknown() })
   .describe('A changed field in manifest notation; an absent value is null');
 
-const effects = z.strictObject({
-  starts: z.boolean().describe('The VM is not running and would be started'),
-  restarts: z.boolean().describe('The VM would be stopped and started'),
-  replaces: z.array(z.string()).describe('Artifacts, such as disks, whose contents would be replaced'),
-  removes: z.array(z.string()).describe('Disks that would be deleted without replacement'),
-  keeps: z.array(z.string()).describe('Artifacts, such as disks, that would be kept in place'),
-  setsAside: z.array(z.string()).describe('Disks that would be detached and retained'),
-  attaches: z
-    .array(z.string())
-    .describe('Retained disks that would be reattached, with files relative to the lab directory'),
-  makes: z.array(z.string()).describe('Disks that would be created'),
-  introducedTo: z
-    .string()
-    .nullable()
-    .describe("The running control node that would be set up to trust this node's new SSH host key; null if none"),
-});
-
 const node = z.strictObject({
   name: z.string(),
   address: z.string(),
@@ -268,8 +252,10 @@ const node = z.strictObject({
         .describe('The class of the change that decides the outcome; restart means reload, and record means up'),
     }),
   ),
-  effects: effects.describe('The effects that go with the outcome, for existing scripts. Read actionEffects instead'),
-  actionEffects: effects.describe('What the action will do. A script should read this, and not effects'),
+  effects: effectsSchema.describe(
+    'The effects that go with the outcome, for existing scripts. Read actionEffects instead',
+  ),
+  actionEffects: effectsSchema.describe('What the action will do. A script should read this, and not effects'),
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
     .describe('Reasons why the command that goes with the outcome would be refused'),
@@ -319,6 +305,10 @@ const blocked = z.strictObject({
 
 export type MissingImage = Infer<typeof missingImage>;
 
+/** What `up --cache` would do. A cached step with `rerun: always` runs again. */
+export type CachePlan = Infer<typeof cachePlan>;
+/** A node that is not cached boots. A node that keeps a persistent disk always does. */
+export type RebuildPlan = NonNullable<Infer<typeof planDocumentSchema>['rebuild']>;
 const cachePlan = z.strictObject({
   result: z.enum(['hit', 'prefix', 'miss', 'skipped']),
   template: z.string().nullable(),

@@ -1,7 +1,7 @@
 // Warnings about disks: their files on the host, their growth and their reformats.
 import { displaySize } from '../base/text.ts';
 import type { CommandFormatter } from '../errors/classes.ts';
-import { describeTruncatedDisk, type EngineFailures } from '../errors/engine.ts';
+import { describeTruncatedDisk, type DiskCutOffFields } from '../errors/engine.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 interface OnDiskFile extends OnNode {
@@ -31,7 +31,7 @@ export const diskWarningTexts = {
     if (f.remedy === 'recreate') return `${summary}, or create a new disk with ${run(['recreate', f.node])}`;
     return `${summary}, or create an empty disk with ${run(['destroy', f.node])}, then ${run(['up', f.node])}`;
   },
-  disk_cut_off: (f: EngineFailures['disk_cut_off'], run: CommandFormatter) => describeTruncatedDisk(f, run),
+  disk_cut_off: (f: DiskCutOffFields, run: CommandFormatter) => describeTruncatedDisk(f, run),
   layer_truncated: (f: { path: string; sizeBytes: number; copiedBytes: number }) =>
     `disk ${f.path} received only the first ${displaySize(f.copiedBytes)} of its source's ${displaySize(f.sizeBytes)}, so its files may be corrupt. Clone the snapshot again, and move any new data to that clone`,
   steps_pending_after_import: (f: OnNode & { steps: readonly string[] }, run: CommandFormatter) =>

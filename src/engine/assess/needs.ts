@@ -14,7 +14,8 @@ import {
   guestGrowthActions,
 } from '../../core/plan/step-sequences.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
-import { type Evidence, isOutOfReach, unknownVmFailure, needsReboot } from '../../core/recovery/evidence.ts';
+import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { type Evidence, needsReboot } from '../../core/recovery/evidence.ts';
 import { type LaunchedInstance, launchedInstance } from '../../core/recovery/verdicts.ts';
 import { type PortForward, sizesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
@@ -32,7 +33,6 @@ import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../in
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { addedDiskRefusals } from './added-disks.ts';
-import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 /**
  * - `set_up`: the VM runs, but its guest is not known to be ready.
@@ -184,15 +184,12 @@ async function surveyLab(
  */
 function findRefusals(ports: EnginePorts, node: GrantedNode, { evidence }: Survey): readonly Failure[] {
   const { grant, name, record, desired } = node;
-  const failures: Failure[] = [];
-  const needsKnownVm = grant.kind !== 'stop' && grant.kind !== 'destroy';
-  for (const { uuid } of instancesOf(node)) {
-    const vm = evidence.get(uuid);
-    if (vm?.kind === 'unknown' && (needsKnownVm || isOutOfReach(vm))) failures.push(unknownVmFailure(name, vm));
-  }
+  const isKill = grant.kind === 'destroy' || (grant.kind === 'stop' && grant.force);
+  const work = isKill ? 'kill' : grant.kind === 'stop' ? 'stop' : 'change';
+  const failures = instancesOf(node).flatMap((each) =>
+    vmRefusals({ record: each, evidence: evidence.get(each.uuid) }, work),
+  );
   if (record === null) return failures;
-  const overridesFaults = grant.kind === 'destroy' || (grant.kind === 'stop' && grant.force);
-  if (!overridesFaults) failures.push(...faultFailures(record, 'change', evidence.get(record.uuid)));
   // The rollback of a copy releases its layers with its root disk, so the creation cannot continue.
   if (grant.kind === 'create' && record.origin !== undefined && record.rootDisk.state === 'destroyed')
     failures.push(failure('destruction_unfinished', { nodes: [name] }));

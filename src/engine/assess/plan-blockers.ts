@@ -3,12 +3,12 @@ import type { NextCommand } from '../../core/errors/classes.ts';
 import { authorize } from '../../core/plan/authorize.ts';
 import type { PredictedRefusal, Plan, PlanAction, PlannedCommand, PlanNode } from '../../core/plan/model.ts';
 import { blockedBy } from '../../core/plan/planner.ts';
+import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import type { PlanCheckPorts } from '../preflight/findings.ts';
 import { preflightPlan } from '../preflight/preflight.ts';
 import { addedDiskRefusals } from './added-disks.ts';
 import { grantedNodes, type Need } from './needs.ts';
 import { type HostNeed, preflightRequest, type Workload } from './workload.ts';
-import { faultFailures } from '../../core/plan/vm-faults.ts';
 import type { Failure } from '../../core/errors/result.ts';
 
 type PlannedLab = Omit<Workload, 'needs'> & { readonly plan: Plan };
@@ -50,7 +50,7 @@ export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLa
 
 function faultRefusals({ processes }: PlanCheckPorts, { record }: HostNeed): readonly Failure[] {
   if (record?.vmFaults === undefined || record.process === null) return [];
-  return processes.checkLiveness(record.process) === 'gone' ? [] : faultFailures(record, 'change');
+  return processes.checkLiveness(record.process) === 'gone' ? [] : vmRefusals({ record }, 'change');
 }
 
 function predictNeeds({ plan, state }: PlannedLab, node: PlanNode): readonly HostNeed[] {

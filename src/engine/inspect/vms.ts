@@ -1,6 +1,8 @@
 // Read-only probes of whether VMs are running, and warnings about their monitors, disks and shares.
 import pLimit from 'p-limit';
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
+import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { vmRefusals, type VmWork } from '../../core/plan/vm-conditions.ts';
 import { type Evidence, findMonitorProblem } from '../../core/recovery/evidence.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
@@ -107,4 +109,19 @@ export function warnIfMonitorUnavailable(
 export function monitorWarnings(evidence: Evidence | undefined): readonly Warning[] {
   const problem = findMonitorProblem(evidence);
   return problem === null ? [] : [warning('monitor_unavailable', problem)];
+}
+
+/** Observes the VMs, and fails unless all accept the work. VMs of unknown status are reported alone. */
+export async function requireVms(
+  ports: EnginePorts,
+  work: VmWork,
+  nodes: readonly { readonly record: NodeRecord }[],
+): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
+  const records = nodes.map(({ record }) => record);
+  const vms = await observeNodes(ports, records, { retry: true });
+  for (const each of ['reset', work] as const) {
+    const failures = records.flatMap((record) => vmRefusals({ record, evidence: vms.get(record.uuid) }, each));
+    if (failures.length > 0) return fail(...failures);
+  }
+  return ok(vms);
 }

@@ -6,6 +6,7 @@ import type { LabView } from '../../core/guest/setup.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
 import type { ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
+import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { shareSocket } from '../../core/spec/shares.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
@@ -21,7 +22,6 @@ import type { Layout } from '../../ports/state.ts';
 import type { StateSession } from './state-session.ts';
 import type { EnginePorts, PlannedRequest, StateRequest } from './ports.ts';
 import type { StepUpdate, RecordUpdate } from './step-runner.ts';
-import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 export interface NodeContext {
   readonly ports: EnginePorts;
@@ -129,7 +129,7 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
 
 /** Returns the SSH endpoint for Paddock's own work in a guest. Fails if that work would wait for an injected fault. */
 export function guestTarget(record: NodeRecord, work: 'script' | 'login' = 'script'): Result<GuestTarget> {
-  const failures = faultFailures(record, work);
+  const failures = vmRefusals({ record }, work);
   return failures.length > 0 ? fail(...failures) : sshEndpoint(record);
 }
 

@@ -1,6 +1,7 @@
 // The sequence shared by all commands that change a lab.
 import type { Uuid } from '../../core/base/primitives.ts';
-import { failureTexts, markNothingChanged } from '../../core/errors/catalog.ts';
+import { markNothingChanged } from '../../core/errors/catalog.ts';
+import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { MutatingCommand } from '../../core/plan/actions.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';

@@ -1,6 +1,6 @@
 // Applies faults to a VM, and removes them.
 import type { Result } from '../../core/errors/result.ts';
-import { vmFaults } from '../../core/plan/vm-faults.ts';
+import { hasPause, vmFaults } from '../../core/plan/vm-faults.ts';
 import { diskSerial, rootSerial } from '../../core/spec/devices.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { LockCheck } from '../../core/state/permits.ts';
@@ -24,8 +24,4 @@ export function applyVmFaults(ports: EnginePorts, lock: LockCheck, record: NodeR
 export function removeVmFaults(ports: EnginePorts, lock: LockCheck, record: NodeRecord): Promise<Result<void>> {
   const runState = hasPause(record) ? 'running' : 'unchanged';
   return ports.hypervisor.setFaults(lock, vmTarget(ports.layout, record), { disks: new Map(), runState });
-}
-
-export function hasPause(record: NodeRecord): boolean {
-  return vmFaults(record).some(({ kind }) => kind === 'pause');
 }

@@ -19,7 +19,7 @@ import type { Layout } from '../../ports/state.ts';
 import { errorCode, fileFailure, readBounded } from '../files/fs.ts';
 import { anyExitStatus, type ForegroundRequest, isInstalled, searchPath } from '../system/exec.ts';
 import { runInForeground } from '../system/foreground.ts';
-import { loadFacts } from './fact-cache.ts';
+import { FactCache } from './fact-cache.ts';
 
 const packages = 'ansible-core';
 const commandTimeoutMs = 7 * 24 * 3_600_000;
@@ -125,14 +125,15 @@ async function withProtection(
     await writeFile(join(directory, 'lab.yml'), renderHostLab({ ...settings, hosts, skipped, manifest }, files));
     await writeFile(join(directory, 'routes.sh'), renderHostRoutes(hosts, files));
     const cache = { saved: layout.absolute(labDirectories.facts), working: join(directory, 'facts') };
-    const saveFacts = await loadFacts(cache, facts);
+    const factCache = new FactCache(cache, facts);
+    await factCache.load();
     const launcher = [join(scripts, 'run-ansible.sh'), directory, cache.working];
     const exit = await work({ directory, manifest, launcher });
     const read = await readBounded(join(directory, 'report'), maxReportBytes);
     let report = read.kind === 'read' ? new TextDecoder().decode(read.bytes) : '';
     // The lab may have been purged meanwhile. Ansible has run, so an error must not hide its outcome.
     if (existsSync(files.loginKey)) {
-      await saveFacts().catch((error: unknown) => {
+      await factCache.save().catch((error: unknown) => {
         report += `paddock: cannot save the cached facts in ${cache.saved}: ${errorCode(error)}\n`;
       });
     }

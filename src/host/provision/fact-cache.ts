@@ -26,50 +26,72 @@ interface Directories {
   readonly working: string;
 }
 
-/** Fills the working directory. Returns the function that saves it after the step. Both throw file errors. */
-export async function loadFacts({ saved, working }: Directories, scope: FactScope): Promise<() => Promise<void>> {
-  const versions = existsSync(saved) ? await readdir(saved) : [];
-  // localhost and the other hosts without a node follow the lab as a whole.
-  const others = { hostKey: '', instance: '', isDue: true, results: scope.nodes.flatMap(({ results }) => results) };
-  const owners = [...scope.nodes, others].map((owner) => ({ ...owner, version: currentVersion(owner, versions) }));
-  const loaded = new Map<string, string>();
-  for (const { version, instance } of owners) {
-    for (const { name, text, modifiedMs } of await readVersion(join(saved, version), instance)) {
-      await mkdir(working, { recursive: true });
-      await writeFile(join(working, name), text);
-      await utimes(join(working, name), modifiedMs / 1000, modifiedMs / 1000);
-      loaded.set(name, text);
+/** Owns the facts of localhost and the other hosts without a node. Stored file names hash these values. */
+const otherHosts = { hostKey: '', instance: '', isDue: true };
+
+type Owner = Omit<FactOwner, 'hasPlayed'>;
+
+/** The facts of one run of Ansible. Both methods throw file errors. */
+export class FactCache {
+  readonly #directories: Directories;
+  readonly #scope: FactScope;
+  readonly #owners: readonly Owner[];
+  readonly #loadedTexts = new Map<string, string>();
+  #versions: readonly string[] = [];
+
+  constructor(directories: Directories, scope: FactScope) {
+    this.#directories = directories;
+    this.#scope = scope;
+    this.#owners = [...scope.nodes, { ...otherHosts, results: scope.nodes.flatMap(({ results }) => results) }];
+  }
+
+  /** Fills the working directory with the current version of each owner. */
+  async load(): Promise<void> {
+    const { saved, working } = this.#directories;
+    this.#versions = existsSync(saved) ? await readdir(saved) : [];
+    for (const owner of this.#owners) {
+      const files = await readVersion(join(saved, this.#currentVersion(owner)), owner.instance);
+      for (const { name, text, modifiedMs } of files) {
+        await mkdir(working, { recursive: true });
+        await writeFile(join(working, name), text);
+        await utimes(join(working, name), modifiedMs / 1000, modifiedMs / 1000);
+        this.#loadedTexts.set(name, text);
+      }
     }
   }
-  return async () => {
+
+  /** A node of the run gets a new version. Any other node keeps its version, which `delegate_facts` may have changed. */
+  async save(): Promise<void> {
+    const { saved, working } = this.#directories;
+    const { run } = this.#scope;
     if (!existsSync(working)) return;
     const cached = await readFactFiles(working);
     await mkdir(saved, { recursive: true, mode: 0o700 });
-    for (const { hostKey, instance, isDue, version } of owners) {
-      const files = cached.filter(({ name }) => ownerOf(name, scope) === hostKey);
-      if (!isDue && files.every(({ name, text }) => loaded.get(name) === text)) continue;
-      const target = isDue ? versionName(hostKey, scope.run.digest, Date.parse(scope.run.at)) : version;
+    for (const owner of this.#owners) {
+      const { hostKey, instance, isDue } = owner;
+      const files = cached.filter(({ name }) => ownerOf(name, this.#scope) === hostKey);
+      if (!isDue && files.every(({ name, text }) => this.#loadedTexts.get(name) === text)) continue;
+      const target = isDue ? `${seriesOf(hostKey, run.digest)}-${Date.parse(run.at)}` : this.#currentVersion(owner);
       await replacePrivateFile(join(saved, target), JSON.stringify({ instance, files }));
-      const older = newestFirst(versions.filter((name) => name.startsWith(shortHash(hostKey)) && name !== target));
+      const older = newestFirst(
+        this.#versions.filter((name) => name.startsWith(shortHash(hostKey)) && name !== target),
+      );
       for (const name of older.slice(maxVersionsPerHost - 1)) await rm(join(saved, name), { force: true });
     }
-  };
+  }
+
+  /** A node without a recorded result has one version for its instance. */
+  #currentVersion({ hostKey, instance, results }: Owner): string {
+    const runs = results.map(({ digest, at }) => ({ series: seriesOf(hostKey, digest), endMs: Date.parse(at) }));
+    const isRecorded = (name: string): boolean =>
+      runs.some(({ series, endMs }) => name.startsWith(series) && startOf(name) <= endMs);
+    return newestFirst(this.#versions.filter(isRecorded))[0] ?? `${seriesOf(hostKey, instance)}-0`;
+  }
 }
 
-/** A node without a playbook of its own can still have facts, from `delegate_facts`. */
-function currentVersion(
-  { hostKey, instance, results }: Omit<FactOwner, 'hasPlayed'>,
-  versions: readonly string[],
-): string {
-  const recorded = results.flatMap(({ digest, at }) => {
-    const prefix = versionName(hostKey, digest, '');
-    return versions.filter((name) => name.startsWith(prefix) && startOf(name) <= Date.parse(at));
-  });
-  return newestFirst(recorded)[0] ?? versionName(hostKey, instance, 0);
-}
-
-function versionName(hostKey: string, digest: string, startMs: number | ''): string {
-  return `${shortHash(hostKey)}-${shortHash(digest)}-${startMs}`;
+/** The name of a version is its series, a hyphen, and the start of its run in milliseconds. */
+function seriesOf(hostKey: string, digest: string): string {
+  return `${shortHash(hostKey)}-${shortHash(digest)}`;
 }
 
 function startOf(version: string): number {
@@ -111,5 +133,6 @@ async function readFactFiles(directory: string): Promise<readonly FactFile[]> {
 
 /** Since version 2.19, Ansible starts the name of a file with its format. */
 function ownerOf(file: string, { nodes }: FactScope): string {
-  return [file, file.replace(/^s\d+_/u, '')].find((name) => nodes.some(({ hostKey }) => hostKey === name)) ?? '';
+  const names = [file, file.replace(/^s\d+_/u, '')];
+  return names.find((name) => nodes.some(({ hostKey }) => hostKey === name)) ?? otherHosts.hostKey;
 }

@@ -18,7 +18,7 @@ export function translate(files, { from = 'hosts', playbooks = [], ...options } 
   };
   return {
     root,
-    ...translateInventory({ root, userHome: home, inspect: inspectPath, list: listNames }, request, null),
+    ...translateInventory({ root, userHome: home, inspect: inspectPath, list: listNames }, request),
   };
 }
 

@@ -1,5 +1,5 @@
 import { exitCodes } from '../../../src/core/errors/classes.ts';
-import { failureTexts } from '../../../src/core/errors/catalog.ts';
+import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { publishedSchemas } from '../../../src/core/report/schemas.ts';
 import { codeReference } from './code-reference.ts';
 import { commandReference } from './command-reference.ts';

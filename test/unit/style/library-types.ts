@@ -1,5 +1,5 @@
 // Renders the library's types of a manifest and of the reason codes.
-import { failureTexts } from '../../../src/core/errors/catalog.ts';
+import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { publishedSchemas } from '../../../src/core/report/schemas.ts';
 
 export function libraryTypes(): string {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { archiveTexts } from '../../../src/core/errors/archive.ts';
+import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { vagrantTexts } from '../../../src/core/errors/vagrant.ts';
 import { bridgeTexts } from '../../../src/core/errors/bridge.ts';
-import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { cliTexts } from '../../../src/core/errors/cli.ts';
 import { diskTexts, resizeTexts } from '../../../src/core/errors/disk.ts';
 import { engineTexts } from '../../../src/core/errors/engine.ts';

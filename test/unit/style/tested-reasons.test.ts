@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
-import { failureTexts } from '../../../src/core/errors/catalog.ts';
+import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { checkout } from '../../lab/checkout.ts';
 
 /** Released codes that no command raises any more. */

@@ -8,7 +8,7 @@ import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
 import { disksToKeep } from '../../../core/plan/disks.ts';
 import type { Plan } from '../../../core/plan/model.ts';
-import type { CachePlan, RebuildPlan } from '../../../core/report/reports.ts';
+import type { CachePlan, RebuildPlan } from '../../../core/report/schemas.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { findLabImage } from '../../preflight/lab-images.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';

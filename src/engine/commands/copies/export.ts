@@ -10,7 +10,7 @@ import { pendingGuestUpdates } from '../../../core/guest/pending.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { Archives, ArchiveTransfer } from '../../../ports/archives.ts';
-import { observeNodes } from '../../inspect/vms.ts';
+import { observeNodes, requireVms } from '../../inspect/vms.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { recoverInterrupted } from '../../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
@@ -18,7 +18,6 @@ import { converge } from '../nodes/apply.ts';
 import { requireOutsideLab } from '../disks/read.ts';
 import { freezeLab } from './freeze.ts';
 import { mayBeCommitted } from './image-commit.ts';
-import { observeFaultlessVms } from '../snapshots/snapshot.ts';
 
 type ExportPorts = EnginePorts & { readonly archives: Archives };
 
@@ -62,8 +61,9 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
 async function requireNoFaults(ports: EnginePorts): Promise<Result<unknown>> {
   const state = await ports.store.read();
   const records = state.ok ? Object.values(state.value?.nodes ?? {}) : [];
-  return observeFaultlessVms(
+  return requireVms(
     ports,
+    'change',
     records.flatMap((record) => (record.vmFaults === undefined ? [] : [{ record }])),
   );
 }

@@ -34,7 +34,7 @@ import { allInstances } from '../../../core/state/queries.ts';
 import { snapshotTag } from '../../../core/state/saved-vm.ts';
 import { snapshotsNeedingDisk } from '../../../core/state/snapshots.ts';
 import { inspectDataDisk, isDiskTruncated, readModificationTimes } from '../../inspect/disks.ts';
-import { observeNodes } from '../../inspect/vms.ts';
+import { observeNodes, requireVms } from '../../inspect/vms.ts';
 import { fingerprintChange } from '../../runtime/confirmation.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
@@ -51,7 +51,6 @@ import { executeOperation, type OperationOutcome } from '../../runtime/operation
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../../runtime/report.ts';
 import { inspectRootDisk } from '../../steps/disks.ts';
-import { observeFaultlessVms } from '../snapshots/snapshot.ts';
 
 export interface DiskRequest {
   readonly node: string;
@@ -346,7 +345,7 @@ async function reviewSnapshotChange(
   const idle =
     command === 'disk restore' ? await requireDiskIdle(ports, state, { ...disk, doing: 'restore it' }) : ok(undefined);
   if (!idle.ok) return idle;
-  const faultless = record.vmFaults === undefined ? idle : await observeFaultlessVms(ports, [disk]);
+  const faultless = record.vmFaults === undefined ? idle : await requireVms(ports, 'change', [disk]);
   if (!faultless.ok) return faultless;
   // Both commands append to the file, which would hide that it was truncated.
   const file = ports.layout.absolute(labPaths.dataDisk(disk.diskUuid));

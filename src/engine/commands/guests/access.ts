@@ -4,9 +4,9 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { renderSshConfig, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
 import { hasSkippedWork } from '../../../core/guest/wake.ts';
-import { findUnfinishedChange, notRunning } from '../../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
-import { type Evidence, unknownVmFailure, haltFailures } from '../../../core/recovery/evidence.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
+import type { Evidence } from '../../../core/recovery/evidence.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
@@ -18,7 +18,6 @@ import { observeNodes, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
 import { sshEndpoint, vmTarget } from '../../runtime/context.ts';
 import { failWithoutLab } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 interface NodeQuery {
   /** Null selects the control node, or the only node. */
@@ -82,7 +81,7 @@ export async function findGuest(
 ): Promise<Result<GuestTarget>> {
   const found = await findVm(ports, query);
   if (!found.ok) return found;
-  const failures = connectionFailures(found.value, found.value.evidence);
+  const failures = vmRefusals(found.value, 'login');
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
   return sshEndpoint(found.value.record);
@@ -95,12 +94,11 @@ export async function findGuest(
 export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Result<FoundVm>> {
   const found = await findNode(ports, query);
   if (!found.ok) return found;
-  const { state, record, registration } = found.value;
+  const { record } = found.value;
   const target = vmTarget(ports.layout, record);
   const evidence = await ports.hypervisor.observe(target);
-  if (evidence.kind === 'not_running') return fail(notRunning(state, record, registration));
-  if (evidence.kind === 'unknown' && evidence.why === 'other_home')
-    return fail(unknownVmFailure(record.name, evidence));
+  const refusals = vmRefusals({ ...found.value, evidence }, 'console');
+  if (refusals.length > 0) return fail(...refusals);
   warnIfMonitorUnavailable(ports, record.name, evidence);
   return ok({ ...found.value, target, evidence });
 }
@@ -144,12 +142,10 @@ export async function findGuests(
   const { records } = lab.value;
   const evidence = await observeNodes(ports, records);
   for (const { name, uuid } of records) warnIfMonitorUnavailable(ports, name, evidence.get(uuid));
-  const failures = records.flatMap((record) =>
-    connectionFailures(
-      { ...lab.value, record, registration: registrationStatus(lab.value, record.name) },
-      evidence.get(record.uuid),
-    ),
-  );
+  const failures = records.flatMap((record) => {
+    const registration = registrationStatus(lab.value, record.name);
+    return vmRefusals({ ...lab.value, record, registration, evidence: evidence.get(record.uuid) }, 'login');
+  });
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, lab.value.state, records, query.signal);
   return all(records.map(sshEndpoint));
@@ -179,18 +175,6 @@ async function readLab(ports: EnginePorts, command: string): Promise<Result<Read
 
 function existingNodes(state: LabState | null): readonly NodeRecord[] {
   return sortedNodeRecords(state).filter((record) => record.phase !== 'destroyed');
-}
-
-export function connectionFailures(
-  { state, record, registration }: FoundNode,
-  vm: Evidence | undefined,
-): readonly Failure[] {
-  if (vm?.kind === 'not_running') return [notRunning(state, record, registration)];
-  if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
-  const faults = faultFailures(record, 'login', vm);
-  if (faults.length > 0) return faults;
-  if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
-  return [failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state, record), registration })];
 }
 
 export interface SshConfigPorts {

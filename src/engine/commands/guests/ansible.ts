@@ -1,7 +1,7 @@
 // Finds the nodes for the user's own Ansible command, and checks their logins afterwards.
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
-import { faultFailures } from '../../../core/plan/vm-faults.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import { commandFacts } from '../../../core/provision/facts.ts';
 import type { ProvisionedHost } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
@@ -14,7 +14,7 @@ import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { sshEndpoint } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { connectionFailures, findNodes, finishSkippedWork } from './access.ts';
+import { findNodes, finishSkippedWork } from './access.ts';
 import { requireClosed } from './internet.ts';
 
 export interface TargetQuery {
@@ -48,7 +48,7 @@ export async function findTargets(
   const running: NodeRecord[] = [];
   const hosts = created.map(({ name, hostKey, record }) => {
     const registration = registrationStatus(lab.value, name);
-    const problems = connectionFailures({ ...lab.value, record, registration }, evidence.get(record.uuid));
+    const problems = vmRefusals({ state, record, registration, evidence: evidence.get(record.uuid) }, 'login');
     if (problems.length === 0) running.push(record);
     else ports.events.emit({ kind: 'note', text: `paddock: ${describeFailures(problems)}` });
     const target = sshEndpoint(record);
@@ -77,7 +77,7 @@ export async function checkLogins(
   const lab = await findNodes(ports, { scope: nodes, command: 'ansible' });
   if (!lab.ok) return lab;
   const records = lab.value.records.filter(
-    (record) => isRunning(record) && faultFailures(record, 'script').length === 0,
+    (record) => isRunning(record) && vmRefusals({ record }, 'script').length === 0,
   );
   await warnAboutLockouts(ports, records, signal);
   return ok(null);

@@ -5,6 +5,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
 import type { PlaybookReport } from '../../../core/provision/playbook-report.ts';
 import {
@@ -26,7 +27,6 @@ import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
-import { faultFailures } from '../../../core/plan/vm-faults.ts';
 import { requireClosed, withRefusals } from './internet.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
@@ -113,7 +113,7 @@ export async function provisionSteps(
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;
     const records = busy.flatMap((name) => state.value.nodes[name] ?? []);
-    const faults = records.flatMap((record) => faultFailures(record, 'script'));
+    const faults = records.flatMap((record) => vmRefusals({ record }, 'script'));
     if (faults.length > 0) return fail(...faults);
   }
   const result = request.markDone

@@ -3,22 +3,21 @@
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { unknownDisk } from '../../../core/plan/authorize-disk.ts';
-import { findUnfinishedChange, notRunning } from '../../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import { vmFaults, withoutVmFaults, withVmFault } from '../../../core/plan/vm-faults.ts';
-import { type Evidence, haltFailures, unknownVmFailure } from '../../../core/recovery/evidence.ts';
+import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { FaultReport } from '../../../core/report/reports.ts';
 import { rootDiskPath } from '../../../core/spec/disks.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { updateNode } from '../../../core/state/nodes.ts';
-import { recordedPower } from '../../../core/state/power.ts';
 import type { VmFault } from '../../../core/state/vm-faults.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { holdLock, withLock } from '../../runtime/lock.ts';
 import { recoverInterrupted, requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
-import { applyVmFaults, hasPause, removeVmFaults } from '../../steps/vm-faults.ts';
+import { applyVmFaults, removeVmFaults } from '../../steps/vm-faults.ts';
 import { changeFaults } from '../network/faults.ts';
 
 interface FaultRequest {
@@ -63,18 +62,10 @@ function findRefusals(
   vm: Evidence | undefined,
   fault: VmFault,
 ): readonly Failure[] {
-  const { name: node, spec } = record;
+  const { spec } = record;
   if (fault.kind !== 'pause' && fault.disk !== rootDiskPath && spec.disks.every(({ path }) => path !== fault.disk))
     return [unknownDisk(record, fault.disk)];
-  if (vm?.kind === 'unknown') return [unknownVmFailure(node, vm)];
-  if (vm?.kind !== 'running') return [notRunning(state, record, 'recorded')];
-  if (vm.halt !== undefined) return haltFailures(node, vm);
-  if (vm.paused && !hasPause(record))
-    return [failure('vm_paused', { node, unfinished: findUnfinishedChange(state, record), registration: 'recorded' })];
-  if (vm.qmp !== 'ours') return [failure('vm_unreachable', { node, detail: 'its monitor does not answer' })];
-  if (recordedPower(record) !== 'running' || record.process?.pid !== vm.pid)
-    return [failure('change_unfinished', { node, change: 'start', next: ['start', node] })];
-  return [];
+  return vmRefusals({ state, record, evidence: vm }, 'inject');
 }
 
 /** QEMU finishes the queued requests before it pauses a VM or rearranges its disks. */
@@ -116,8 +107,8 @@ async function healVm(
   vm: Evidence | undefined,
 ): Promise<Result<unknown>> {
   if (vmFaults(record, vm).length > 0) {
-    if (vm?.kind === 'unknown') return fail(unknownVmFailure(record.name, vm));
-    const removed = await removeVmFaults(ports, session, record);
+    const refusals = vmRefusals({ record, evidence: vm }, 'reset');
+    const removed = refusals.length > 0 ? fail(...refusals) : await removeVmFaults(ports, session, record);
     if (!removed.ok) return removed;
     noteFailedFileSystems(ports, record);
   } else if (vm?.kind === 'running' && vm.qmp === 'ours') {

@@ -8,7 +8,7 @@ import { authorizeState, type StateCommand } from '../../../core/plan/authorize-
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
 import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../../core/plan/hash.ts';
-import { haltFailures } from '../../../core/recovery/evidence.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { withPersistenceOf } from '../../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../../core/state/model.ts';
@@ -207,7 +207,9 @@ async function adjustNeeds(
 ): Promise<Result<readonly NodeNeed[]>> {
   const { command } = change;
   if (command !== 'suspend' && command !== 'resume') return ok(needs);
-  const halted = needs.flatMap(({ name, evidence }) => haltFailures(name, evidence));
+  const halted = needs.flatMap(({ record, evidence }) =>
+    record === null ? [] : vmRefusals({ record, evidence }, 'save'),
+  );
   if (halted.length > 0) return fail(...halted);
   if (command === 'resume') return ok(needs.map((node) => ({ ...node, need: needToResume(node, change) })));
   const saving = needs.flatMap(({ need, record }) =>

@@ -12,6 +12,7 @@ import {
   type RestoreGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
 import { allDataOf } from '../../../core/plan/discarded-data.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { restoreLines } from '../../../core/report/snapshots.ts';
@@ -26,6 +27,7 @@ import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
 import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
+import { requireVms } from '../../inspect/vms.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
 import { type Mutation, type Preview, previewInLab } from '../../runtime/mutation.ts';
@@ -35,8 +37,7 @@ import { inspectDisks } from '../../steps/disks.ts';
 import { flushGuest, savedFiles } from '../../steps/saved-vm.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { executeSnapshotWork } from './operation.ts';
-import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
-import { faultFailures } from '../../../core/plan/vm-faults.ts';
+import { type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
 
 const command = 'snapshot restore';
 
@@ -123,7 +124,7 @@ async function prepareDetachment(
 ): Promise<void> {
   const { name: node } = grant.record;
   if (detachedDisks(grant).length === 0 || vm?.kind !== 'running') return;
-  if (vm.paused || faultFailures(grant.record, 'script').length > 0)
+  if (vmRefusals({ record: grant.record, evidence: vm }, 'script').length > 0)
     ports.events.emit({ kind: 'warning', node, warning: warning('sync_failed', { timedOut: false }) });
   else await flushGuest(ports, grant.record, signal);
 }
@@ -132,7 +133,7 @@ async function prepareDetachment(
 async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): Promise<Result<PreparedRestore>> {
   const nodes = grants.map((grant) => ({ grant, record: revertedRecord(ports, state, grant) }));
   const [evidence, problems] = await Promise.all([
-    observeVms(ports, grants),
+    requireVms(ports, 'reset', grants),
     Promise.all(nodes.map(({ grant, record }) => checkSavedData(ports, grant, record))),
   ]);
   if (!evidence.ok) return evidence;

@@ -6,23 +6,24 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
-import { haltFailures } from '../../../core/recovery/evidence.ts';
+import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { diskPath } from '../../../core/spec/disks.ts';
 import { has9pShares } from '../../../core/spec/shares.ts';
-import { type CommandArguments, type LabState } from '../../../core/state/model.ts';
+import type { CommandArguments, LabState } from '../../../core/state/model.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { allDisks } from '../../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../../core/state/saved-vm.ts';
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../../inspect/disks.ts';
+import { requireVms } from '../../inspect/vms.ts';
 import { checkMemorySavable, checkMemorySpace, findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { inspectDisks } from '../../steps/disks.ts';
 import { flushGuest } from '../../steps/saved-vm.ts';
 import { executeSnapshotWork, type SnapshotWork } from './operation.ts';
-import { findPaused, observeFaultlessVms, runSnapshotCommand } from './snapshot.ts';
+import { findPaused, runSnapshotCommand } from './snapshot.ts';
 
 /** Covers the snapshot's tables, and the clusters that the guest copies as soon as it writes again. */
 const bytesPerDisk = 16 * 2 ** 20;
@@ -67,9 +68,11 @@ export async function prepareSave(
   { grants, leftovers, replaced }: AuthorizedSave,
 ): Promise<Result<PreparedSave>> {
   const affected = [...grants, ...leftovers];
-  const evidence = await observeFaultlessVms(ports, affected);
+  const evidence = await requireVms(ports, 'change', affected);
   if (!evidence.ok) return evidence;
-  const halted = grants.flatMap(({ record }) => haltFailures(record.name, evidence.value.get(record.uuid)));
+  const halted = grants.flatMap(({ record }) =>
+    vmRefusals({ record, evidence: evidence.value.get(record.uuid) }, 'save'),
+  );
   if (halted.length > 0) return fail(...halted);
   const running = grants.filter(({ record }) => evidence.value.get(record.uuid)?.kind === 'running');
   const inspected = await Promise.all(

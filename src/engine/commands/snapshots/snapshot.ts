@@ -8,14 +8,14 @@ import {
   type SnapshotGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
 import { allDataOf } from '../../../core/plan/discarded-data.ts';
-import { type Evidence, unknownVmFailure } from '../../../core/recovery/evidence.ts';
+import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../../core/report/snapshots.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { setSnapshot } from '../../../core/state/snapshots.ts';
 import { requireRegistered } from '../../inspect/orphans.ts';
-import { observeNodes } from '../../inspect/vms.ts';
+import { requireVms } from '../../inspect/vms.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import { fingerprintChange } from '../../runtime/confirmation.ts';
 import {
@@ -28,7 +28,6 @@ import {
 } from '../../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { executeSnapshotWork } from './operation.ts';
-import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 export interface SnapshotRequest extends RunOptions {
   readonly name: string;
@@ -78,7 +77,7 @@ function deletionMutation(
     review: (state) => authorizeDelete(state, name),
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: async ({ snapshot, grants }) => {
-      const evidence = await observeFaultlessVms(ports, grants);
+      const evidence = await requireVms(ports, 'change', grants);
       if (!evidence.ok) return evidence;
       // Deleting appends to a disk file, which would hide that it was truncated.
       const problems = await Promise.all(grants.map(({ record }) => checkNodeFiles(ports, record)));
@@ -143,31 +142,6 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
       );
     },
   };
-}
-
-/** Fails unless each VM is proven to be running or stopped. */
-export async function observeVms(
-  ports: EnginePorts,
-  grants: readonly Pick<SnapshotGrant, 'record'>[],
-): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
-  const records = grants.map(({ record }) => record);
-  const evidence = await observeNodes(ports, records, { retry: true });
-  const failures = records.flatMap(({ name, uuid }) => {
-    const vm = evidence.get(uuid);
-    return vm?.kind === 'unknown' ? [unknownVmFailure(name, vm)] : [];
-  });
-  return failures.length > 0 ? fail(...failures) : ok(evidence);
-}
-
-/** Also refuses injected faults, because QEMU releases stalled requests when it changes a snapshot. */
-export async function observeFaultlessVms(
-  ports: EnginePorts,
-  grants: readonly Pick<SnapshotGrant, 'record'>[],
-): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
-  const evidence = await observeVms(ports, grants);
-  if (!evidence.ok) return evidence;
-  const failures = grants.flatMap(({ record }) => faultFailures(record, 'change', evidence.value.get(record.uuid)));
-  return failures.length > 0 ? fail(...failures) : evidence;
 }
 
 /** Selects the guests that have run and are now paused, as an interrupted save leaves them. */

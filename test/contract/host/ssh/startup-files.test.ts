@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { createStartupFilter } from '../../../../src/core/guest/startup-files.ts';
-import { shellStep } from '../../../../src/core/provision/launch.ts';
+import { shellStep } from '../../../../src/core/provision/shell-commands.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { checkAndRunScript } from '../../../../src/host/ssh/readiness.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';

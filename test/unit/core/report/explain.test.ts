@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { failureTexts } from '../../../../src/core/errors/reasons.ts';
 import { explain, listTopics, meaningsOf, nearestTopic } from '../../../../src/core/report/explain.ts';
-import { failureTexts } from '../../../../src/core/errors/catalog.ts';
 import type { FailureText } from '../../../../src/core/errors/classes.ts';
 import { variableHelp, variables } from '../../../../src/core/manifest/variables.ts';
 import { explainText } from '../../../../src/ui/explain.ts';

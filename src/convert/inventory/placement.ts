@@ -1,0 +1,119 @@
+// The part of a conversion that a new and an existing manifest share: the added nodes, and the real servers that they reach.
+import { posix } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
+import { maxManagedHosts } from '../../core/manifest/validate.ts';
+import { fullName } from '../../core/spec/spec.ts';
+import type { Finding, Findings, Reporter } from '../findings.ts';
+import { assignAddresses } from './addresses.ts';
+import { chooseInternet, type Internet, reachabilityOf } from './internet.ts';
+import type { Sizing } from './layout.ts';
+import { loginVariables } from './logins.ts';
+import { type NamedServer, nameServers } from './names.ts';
+import { addressesIn, checkRealAddresses } from './real-addresses.ts';
+import { addressesOf } from './servers.ts';
+import type { ProjectSurvey, SurveyRequest } from './survey.ts';
+
+export interface InventoryConversionRequest extends SurveyRequest, Sizing {
+  readonly manifest: string;
+  /** The first three octets of the subnet. Null keeps as many addresses as possible. */
+  readonly network: string | null;
+  /** If absent, the result does not set `vm_internet`. */
+  readonly internet?: Internet | undefined;
+  /** The manifest that the result replaces. */
+  readonly replaced?: ResolvedLab | undefined;
+}
+
+export interface InventoryConversion {
+  /** With an existing manifest, `text` and `machines` have only the hosts and the steps that it lacks. */
+  readonly exists: boolean;
+  readonly text: string;
+  readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
+  readonly steps: readonly string[];
+  /** The requested value with the project's download hosts, or null without a request. */
+  readonly internet: Internet | null;
+  /** Whether any node has full internet access. */
+  readonly isOpen: boolean;
+  /** Their paths are relative to the manifest. */
+  readonly findings: readonly Finding[];
+}
+
+/** The lab that the servers join. Its nodes keep their addresses and names. */
+interface Site extends Pick<ResolvedLab, 'nodes' | 'skipped'> {
+  readonly network: string;
+  readonly present: readonly NamedServer[];
+  /** The values of `vm_internet` that apply besides the requested value. */
+  readonly access: readonly Internet[];
+}
+
+interface Placement {
+  readonly added: readonly NamedServer[];
+  readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'isOpen'>;
+}
+
+export function placeServers(
+  project: ProjectSurvey,
+  request: InventoryConversionRequest,
+  site: Site,
+  report: Reporter,
+): Result<Placement> {
+  const added = addNodes(project, request, site);
+  if (!added.ok) return added;
+  const internet = request.internet === undefined ? ok(null) : chooseInternet(project, request.internet, report);
+  if (!internet.ok) return internet;
+  const isReachable = reachabilityOf(project, [...site.access, internet.value ?? false]);
+  const isInventoryFile = (file: string): boolean =>
+    isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
+  const lab = { nodes: [...site.present, ...added.value], network: site.network };
+  checkRealAddresses(project.lines, { hosts: project.hosts, ...lab, isInventoryFile, isReachable }, report);
+  const machines = added.value.map(({ server, node, address }) => ({ name: server.key, node, address }));
+  return ok({
+    added: added.value,
+    summary: { machines, internet: internet.value, isOpen: site.access.includes(true) },
+  });
+}
+
+function addNodes(
+  { servers, hosts, lines, remoteUsers }: ProjectSurvey,
+  { from, replaced }: InventoryConversionRequest,
+  { nodes, skipped, network }: Site,
+): Result<readonly NamedServer[]> {
+  const listed = new Set([...nodes, ...skipped].map(({ hostKey }) => hostKey));
+  const missing = servers.filter(({ key }) => !listed.has(key));
+  const count = nodes.length + missing.length;
+  if (count > maxManagedHosts)
+    return refuse(
+      from,
+      `${count} hosts need a node, but a lab has at most ${maxManagedHosts}. Select hosts or groups with --limit`,
+    );
+  const mentioned = new Set([...hosts.flatMap(addressesOf), ...lines.flatMap(({ text }) => addressesIn(text))]);
+  const previous = new Map(replaced?.nodes.map(({ hostKey, spec }) => [hostKey, spec.address]));
+  const addresses = assignAddresses(missing, {
+    network,
+    previous,
+    taken: nodes.map(({ spec }) => spec.address),
+    mentioned,
+  });
+  const named = nameServers(
+    addresses,
+    nodes.flatMap(({ spec }) => [spec.name, fullName(spec), ...spec.aliases]),
+  );
+  const added = named.map((node) => ({
+    ...node,
+    variables: { ...node.variables, ...loginVariables(node.server, remoteUsers) },
+  }));
+  return ok(added);
+}
+
+export function refuse(file: string, problem: string): Result<never> {
+  return fail(failure('inventory_refused', { file, line: 0, problem }));
+}
+
+export function relativeFindings(findings: Findings, directory: string): readonly Finding[] {
+  const locate = (file: string): string => posix.relative(directory, file) || '.';
+  return findings.list().map((each) => ({ ...each, at: { ...each.at, file: locate(each.at.file) } }));
+}
+
+export function isWithin(paths: readonly string[], file: string): boolean {
+  return paths.some((path) => `${file}/`.startsWith(`${path}/`));
+}
