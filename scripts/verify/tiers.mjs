@@ -22,6 +22,8 @@ export const allSuites = [
 const furtherCases = [
   // sequence/plans and unit/engine/recovery/suggestions
   'unit/cli/suggestion-order',
+  // sequence/random, which predicts the refusals under faults
+  'unit/cli/vm-conditions',
   // compat/stored-data and unit/core/plan
   'compat/planner',
   // contract/backends/switch/filter
