@@ -9,7 +9,7 @@ export const faultTexts = {
       `node ${f.node} has an injected fault: ${f.faults.map(describeVmFault).join(', and ')}. Remove it with fault heal`,
     next: (f) => [['fault', 'heal', f.node]],
     explanation:
-      'The command would wait for a paused VM or a faulty disk, or would end the fault. The commands stop --force, snapshot restore, destroy and purge work despite a fault.',
+      'The command would wait for a paused VM or a faulty disk, or would end the fault. The commands stop, recreate, snapshot restore, destroy and purge work despite a fault.',
     commands: ['fault heal <node>'],
   }),
 };

@@ -5,6 +5,7 @@ import { rootDiskPath } from '../spec/disks.ts';
 import type { LabState, NodeRecord, RegistrationStatus } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import type { VmFault } from '../state/vm-faults.ts';
+import type { Grant } from './actions.ts';
 import { findUnfinishedChange, notRunning } from './blockers.ts';
 import { hasPause, vmFaults } from './vm-faults.ts';
 
@@ -14,21 +15,10 @@ import { hasPause, vmFaults } from './vm-faults.ts';
  * - `script` is a step or one of Paddock's scripts, which can touch every disk.
  * - `inject` adds a fault.
  * - `save` stores or continues a running guest, and `change` is any other change to the VM or its snapshots.
- * - `stop` shuts the guest down, and `kill` ends the process. Their step proves the exit of a VM of unknown status.
- * - `reset` only needs to know whether the VM runs, as a restore, a launch or the removal of a fault does.
+ * - `stop` ends the VM. Its step removes any faults, and proves the exit of a VM of unknown status.
+ * - `reset` only needs to know whether the VM runs, as a restore, a recreate or the removal of a fault does.
  */
-const kindsOfWork = [
-  'console',
-  'shell',
-  'login',
-  'script',
-  'inject',
-  'save',
-  'change',
-  'stop',
-  'kill',
-  'reset',
-] as const;
+const kindsOfWork = ['console', 'shell', 'login', 'script', 'inject', 'save', 'change', 'stop', 'reset'] as const;
 export type VmWork = (typeof kindsOfWork)[number];
 
 type Row<Columns> = { readonly [Index in keyof Columns]: boolean };
@@ -37,18 +27,18 @@ const [X, _] = [true, false];
 /** `X` refuses the work. The first condition that does so is reported. */
 // biome-ignore format: the columns are aligned
 const refuses = {
-  //             console shell login script inject save change stop kill reset
-  foreign:      [X,      X,    X,    X,     X,     X,   X,     X,   X,   X],
-  out_of_reach: [_,      _,    _,    _,     X,     X,   X,     X,   X,   X],
-  unknown:      [_,      _,    _,    _,     X,     X,   X,     _,   _,   X],
-  stopped:      [X,      X,    X,    X,     X,     _,   _,     _,   _,   _],
-  frozen:       [_,      X,    X,    X,     _,     X,   X,     X,   _,   _],
-  faulty_disk:  [_,      _,    _,    X,     _,     X,   X,     X,   _,   _],
-  slow_disk:    [_,      _,    _,    _,     _,     X,   X,     X,   _,   _],
-  halted:       [_,      X,    X,    X,     X,     X,   _,     _,   _,   _],
-  paused:       [_,      X,    X,    X,     X,     _,   _,     _,   _,   _],
-  no_monitor:   [_,      _,    _,    _,     X,     _,   _,     _,   _,   _],
-  unrecorded:   [_,      _,    _,    _,     X,     _,   _,     _,   _,   _],
+  //             console shell login script inject save change stop reset
+  foreign:      [X,      X,    X,    X,     X,     X,   X,     X,   X],
+  out_of_reach: [_,      _,    _,    _,     X,     X,   X,     X,   X],
+  unknown:      [_,      _,    _,    _,     X,     X,   X,     _,   X],
+  stopped:      [X,      X,    X,    X,     X,     _,   _,     _,   _],
+  frozen:       [_,      X,    X,    X,     _,     X,   X,     _,   _],
+  faulty_disk:  [_,      _,    _,    X,     _,     X,   X,     _,   _],
+  slow_disk:    [_,      _,    _,    _,     _,     X,   X,     _,   _],
+  halted:       [_,      X,    X,    X,     X,     X,   _,     _,   _],
+  paused:       [_,      X,    X,    X,     X,     _,   _,     _,   _],
+  no_monitor:   [_,      _,    _,    _,     X,     _,   _,     _,   _],
+  unrecorded:   [_,      _,    _,    _,     X,     _,   _,     _,   _],
 } satisfies Record<string, Row<typeof kindsOfWork>>;
 type Condition = keyof typeof refuses;
 
@@ -109,4 +99,9 @@ function detect(condition: Condition, judged: JudgedVm, work: VmWork): Failure |
 function conditionOf(fault: VmFault): Condition {
   if (fault.kind === 'disk_iops') return 'slow_disk';
   return fault.kind === 'pause' || fault.disk === rootDiskPath ? 'frozen' : 'faulty_disk';
+}
+
+export function workOfGrant({ kind }: Pick<Grant, 'kind'>): VmWork {
+  if (kind === 'stop' || kind === 'destroy') return 'stop';
+  return kind === 'recreate' ? 'reset' : 'change';
 }

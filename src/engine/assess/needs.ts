@@ -14,7 +14,7 @@ import {
   guestGrowthActions,
 } from '../../core/plan/step-sequences.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
-import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { vmRefusals, workOfGrant } from '../../core/plan/vm-conditions.ts';
 import { type Evidence, needsReboot } from '../../core/recovery/evidence.ts';
 import { type LaunchedInstance, launchedInstance } from '../../core/recovery/verdicts.ts';
 import { type PortForward, sizesOf } from '../../core/spec/spec.ts';
@@ -184,8 +184,7 @@ async function surveyLab(
  */
 function findRefusals(ports: EnginePorts, node: GrantedNode, { evidence }: Survey): readonly Failure[] {
   const { grant, name, record, desired } = node;
-  const isKill = grant.kind === 'destroy' || (grant.kind === 'stop' && grant.force);
-  const work = isKill ? 'kill' : grant.kind === 'stop' ? 'stop' : 'change';
+  const work = workOfGrant(grant);
   const failures = instancesOf(node).flatMap((each) =>
     vmRefusals({ record: each, evidence: evidence.get(each.uuid) }, work),
   );

@@ -2,6 +2,7 @@
 // port. It ends once its replacement runs, and a rollback continues it with all of its memory.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { givenUpDisks } from '../../core/plan/actions.ts';
+import { vmFaults } from '../../core/plan/vm-faults.ts';
 import { leavesNoData, persistentDisks } from '../../core/state/disks.ts';
 import { labTransport } from '../inspect/network.ts';
 import { vmTarget } from '../runtime/context.ts';
@@ -38,6 +39,8 @@ async function canPark({ hypervisor, layout }: EnginePorts, { record, grant, vm 
   if (record?.phase !== 'committed' || record.sshPort === null || vm !== 'running') return false;
   // Once paused, the VM would seem to match its saved memory.
   if (record.suspended !== undefined) return false;
+  // Only a stop removes faults, and the flush before the pause would wait for them.
+  if (vmFaults(record).length > 0) return false;
   const givenUp = new Set(givenUpDisks(grant).map(({ diskUuid }) => diskUuid));
   const deletePersistent = persistentDisks(record).every(({ diskUuid }) => givenUp.has(diskUuid));
   if (!leavesNoData(record, { deletePersistent })) return false;

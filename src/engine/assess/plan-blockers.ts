@@ -3,7 +3,7 @@ import type { NextCommand } from '../../core/errors/classes.ts';
 import { authorize } from '../../core/plan/authorize.ts';
 import type { PredictedRefusal, Plan, PlanAction, PlannedCommand, PlanNode } from '../../core/plan/model.ts';
 import { blockedBy } from '../../core/plan/planner.ts';
-import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { vmRefusals, workOfGrant } from '../../core/plan/vm-conditions.ts';
 import type { PlanCheckPorts } from '../preflight/findings.ts';
 import { preflightPlan } from '../preflight/preflight.ts';
 import { addedDiskRefusals } from './added-disks.ts';
@@ -48,9 +48,9 @@ export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLa
   return { ...plan, blocked: [...plan.blocked, ...named] };
 }
 
-function faultRefusals({ processes }: PlanCheckPorts, { record }: HostNeed): readonly Failure[] {
+function faultRefusals({ processes }: PlanCheckPorts, { record, grant }: HostNeed): readonly Failure[] {
   if (record?.vmFaults === undefined || record.process === null) return [];
-  return processes.checkLiveness(record.process) === 'gone' ? [] : vmRefusals({ record }, 'change');
+  return processes.checkLiveness(record.process) === 'gone' ? [] : vmRefusals({ record }, workOfGrant(grant));
 }
 
 function predictNeeds({ plan, state }: PlannedLab, node: PlanNode): readonly HostNeed[] {

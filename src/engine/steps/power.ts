@@ -4,6 +4,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import { rootDiskPath } from '../../core/spec/disks.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
@@ -48,7 +49,7 @@ import {
 } from './saved-vm.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
 import { selectAccelerator } from './vm-config.ts';
-import { vmFaults } from '../../core/plan/vm-faults.ts';
+import { vmFaults, withoutVmFaults } from '../../core/plan/vm-faults.ts';
 import { removeVmFaults } from './vm-faults.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
@@ -271,22 +272,26 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   const ended = await terminateSuspendedVm(context, permit);
   if (!ended.ok) return ended;
   const target = vmTarget(context.ports.layout, instance);
-  const shutDown = () => shutDownGuest(context.ports.guest, { state, record: instance, signal: context.signal });
+  const shutDown = () =>
+    shutDownGuest(context.ports.guest, { state, record: getNodeRecord(context), signal: context.signal });
   const onWait = (timeoutMs: number): void => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'its guest to shut down', timeoutMs });
   };
   // A guest spends minutes trying to unmount a share whose server has exited, so a longer wait would not help.
-  // After disk errors, a guest may be unable to shut down at all.
-  const hasFaults = vmFaults(instance).length > 0;
+  // After errors on its root disk, a guest may be unable to shut down at all.
+  const faults = vmFaults(instance);
+  const mayHang = faults.some(
+    (fault) => deletesNodes(state) || (fault.kind === 'disk_errors' && fault.disk === rootDiskPath),
+  );
   const onTimeout =
-    state.operation === null || hasFaults || shareServerWarnings(context.ports, instance).length > 0
+    state.operation === null || mayHang || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(state.operation, instance);
   const skipsShutdown =
     discardsAllData(state, instance) || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
-  if (hasFaults && !skipsShutdown && !permit.force && (await removeVmFaults(context.ports, permit, instance)).ok) {
-    const text = `${context.name}: its faults were removed, so that the guest can write the data that is kept`;
-    context.ports.events.emit({ kind: 'note', text });
+  if (faults.length > 0 && !skipsShutdown && !permit.force) {
+    const healed = await healForShutdown(context, permit, record);
+    if (!healed.ok && !deletesNodes(state)) return healed;
   }
   const stopped = await context.ports.hypervisor.stop(permit, target, { skipsShutdown, shutDown, onWait, onTimeout });
   if (!stopped.ok) {
@@ -307,13 +312,32 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   });
 };
 
+/** The record of the faults goes too, because it would refuse the login that requests the shutdown. */
+async function healForShutdown(
+  context: NodeContext,
+  permit: Running<ActionOf<'stop_vm'>>,
+  record: RecordUpdate,
+): Promise<Result<unknown>> {
+  const { hypervisor, layout, events } = context.ports;
+  const instance = getNodeRecord(context);
+  if ((await hypervisor.observe(vmTarget(layout, instance))).kind === 'not_running') return ok(undefined);
+  const removed = await removeVmFaults(context.ports, permit, instance);
+  if (!removed.ok) return removed;
+  const text = `${context.name}: its faults were removed, so that the guest can write the data that is kept`;
+  events.emit({ kind: 'note', text });
+  return record({ change: updateInstance(permit, withoutVmFaults) });
+}
+
+function deletesNodes({ operation }: Pick<LabState, 'operation'>): boolean {
+  return operation?.command === 'destroy' || operation?.command === 'purge';
+}
+
 /** True if nothing that the guest could write during a shutdown would be kept. */
 function discardsAllData({ nodes, operation }: LabState, instance: NodeRecord): boolean {
   if (isParked(instance) && nodes[instance.name]?.uuid !== instance.uuid) return true;
-  const { command, steps = [] } = operation ?? {};
+  const { steps = [] } = operation ?? {};
   const retainsDisk = steps.some(({ action }) => action.kind === 'retain_data_disk' && action.node === instance.name);
-  const deletesNode = command === 'destroy' || command === 'purge';
-  return deletesNode && !retainsDisk && leavesNoData(instance, { deletePersistent: true });
+  return deletesNodes({ operation }) && !retainsDisk && leavesNoData(instance, { deletePersistent: true });
 }
 
 /** Ends the SSH connection, the share servers and, after the last VM, the switch. The VM must be proven gone. */

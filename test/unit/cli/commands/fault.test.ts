@@ -60,8 +60,8 @@ describe.each(['fault pause meta', 'fault disk meta /data --stall', 'fault disk 
       const faults = await faultsAfter(fault);
       cli.host.effects.length = 0;
       const snapshots = ['snapshot save other', 'snapshot save other --disk-only', 'snapshot delete clean --yes'];
-      const power = ['start', 'stop', 'restart', 'suspend', 'resume'];
-      for (const line of ['up', 'reload', 'recreate meta --yes', ...power, ...snapshots])
+      const power = ['start', 'restart', 'suspend', 'resume'];
+      for (const line of ['up', 'reload', ...power, ...snapshots])
         expect((await cli.run(line)).answer, line).toMatchObject({
           reason: 'fault_active',
           next: ['paddock fault heal meta'],
@@ -77,13 +77,17 @@ describe.each(['fault pause meta', 'fault disk meta /data --stall', 'fault disk 
       expect(await faultsAfter('restart node-1', 'snapshot save one node-1', 'recreate node-1 --yes')).toEqual(faults);
     });
 
-    test.each(['stop meta --force', 'snapshot restore clean --yes', 'destroy meta --yes', 'purge --yes'])(
-      '%s ends the fault',
-      async (line) => {
-        const { faultsAfter } = await runningLab();
-        expect(await faultsAfter(fault, line, 'up')).toBeUndefined();
-      },
-    );
+    test.each([
+      'stop',
+      'recreate meta --yes',
+      'stop meta --force',
+      'snapshot restore clean --yes',
+      'destroy meta --yes',
+      'purge --yes',
+    ])('%s ends the fault', async (line) => {
+      const { faultsAfter } = await runningLab();
+      expect(await faultsAfter(fault, line, 'up')).toBeUndefined();
+    });
 
     test('the fault ends when its VM dies', async () => {
       const { cli, faultsAfter } = await runningLab();
