@@ -36,7 +36,7 @@ grow_disk() {
   # Decode the octal escapes of mountinfo.
   mount_point=$(printf '%b' "$(printf '%s' "${mount#* }" | sed 's/\\/\\0/g')")
   grow_partition "$disk" "$device" || return 1
-  grow_filesystem "$device" "$type" "$mount_point" || return 1
+  while_writable "$device" "$mount_point" grow_filesystem "$device" "$type" "$mount_point" || return 1
   verify_size "$device" "$type" "$mount_point"
 }
 
@@ -105,6 +105,20 @@ grow_partition() {
   fi
   [ "$(sectors_of "$partition")" -gt "$old_sectors" ] || { echo "failed the partition did not grow: $(tail -n 1 "$ERROR_LOG")"; return 1; }
 }
+
+# while_writable DEVICE MOUNT COMMAND...: a read-only file system cannot grow. It is read-only again afterwards, even if
+# the session ends. A file system that the kernel has made read-only after errors keeps the flag `rw`, and is left alone.
+while_writable() (
+  local device="$1" mount_point="$2" flags
+  shift 2
+  flags=$(awk -v number="$(cat "/sys/class/block/$device/dev")" '$3 == number { print $6; exit }' /proc/self/mountinfo)
+  case $flags, in ro,*) ;; *) "$@"; exit ;; esac
+  trap '' HUP PIPE TERM
+  run_grow_tool mount -o "remount,rw${flags#ro}" "/dev/$device" "$mount_point" || exit 1
+  "$@"
+  set -- $?
+  run_grow_tool mount -o "remount,$flags" "/dev/$device" "$mount_point" && exit "$1"
+)
 
 grow_filesystem() {
   local device="$1" type="$2" mount_point="$3" failure
