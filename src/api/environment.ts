@@ -11,7 +11,6 @@ import type { DiskScanPorts } from '../engine/recovery/scan.ts';
 import type { EnginePorts } from '../engine/runtime/ports.ts';
 import type { Archives } from '../ports/archives.ts';
 import type { Console, Hypervisor } from '../ports/backend.ts';
-import type { RootConsole } from '../ports/root-shell.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { HostPackages, Identifiers, LogFiles, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
 import type { Layout, StateStore } from '../ports/state.ts';
@@ -81,7 +80,6 @@ export interface Streams {
 export interface LabPorts extends EnginePorts, Pick<ReadOnlyPorts, 'manifests' | 'client'> {
   readonly logs: LogFiles;
   readonly console: Console;
-  readonly rootShell: RootConsole;
   readonly scripts: ScriptFiles;
   readonly packages: HostPackages;
   readonly archives: Archives;

@@ -4,6 +4,7 @@ import { oneLine } from '../core/base/text.ts';
 import { fitToTerminal } from '../core/base/wrap.ts';
 import type { DisplayEvent } from '../core/events.ts';
 import { eventLine } from '../ui/progress.ts';
+import { withNextLines } from '../ui/warnings.ts';
 import type { Invocation } from './command.ts';
 
 /** Shows progress while a command runs. Call `close` before writing anything else. */
@@ -92,7 +93,8 @@ function lineView({ stderr, verbose }: EventViewOptions): EventView {
         nextProgressMs = performance.now() + progressLineIntervalMs;
       }
       const line = eventLine(event, verbose);
-      if (line !== null) stderr.write(fitToTerminal(`${oneLine(line)}\n`, stderr));
+      const next = event.kind === 'warning' ? event.next : [];
+      if (line !== null) stderr.write(fitToTerminal(`${withNextLines(oneLine(line), next)}\n`, stderr));
     },
     close: () => undefined,
   };

@@ -31,6 +31,8 @@ export interface Guest {
    * method mistakes the guest for healthy. Returns false if no connection works.
    */
   keepOldConnection(target: GuestTarget): Promise<boolean>;
+  /** Runs a read-only shell script with sudo over a reserved connection. Returns its stdout, which a failure cuts short. */
+  queryOldConnection(target: GuestTarget, script: string, signal: AbortSignal): Promise<string>;
   /**
    * Runs a command, or a login shell if it is empty, with inherited stdio. Argument boundaries are preserved. Returns
    * the exit status: 255 if ssh failed (ssh prints why), 128 + n if aborted by signal n. Fails with `command_too_long`

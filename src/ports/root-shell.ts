@@ -8,11 +8,13 @@ export interface RootConsole {
    * `console_busy` or `vm_unreachable` before anything runs, and with `root_shell_lost` afterwards.
    */
   open(target: VmTarget, mode: ShellMode, signal: AbortSignal): Promise<Result<ShellEnd>>;
+  /** Runs a read-only script without the caller's streams, and returns its output. Fails like `open`. */
+  query(target: VmTarget, script: string, signal: AbortSignal): Promise<Result<string>>;
 }
 
-/** `script` reads all of the input, and then runs it. */
+/** `script` runs `text`, or else all of the input. */
 export type ShellMode =
-  | { readonly kind: 'script' }
+  | { readonly kind: 'script'; readonly text?: string }
   | { readonly kind: 'terminal'; readonly rows: number; readonly columns: number; readonly type: string };
 
 /** A number is the shell's exit status. */

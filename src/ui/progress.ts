@@ -7,6 +7,7 @@ import { noNode } from '../core/plan/actions.ts';
 import { stepKinds } from '../core/plan/step-kinds.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
 import { downloadLine } from './images.ts';
+import { withNextLines } from './warnings.ts';
 
 export interface LiveModel {
   readonly title: string;
@@ -45,7 +46,10 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
     case 'note':
       return addMessage(model, event.text);
     case 'warning':
-      return addMessage(model, `warning: ${event.node === null ? '' : `${nodeLabel(event.node)}: `}${event.text}`);
+      return addMessage(
+        model,
+        `warning: ${event.node === null ? '' : `${nodeLabel(event.node)}: `}${withNextLines(event.text, event.next)}`,
+      );
     case 'download':
       if (event.progress.ended) return addMessage({ ...model, download: null }, downloadLine(event.progress));
       return { ...model, download: event.progress };

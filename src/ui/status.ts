@@ -17,7 +17,7 @@ import { type InvocationOptions, formatCommand, failureJson } from './errors.ts'
 import { collapsePortRanges, describeShare, formatTable } from './format.ts';
 import { closedNodeLines, networkLines } from './network.ts';
 import { stepReportLines, countStepsRun } from './steps.ts';
-import { warningMessages, warningsJson } from './warnings.ts';
+import { warningMessages, warningsJson, warningTexts } from './warnings.ts';
 import { describeVmFault } from '../core/state/vm-faults.ts';
 
 /** Renders a table of nodes, followed by per-node details, retained disks and orphaned files. */
@@ -86,8 +86,14 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
       detail(`guest is reachable, ${describeClock(guest)}`),
       ...warningMessages(guest.undone, options).map(warning),
     );
-  if (guest?.answers === false) lines.push(warning(`guest is unreachable: ${guest.problem ?? 'unknown reason'}`));
-  return [...lines, ...warningMessages(node.warnings, options).map(warning)];
+  if (guest?.timedOut === true && observed === 'running')
+    lines.push(
+      warning(
+        `guest has not answered in time, and may only be slow. To wait for it, run ${formatCommand(['start', name], options)}`,
+      ),
+    );
+  else if (guest?.answers === false) lines.push(warning(`guest is unreachable: ${guest.problem ?? 'unknown reason'}`));
+  return [...lines, ...warningTexts(node.warnings, options).map(warning)];
 }
 
 export function vmFaultLines({ name, faults = [] }: Pick<NodeStatus, 'name' | 'faults'>): readonly string[] {
@@ -154,7 +160,7 @@ export function operationText(command: string, report: OperationReport, options:
       ports === undefined ? [] : [`${name}: forwards ${collapsePortRanges(ports).join(', ')}`],
     ),
     ...nodes.flatMap(({ name, warnings }) =>
-      warningMessages(warnings, options).map((warning) => `warning: ${name}: ${warning}`),
+      warningTexts(warnings, options).map((warning) => `warning: ${name}: ${warning}`),
     ),
     ...nodes.flatMap(({ name, repairs }) => repairs.map((repair) => `repaired: ${name}: ${repair}`)),
     ...retained.map(retainedDiskLine),

@@ -1,4 +1,5 @@
 // Renders warnings as text and JSON, with suggested commands that select the user's lab.
+import { oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { DisplayEvent, Event } from '../core/events.ts';
 import { type DescribedWarning, describeWarning, type Warning } from '../core/warnings/catalog.ts';
@@ -10,6 +11,19 @@ function formatWarning(warning: Warning, options: InvocationOptions): DescribedW
 
 export function warningMessages(warnings: readonly Warning[], options: InvocationOptions): readonly string[] {
   return warnings.map((warning) => formatWarning(warning, options).message);
+}
+
+/** Like `warningMessages`, for text output. */
+export function warningTexts(warnings: readonly Warning[], options: InvocationOptions): readonly string[] {
+  return warnings.map((warning) => {
+    const { message, next } = formatWarning(warning, options);
+    return withNextLines(message, next);
+  });
+}
+
+/** Appends a line for each suggested command that the message does not quote. */
+export function withNextLines(message: string, next: readonly string[] = []): string {
+  return [message, ...next.filter((command) => !message.includes(command)).map(oneLine)].join('\n  next: ');
 }
 
 /** The JSON keys for a node's warnings. `warnings` has only the messages. */

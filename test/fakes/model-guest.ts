@@ -64,6 +64,7 @@ export function modelGuest(host: ModelHost): Guest {
     check: (target) => Promise.resolve(answer(target)),
     tryNewLogin: (target) => Promise.resolve(answer(target).ok ? 'accepted' : 'inconclusive'),
     keepOldConnection: () => Promise.resolve(false),
+    queryOldConnection: () => Promise.resolve(''),
     run: () => Promise.resolve(ok(0)),
     // `exit 3` exits with that status. Any other command is echoed.
     capture: async ({ name }, { command, onOutput }) => {

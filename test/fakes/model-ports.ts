@@ -86,6 +86,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
         }),
     },
     guest: modelGuest(host),
+    rootShell: { query: () => Promise.resolve({ ok: true, value: '' }) },
     stepHost: modelStepHost(host),
     images: modelImages(),
     templates: modelTemplates(host),

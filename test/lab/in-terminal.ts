@@ -17,10 +17,18 @@ export interface Terminal {
 }
 
 /** Runs a shell command in a terminal, where `paddock` runs the built CLI on this lab. */
-export function inTerminal(lab: Lab, line: string): Terminal {
+export function inTerminal(lab: Lab, line: string, enter: readonly string[] = []): Terminal {
   const shell = `paddock() { '${process.execPath}' '${program}' "$@"; }; ${line}`;
   const env = { ...lab.env, TERM: 'xterm', SHELL: '/bin/bash' };
-  return openTerminal(shell, { enter: [], cwd: lab.folder, env });
+  return openTerminal(shell, { enter, cwd: lab.folder, env });
+}
+
+/** Pastes the first `next:` command of the output into a shell, and requires exit status 0. */
+export async function pasteNext(lab: Lab, output: string) {
+  const [, command] = /^ *next: (.+)$/mu.exec(output) ?? [];
+  if (command === undefined) throw new Error(`no command was suggested:\n${output}`);
+  const shell = inTerminal(lab, command, lab.enterNetwork);
+  if ((await shell.ended) !== 0) throw new Error(`${command} failed:\n${shell.screen()}`);
 }
 
 /** `enter` is a command prefix. */

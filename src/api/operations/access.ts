@@ -203,9 +203,12 @@ export function copy(request: CopyFilesRequest, context: OperationContext): Prom
     if (copied.ok) return ok({ ...files.value, node: guest.value.name });
     if (!copied.failures.some(({ reason }) => reason === 'copy_failed')) return copied;
     const checked = await checkFailedLogin(access, guest.value, { startMs, signal });
-    // Scripts rely on the exit status of `copy_failed`, so a changed host key only adds a note.
-    for (const mismatch of checked.ok ? [] : checked.failures)
-      access.events.emit({ kind: 'note', text: describeFailure(mismatch).message });
+    // Scripts rely on the exit status of `copy_failed`, so a changed host key only adds a warning.
+    for (const mismatch of checked.ok ? [] : checked.failures) {
+      const lockout = lockoutOf([mismatch]);
+      if (lockout === undefined) access.events.emit({ kind: 'note', text: describeFailure(mismatch).message });
+      else warnAboutLogin(access, guest.value, lockout);
+    }
     return copied;
   });
 }

@@ -8,7 +8,7 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import { flag, listOption, nodeArgument, parallelLimit, parallelOption } from '../options.ts';
+import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
   name: 'ssh',
@@ -91,11 +91,15 @@ export const consoleCommand: Command = {
   details:
     "Press Ctrl-] to detach. With --root, piped input runs as a Bash script, and the command returns the shell's exit status.",
   arguments: [nodeArgument],
-  options: [{ flags: '--root', description: 'Open a root shell that needs no SSH, sudo or password' }],
+  options: [
+    { flags: '--root', description: 'Open a root shell that needs no SSH, sudo or password' },
+    { flags: '--run <script>', description: 'With --root, run this Bash script instead of the input' },
+  ],
   examples: ['paddock console meta', 'paddock console meta --root'],
   async run(invocation) {
     if (invocation.global.format !== 'text') return interactiveOnly('console', invocation);
     const node = invocation.arguments[0] ?? '';
+    if (textOption(invocation, 'run') !== null && !flag(invocation, 'root')) return usageError('--run requires --root');
     const request = flag(invocation, 'root') ? rootShellRequest(node, invocation) : { node };
     const exit = await operations.console(request, invocation);
     return exit.ok ? { kind: 'passed_through', exit: exit.value } : exit;
@@ -131,7 +135,9 @@ export const cpCommand: Command = {
   },
 };
 
-function rootShellRequest(node: string, { environment, env }: Invocation): RequestOf<'console'> {
+function rootShellRequest(node: string, { environment, env, options }: Invocation): RequestOf<'console'> {
+  const text = textOption({ options }, 'run');
+  if (text !== null) return { node, root: { kind: 'script', text } };
   const { stdin, stdout } = environment.streams;
   if (stdin.isTTY !== true) return { node, root: { kind: 'script' } };
   const { rows = 24, columns = 80 } = stdout;

@@ -9,18 +9,30 @@ import { statusOutcome } from '../../ui/results.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
 import { flag, nodesArgument, selectedNodes, yesOption } from '../options.ts';
 
+/** The exit status of `status --check --exit-code` for an unhealthy node. */
+const unhealthyExit = 10;
+
 export const statusCommand: Command = {
   name: 'status',
   summary: 'Show the status of each node',
   arguments: [nodesArgument],
-  options: [{ flags: '--check', description: 'Also log in to each running node and correct its clock' }],
+  options: [
+    { flags: '--check', description: 'Also log in to each running node and correct its clock' },
+    { flags: '--exit-code', description: 'With --check, exit with status 10 unless all are healthy' },
+  ],
   examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],
   async run(invocation) {
+    const setsExit = flag(invocation, 'exitCode');
+    if (setsExit && !flag(invocation, 'check')) return usageError('--exit-code requires --check');
     const report = await operations.status(
       { nodes: selectedNodes(invocation), check: flag(invocation, 'check') },
       invocation,
     );
-    return report.ok ? statusOutcome(report.value, suggestionContext(invocation)) : report;
+    if (!report.ok) return report;
+    const outcome = await statusOutcome(report.value, suggestionContext(invocation));
+    const { nodes } = report.value;
+    const isHealthy = nodes.length > 0 && nodes.every(({ healthy }) => healthy === true);
+    return setsExit && !isHealthy ? { ...outcome, exit: unhealthyExit } : outcome;
   },
 };
 

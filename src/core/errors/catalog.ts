@@ -1,6 +1,7 @@
 // Converts a failure into its message and suggested commands.
 import { oneLine, shellQuote } from '../base/text.ts';
 import type { FailureClass, FailureText, RemainingChanges, NextCommand, CommandFormatter } from './classes.ts';
+import { lockoutCommand } from './lockout.ts';
 import { failureTexts } from './reasons.ts';
 import type { Failure, Result } from './result.ts';
 
@@ -31,6 +32,8 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
         : `${nodes.join(', ')}: created with --image ${image}. To keep the data, repeat that option or set PADDOCK_IMAGE=${image}`,
     ),
   );
+  const repair =
+    'lockout' in failure && failure.lockout !== undefined ? [lockoutCommand(failure.node, failure.lockout)] : [];
   // A mistyped lab name is no reason to create a project.
   const source = 'unknownLab' in failure ? undefined : failure.convertFrom;
   return {
@@ -40,7 +43,7 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
     next:
       source !== undefined
         ? [['init', '--from', source]]
-        : [...overrides.map(({ next }) => next), ...(text.next?.(failure) ?? []), ...start],
+        : [...overrides.map(({ next }) => next), ...repair, ...(text.next?.(failure) ?? []), ...start],
     left: failure.left ?? text.left,
   };
 }

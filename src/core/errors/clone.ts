@@ -1,7 +1,7 @@
 // Errors in cloning a lab.
 import type { NodeName } from '../base/primitives.ts';
 import type { Lockout } from '../guest/lockout.ts';
-import { defineError, type CommandFormatter } from './classes.ts';
+import { defineError } from './classes.ts';
 import { describeLockout } from './lockout.ts';
 
 interface KeysNotReplacedFields {
@@ -10,8 +10,8 @@ interface KeysNotReplacedFields {
   readonly lockout?: Lockout | undefined;
 }
 
-function describeCause({ node, warnings, lockout }: KeysNotReplacedFields, run: CommandFormatter): string {
-  if (lockout !== undefined) return `: ${describeLockout(node, lockout, run)}`;
+function describeCause({ node, warnings, lockout }: KeysNotReplacedFields): string {
+  if (lockout !== undefined) return `: ${describeLockout(node, lockout)}`;
   return `${warnings.map((text) => ` (${text})`).join('')}. Check that sudo works, and that the root file system is writable and has free space`;
 }
 
@@ -33,9 +33,9 @@ export const cloneTexts = {
   keys_not_replaced: defineError<KeysNotReplacedFields>({
     class: 'integrity',
     left: 'known',
-    message: (f, run) =>
-      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${describeCause(f, run)}`,
-    next: (f) => [f.lockout === undefined ? ['ssh', f.node] : ['console', '--root', f.node], ['start', f.node]],
+    message: (f) =>
+      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${describeCause(f)}`,
+    next: (f) => [...(f.lockout === undefined ? [['ssh', f.node]] : []), ['start', f.node]],
     explanation:
       "A copied guest could not write its own host key or an account's authorized_keys. Repair it over SSH, then start it again.",
     commands: ['ssh <node>', 'start <node>'],

@@ -1,9 +1,9 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
 import type { Lockout } from '../guest/lockout.ts';
 import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
-import { defineError, type CommandFormatter, type NextCommand } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
-import { describeLockout, lockoutCommands } from './lockout.ts';
+import { describeLockout } from './lockout.ts';
 
 /** `waitedMs` is null if the login failed without a timeout. */
 interface GuestNotReadyFields {
@@ -26,10 +26,10 @@ interface GuestNotReadyFields {
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
 const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
 
-function describeNotReady(f: GuestNotReadyFields, run: CommandFormatter): string {
+function describeNotReady(f: GuestNotReadyFields): string {
   if (f.deadEnd !== undefined) return `node ${f.node}: ${describeStoppedBoot(f.deadEnd, f.panic)}`;
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
-  if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout, run)}`;
+  if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout)}`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
   return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
@@ -37,7 +37,7 @@ function describeNotReady(f: GuestNotReadyFields, run: CommandFormatter): string
 
 function notReadyCommands({ node, deadEnd, panic, lockout }: GuestNotReadyFields): readonly NextCommand[] {
   if (deadEnd !== undefined) return [['logs', node], ...stoppedBootCommands(node, deadEnd)];
-  if (lockout !== undefined) return lockoutCommands(node, lockout);
+  if (lockout !== undefined) return [];
   return [['logs', node], ...(panic === undefined ? [] : [['stop', '--force', node]])];
 }
 
@@ -67,9 +67,8 @@ export const guestTexts = {
   }),
   guest_script_refused: defineError<{ node: string; script: string; detail: string; lockout?: Lockout | undefined }>({
     class: 'runtime',
-    message: (f, run) =>
-      `node ${f.node}: the guest did not run ${f.script}${f.lockout === undefined ? ` (${f.detail})` : `: ${describeLockout(f.node, f.lockout, run)}`}`,
-    next: (f) => lockoutCommands(f.node, f.lockout),
+    message: (f) =>
+      `node ${f.node}: the guest did not run ${f.script}${f.lockout === undefined ? ` (${f.detail})` : `: ${describeLockout(f.node, f.lockout)}`}`,
     explanation: "The guest did not run one of Paddock's scripts. Check that SSH and sudo work in the guest.",
   }),
   guest_script_late: defineError<{ node: string; script: string; timeoutMs: number }>({
@@ -105,9 +104,8 @@ export const guestTexts = {
     lockout?: Lockout | undefined;
   }>({
     class: 'integrity',
-    message: (f, run) =>
-      `node ${f.node}: ${f.lockout === undefined ? f.detail : describeLockout(f.node, f.lockout, run)}${f.differs === 'host key' ? '' : instanceIdAdvice}`,
-    next: (f) => lockoutCommands(f.node, f.lockout),
+    message: (f) =>
+      `node ${f.node}: ${f.lockout === undefined ? f.detail : describeLockout(f.node, f.lockout)}${f.differs === 'host key' ? '' : instanceIdAdvice}`,
     explanation:
       "The guest's SSH host key or instance ID does not match the node. Either it changed in the guest, or another machine answered.",
   }),

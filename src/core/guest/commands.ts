@@ -57,9 +57,16 @@ const checksumPrefix = 'paddock-files ';
 const printDiskSerials =
   'for f in /sys/block/vd*/serial; do read -r s <"$f"; echo "paddock-disk $s $f"; done 2>/dev/null';
 
-/** Resolves symbolic links in the mount points of data disks, because /proc/mounts lists only real paths. */
+/** ext4 keeps this count until the next fsck, so it is only a hint. */
+const printExt4Errors =
+  'for f in /sys/fs/ext4/*/errors_count; do read -r n <"$f" && [ "$n" != 0 ] && echo paddock-disk-errors; done 2>/dev/null';
+
+/**
+ * Resolves symbolic links in the mount points of data disks, because /proc/mounts lists only real paths. An XFS that has
+ * shut down fails even the test for its mount point.
+ */
 const printRealMountPoints =
-  '{ while read -r d p _; do case $d in /dev/disk/by-id/virtio-*) cd -P "${p%/*}/" && echo "paddock-place ${PWD%/}/${p##*/} $p" ;; esac; done </etc/fstab; cd; } 2>/dev/null';
+  '{ while read -r d p _; do case $d in /dev/disk/by-id/virtio-*) [ -e "$p" ] || echo paddock-disk-errors; cd -P "${p%/*}/" && echo "paddock-place ${PWD%/}/${p##*/} $p" ;; esac; done </etc/fstab; cd; } 2>/dev/null';
 
 /**
  * udev keeps a directory for each link in /dev/disk, with an entry for each device that claims the link. This is only a
@@ -105,7 +112,7 @@ const printCloudInit =
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printRepeatedDiskId}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printSetup = `${printChecksum}; ${printDiskSerials}; ${printExt4Errors}; ${printRealMountPoints}; ${printRepeatedDiskId}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** The facts that setup records in the state. */
 const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}; ${printSubnets}`;
@@ -160,6 +167,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(bootId === undefined ? {} : { bootId }),
     ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
     ...(infoLines.includes('paddock-repeated-id') && { hasRepeatedDiskId: true }),
+    ...(infoLines.includes('paddock-disk-errors') && { hasDiskErrors: true }),
     ...parseInterfaces(stdout),
     ...parseVirtualInterfaces(stdout),
   };
@@ -228,6 +236,7 @@ const systemScripts = [
 export const guestScripts = {
   'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
+  'find-lockout': ['find-lockout'],
   'online-cpus': ['online-cpus'],
   'online-memory': ['online-memory'],
   'grow-disks': ['grow-disks'],

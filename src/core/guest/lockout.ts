@@ -20,6 +20,50 @@ export interface Lockout {
   readonly hasOpenConnection?: boolean;
   /** A booting guest gives the same answer, and no evidence has ruled that out. */
   readonly mayBeBooting?: boolean;
+  /** The way to run a repair as root. Absent until the guest has been examined. */
+  readonly access?: 'root_console' | 'connection' | 'serial_console';
+  /** Absent if Paddock has not looked inside the guest. */
+  readonly findings?: readonly LockoutFinding[];
+}
+
+const findingKinds = [
+  'missing_key',
+  'key_mode',
+  'allow_users',
+  'allow_groups',
+  'moved_port',
+  'stopped_server',
+  'ufw',
+  'firewalld',
+  'iptables',
+  'nftables',
+  'disk_errors',
+] as const;
+
+export interface LockoutFinding {
+  readonly kind: (typeof findingKinds)[number];
+  /** The port, unit or names that the repair needs. None of them needs quotes in a shell. */
+  readonly words: readonly string[];
+}
+
+/** Adds the output of find-lockout.sh. Returns null if the script did not finish. */
+export function withFindings(lockout: Lockout, output: string): Lockout | null {
+  const lines = output.split('\n');
+  if (!lines.includes('examined')) return null;
+  if (lockout.mayBeBooting === true && lines.includes('booting')) return lockout;
+  const findings: LockoutFinding[] = [];
+  for (const [line] of output.matchAll(/^found(?: \w[\w./-]{0,63}){1,5}$/gmu)) {
+    const [, name, ...words] = line.split(' ');
+    const kind = findingKinds.find((each) => each === name);
+    if (kind !== undefined) findings.push({ kind, words });
+  }
+  // The connection closes after ten idle minutes, so the console is preferred.
+  return {
+    ...lockout,
+    findings,
+    mayBeBooting: false,
+    access: lines.includes('console') ? 'root_console' : 'connection',
+  };
 }
 
 const maxDetailLength = 200;

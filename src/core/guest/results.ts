@@ -48,6 +48,8 @@ export interface ObservedGuest {
   readonly isCloudInitRunning?: true;
   /** Present if several devices have a label or UUID by which the guest mounts a file system. */
   readonly hasRepeatedDiskId?: true;
+  /** Present if a file system has had errors, possibly before this boot. */
+  readonly hasDiskErrors?: true;
   /** The primary name of each network device, by lower-case MAC address. */
   readonly interfaces?: { readonly [mac: string]: string };
   /** The bridges, bonds and VLANs that have taken over a /24 subnet, by its first three octets. */

@@ -1,14 +1,18 @@
 // The warnings that follow from a node's state: those of its last setup, its disks and its pending updates.
 import { diskPath, reformatSnapshots } from '../spec/disks.ts';
 import type { GuestStage, NodeRecord, LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import type { Resource } from '../state/resources.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { type Lockout, readSudoRefusal } from './lockout.ts';
 import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
 import { isReseedDue } from './wake.ts';
 
-/** A stage, the reseed that precedes the stages, `sudo` for its refusal, or `setup` for another failure of the whole. */
-type SetupPart = GuestStage | 'reseed' | 'sudo' | 'setup';
+/**
+ * A stage, the reseed that precedes the stages, `sudo` for its refusal, `unwritable` for a mount point that refuses
+ * writes, or `setup` for another failure of the whole.
+ */
+type SetupPart = GuestStage | 'reseed' | 'sudo' | 'unwritable' | 'setup';
 
 const pendingReasons = {
   control_revoke: 'control_key_outdated',
@@ -34,16 +38,27 @@ export function storedLockout(record: NodeRecord, stored: readonly string[]): Lo
   return output === undefined ? undefined : readSudoRefusal(record.labSettings.envelope.user, output);
 }
 
+/** Returns the mount points that the last setup found unwritable. */
+export function storedUnwritable({ guest }: NodeRecord): readonly string[] {
+  const stored = (guest?.warnings ?? []).filter((each) => isWarningOf(each, 'unwritable'));
+  return stored.map((each) => each.slice(storedWarning('unwritable', '').length));
+}
+
 export function guestWarnings(record: NodeRecord, state: Pick<LabState, 'lab' | 'nodes'>): readonly Warning[] {
   const node = record.name;
   // Once other memory is loaded, the failure of an earlier reseed says nothing about the guest.
   const isOutdated = (detail: string): boolean => isReseedDue(record) && isWarningOf(detail, 'reseed');
-  const stored = (record.guest?.warnings ?? []).filter((detail) => !isOutdated(detail));
+  const stored = (record.guest?.warnings ?? []).filter(
+    (detail) => !isOutdated(detail) && !isWarningOf(detail, 'unwritable'),
+  );
   const setup = stored.map((detail) =>
     isWarningOf(detail, 'setup') || isWarningOf(detail, 'sudo')
       ? warning('guest_setup_failed', { node, detail, lockout: storedLockout(record, [detail]) })
       : warning('guest_setup_limited', { detail }),
   );
+  const paths = storedUnwritable(record);
+  if (paths.length > 0 && recordedPower(record) !== 'stopped')
+    setup.push(warning('file_system_unwritable', { node, paths }));
   const pending = pendingGuestUpdates(record, state).map((update) => warning(pendingReasons[update], { node }));
   return [...setup, ...diskWarnings(record), ...pending];
 }

@@ -109,6 +109,8 @@ export interface NodeStatus {
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
   readonly failedSteps?: readonly string[];
+  /** Present after a check. True if the node runs without faults, and its logins, disks and shares work. */
+  readonly healthy?: boolean;
   /** The faults that were injected into the VM. Absent if there are none. */
   readonly faults?: readonly VmFault[];
   /** Null if the guest was not probed. */
@@ -130,6 +132,8 @@ export interface GuestAnswer {
   readonly clockMoved: boolean;
   /** Present while `--keep-clock` leaves the clock as it is. */
   readonly clockKept?: true;
+  /** Present if the guest neither responded nor refused, so that it may only be slow. */
+  readonly timedOut?: true;
   /** Guest configuration lost since setup, which `up` restores. */
   readonly undone: readonly Warning[];
 }

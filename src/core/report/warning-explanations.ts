@@ -184,9 +184,11 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The node is usable, but a part of its setup or user data did not succeed. Fix the cause and run paddock up NODE, which repeats the setup but not the user data.',
   guest_setup_failed: 'The last setup of the guest failed. To retry it, run paddock up NODE.',
   guest_locked_out:
-    'The guest refuses new SSH logins or sudo, and the warning names the cause and the repair. Use paddock exec while an old connection is open, or paddock console --root NODE.',
+    'The guest refuses new SSH logins or sudo, and the warning names the cause. Run the command below it, or repair the guest with paddock console --root NODE.',
   guest_silent:
     'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',
+  file_system_unwritable:
+    'A file system refuses writes after errors, although the guest may still list it as rw. To mount it again, run paddock restart NODE.',
   mount_missing:
     'A data disk or a share is not mounted in the guest. To mount it or see the cause, run paddock up NODE.',
   guest_files_modified:

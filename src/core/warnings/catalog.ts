@@ -10,7 +10,8 @@ import { vmWarningTexts } from './vm.ts';
 
 /**
  * Each entry formats one reason code, and its first parameter declares the fields. A message must pass every command
- * that it suggests to its second parameter, which adds the options that select the lab.
+ * that it suggests to its second parameter, which adds the options that select the lab. A command that the message
+ * does not quote is printed on its own line.
  */
 const warningTexts = {
   ...labWarningTexts,

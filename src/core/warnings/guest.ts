@@ -1,19 +1,27 @@
 // Warnings about the setup of a guest.
 import type { CommandFormatter } from '../errors/classes.ts';
 import { formatSeconds } from '../errors/hints.ts';
-import { describeLockout } from '../errors/lockout.ts';
+import { describeLockout, lockoutCommand } from '../errors/lockout.ts';
 import type { Lockout } from '../guest/lockout.ts';
 import type { OnNode } from './fields.ts';
+
+function lockoutText(node: string, lockout: Lockout, run: CommandFormatter): string {
+  run(lockoutCommand(node, lockout));
+  return describeLockout(node, lockout);
+}
 
 export const guestWarningTexts = {
   /** `detail` is a line that the last setup stored. */
   guest_setup_limited: (f: { detail: string }) => f.detail,
   guest_setup_failed: (f: OnNode & { detail: string; lockout?: Lockout | undefined }, run: CommandFormatter) =>
-    `${f.lockout === undefined ? f.detail : `setup did not run: ${describeLockout(f.node, f.lockout, run)}`}. To retry the setup, run ${run(['up', f.node])}`,
-  guest_locked_out: (f: OnNode & { lockout: Lockout }, run: CommandFormatter) =>
-    describeLockout(f.node, f.lockout, run),
+    `${f.lockout === undefined ? f.detail : `setup did not run: ${lockoutText(f.node, f.lockout, run)}`}. To retry the setup, run ${run(['up', f.node])}`,
+  guest_locked_out: (f: OnNode & { lockout: Lockout }, run: CommandFormatter) => lockoutText(f.node, f.lockout, run),
   guest_silent: (f: OnNode, run: CommandFormatter) =>
     `the guest does not answer over ssh. It may be booting, or its firewall may drop connections from 10.0.2.2. To wait for it or find the cause, run ${run(['start', f.node])}. To see its console, run ${run(['logs', f.node])}`,
+  file_system_unwritable: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) => {
+    run(['restart', f.node]);
+    return `${f.paths.join(', ')} cannot be written after file system errors. Restart the node, which keeps its data`;
+  },
   mount_missing: (f: OnNode & { path: string }, run: CommandFormatter) =>
     `${f.path} is not mounted. To mount it or see the cause, run ${run(['up', f.node])}`,
   guest_files_modified: (f: OnNode, run: CommandFormatter) =>

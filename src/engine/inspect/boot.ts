@@ -9,9 +9,10 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestTarget, ReadyGuest } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { examineLockout } from './lockout.ts';
 import { LockoutWatch } from './lockout-watch.ts';
 
-export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'guest' | 'hypervisor' | 'layout'>;
+export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'guest' | 'hypervisor' | 'layout' | 'rootShell'>;
 
 export interface WaitControls {
   /** Aborts the wait. */
@@ -71,7 +72,9 @@ export async function watchBoot<T>(
   const failures = isStuck.signal.aborted
     ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
     : result.failures;
-  return fail(...failures.map((each) => withCause(each, progress, record, logins.lockout)));
+  const lockout =
+    logins.lockout && (await examineLockout(ports, record, { ...logins.lockout, mayBeBooting: false }, signal));
+  return fail(...failures.map((each) => withCause(each, progress, record, lockout)));
 }
 
 /** Waits for a login to a guest that has stopped answering, for example because it reboots. */

@@ -14,6 +14,7 @@ import {
   type LabView,
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isClockKept, isReseedDue, inheritedKeys, isRekeyDue } from '../../core/guest/wake.ts';
+import { storedUnwritable } from '../../core/guest/warnings.ts';
 import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
@@ -22,6 +23,7 @@ import type { GuestInfo, HostKeyEntry, ScriptRequest, ScriptResult } from '../..
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { awaitLogin, type BootPorts } from './boot.ts';
+import { findUnwritableAfterErrors } from './unwritable.ts';
 import { wakeShares } from './wake-shares.ts';
 
 const maxParallelLogins = 4;
@@ -53,7 +55,7 @@ export async function probeGuests(
   return new Map(await Promise.all(answers));
 }
 
-async function probeGuest(
+export async function probeGuest(
   ports: Pick<EnginePorts, 'guest' | 'identifiers'>,
   record: NodeRecord,
   { state, signal, patienceMs }: GuestProbeOptions & { readonly state: LabState | null },
@@ -117,7 +119,17 @@ function unreachable(failures: readonly Failure[]): GuestAnswer {
   // One failed check does not prove a lock-out.
   const plain = failures.map((each) => ('lockout' in each ? { ...each, lockout: undefined } : each));
   const [problem = 'no lab exists'] = plain.map((each) => describeFailure(each).message);
-  return { answers: false, problem, clockAheadSeconds: null, clockMoved: false, undone: [] };
+  const timedOut = failures.some(
+    (each) => each.reason === 'guest_not_ready' && ((each.waitedMs ?? 0) > 0 || each.lastError.includes('timed out')),
+  );
+  return {
+    answers: false,
+    problem,
+    clockAheadSeconds: null,
+    clockMoved: false,
+    undone: [],
+    ...(timedOut && { timedOut }),
+  };
 }
 
 /**
@@ -144,7 +156,10 @@ export async function checkGuest(
   }
   const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.state).length === 0;
   const isComplete = isSetupComplete(desired, ignoreKeptClock(record, observed.value));
-  return ok(isStateCurrent && isComplete && !isRekeyDue(record) ? 'nothing' : 'set_up');
+  if (!isStateCurrent || !isComplete || isRekeyDue(record)) return ok('set_up');
+  // Setup stores the warning about these file systems, and clears it.
+  const unwritable = await findUnwritableAfterErrors(ports, record, observed.value);
+  return ok(unwritable.join('\n') === storedUnwritable(record).join('\n') ? 'nothing' : 'set_up');
 }
 
 export type GuestProbe = Promise<Result<GuestInfo>>;

@@ -2,12 +2,14 @@
 import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { observedSpec } from '../../core/state/resize.ts';
+import { findLockout } from '../inspect/lockout.ts';
 import { findShareBlocker } from '../inspect/saved-shares.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 /** Covers a node's device state, firmware and snapshot tables. */
 const overheadBytes = 16 * 2 ** 20;
+const lockoutTimeoutMs = 60_000;
 
 /** Checks that nothing prevents saving the memory of these running nodes, and that all of it would fit. */
 export async function checkMemorySavable(
@@ -20,8 +22,15 @@ export async function checkMemorySavable(
   for (const record of records) {
     const blockers = await findMemoryBlockers(ports, record);
     if (!blockers.ok) failures.push(...blockers.failures);
-    else if (blockers.value.length > 0)
-      failures.push(failure('memory_not_savable', { node: record.name, problem: blockers.value.join('; '), purpose }));
+    else if (blockers.value.length > 0) {
+      const refusal = failure('memory_not_savable', { node: record.name, problem: blockers.value.join('; '), purpose });
+      // Saving a share needs the guest's help.
+      const lockout =
+        record.spec.shares.length === 0
+          ? null
+          : await findLockout(ports, record, AbortSignal.timeout(lockoutTimeoutMs));
+      failures.push({ ...refusal, ...(lockout !== null && { lockout }) });
+    }
   }
   return failures.length > 0 ? fail(...failures) : checkMemorySpace(ports, records);
 }

@@ -11,6 +11,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
+import type { RootConsole } from '../../ports/root-shell.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
@@ -38,6 +39,7 @@ export interface EnginePorts {
   readonly labSwitch: LabSwitch;
   readonly hostNetwork: HostNetwork;
   readonly guest: Guest;
+  readonly rootShell: RootConsole;
   readonly stepHost: StepHost;
   readonly images: ImageStore;
   readonly templates: TemplateStore;

@@ -38,6 +38,7 @@ import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, Scrip
 import { awaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { reportedGuestWarnings, shareServerWarnings } from '../inspect/shares.ts';
+import { findUnwritableAfterErrors } from '../inspect/unwritable.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { wakeShares } from '../inspect/wake-shares.ts';
 import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
@@ -193,11 +194,14 @@ function createSetupJob(context: NodeContext, user: string, keys: OwnKeys | unde
         return prepared.input;
       },
     },
-    async finish({ scriptResult }) {
+    async finish({ info, scriptResult }) {
       if (prepared === null) throw new Error(`the guest of ${context.name} is ready but its setup was not prepared`);
       const { readyAt, desired, baseline } = prepared;
       const outcome = scriptResult === null ? ok(baseline) : await parseOutcome(context, scriptResult, baseline);
-      return outcome.ok ? ok({ readyAt, desired, outcome: outcome.value }) : outcome;
+      if (!outcome.ok) return outcome;
+      const unwritable = await findUnwritableAfterErrors(context.ports, record, info);
+      const warnings = [...outcome.value.warnings, ...unwritable.map((path) => storedWarning('unwritable', path))];
+      return ok({ readyAt, desired, outcome: { ...outcome.value, warnings } });
     },
   };
 }

@@ -176,6 +176,26 @@ export async function keepOldConnection(deps: ConnectionDependencies, target: Gu
   return socket !== null;
 }
 
+export async function queryOldConnection(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  { script, signal }: Pick<Probe, 'script' | 'signal'>,
+): Promise<string> {
+  const prefix = poolPrefix(deps, target.uuid);
+  const socket = prefix === null ? null : takeSpare(prefix);
+  if (socket === null) return '';
+  const connected = { ...target, control: { socket, mode: 'reuse' } } as const;
+  const session = await runSession(deps, socket, {
+    ...sshRequest(deps, connected, ['sudo', '-n', 'sh']),
+    stdin: script,
+    timeoutMs: loginTimeoutMs,
+    maxStdoutBytes: maxProbeOutputBytes,
+    signal,
+  });
+  putSpare(socket);
+  return session.ok ? session.value.stdout : '';
+}
+
 async function takeWorkingSpare(
   deps: GuestDependencies,
   request: Pick<Probe, 'target' | 'prefix' | 'signal'>,

@@ -3,7 +3,14 @@ import pLimit from 'p-limit';
 import type { Result } from '../../core/errors/result.ts';
 import type { Guest, GuestTarget } from '../../ports/guest.ts';
 import { searchPath } from '../system/exec.ts';
-import { checkPooled, type ConnectionDependencies, disconnect, keepOldConnection, runPooled } from './connections.ts';
+import {
+  checkPooled,
+  type ConnectionDependencies,
+  disconnect,
+  keepOldConnection,
+  queryOldConnection,
+  runPooled,
+} from './connections.ts';
 import { copyFiles } from './copy.ts';
 import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
@@ -22,6 +29,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     check: (target, signal) => limit(() => checkPooled(deps, target, signal)),
     tryNewLogin: (target, signal) => tryNewLogin(deps, target, signal),
     keepOldConnection: (target) => keepOldConnection(deps, target),
+    queryOldConnection: (target, script, signal) => queryOldConnection(deps, target, { script, signal }),
     run: (target, command, options) => {
       const run = (connected: GuestTarget): Promise<Result<number>> =>
         runInGuest(deps, { target: connected, command, ...options });

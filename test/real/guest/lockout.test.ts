@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { pasteNext } from '../../lab/in-terminal.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -47,7 +48,7 @@ withRealQemu(() => {
 
     test('with a refused key keeps its old connection, and a restart repairs it', async () => {
       setSteps(emptyKeys, 'touch /second');
-      await expectOutput('up', 1, /refuses the login key.*old connection.*restart a/u);
+      await expectOutput('up', 1, /refuses the login key.*old connection.*next: paddock restart a/su);
       expect(await warnings()).toMatch(/refuses the login key.*old connection/u);
       await expectOutput('exec a -- test ! -e /second', 0, /old connection/u);
       await expectOutput('ssh a true', 255, /refuses the login key/u);
@@ -83,8 +84,8 @@ withRealQemu(() => {
 
     test('with a new host key is repaired by a restart', async () => {
       setSteps(`cd /etc/dropbear; rm host_key; dropbearkey -t ed25519 -f host_key; ${restartServer}`);
-      await expectOutput('up', 0, /unexpected host key.*restart a/u);
-      await expectOutput('start', 7, /unexpected host key.*restart a/u);
+      await expectOutput('up', 0, /unexpected host key.*next: paddock restart a/su);
+      await expectOutput('start', 7, /unexpected host key.*next: paddock restart a/su);
       await lab.check('restart a');
     });
 
@@ -93,15 +94,15 @@ withRealQemu(() => {
       setSteps(
         `${shell}; chmod 755 /nologin; echo /nologin >>/etc/shells; sed -i '/^dba/s,/bin/bash,/nologin,' /etc/passwd`,
       );
-      await expectOutput('up', 0, /login shell.*old connection.*usermod/u);
+      await expectOutput('up', 0, /login shell.*old connection.*next: paddock exec a/su);
       await expectOutput('start', 1, /login shell/u);
-      await lab.guest('a', 'sudo sed -i /^dba/s,/nologin,/bin/bash, /etc/passwd');
+      await pasteNext(lab, await lab.output('status --check'));
       expect(await warnings()).toBe('');
     });
 
     test('by sudo leaves the next step pending, and is named by a restore and a clone', async () => {
       setSteps('sed -i s/NOPASSWD:// /etc/sudoers', 'true');
-      await expectOutput('up', 1, /did not run step step-1.*NOPASSWD/u);
+      await expectOutput('up', 1, /did not run step step-1.*NOPASSWD/su);
       expect((await lab.json('plan')).steps.at(-1).nodes[0].status).toBe('pending');
       await lab.check('snapshot save password');
       await expectOutput('snapshot restore password --yes', 0, /NOPASSWD/u);

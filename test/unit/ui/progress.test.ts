@@ -76,15 +76,14 @@ describe('progress event lines', () => {
     [undefined, 'source'],
     [{ lab: 'copy', home: null }, 'copy'],
   ])('selects the lab in the commands of a failure about %j', (about, lab) => {
-    const lockout = { cause: 'closed_port', user: 'dba', detail: '' };
     const event = {
       kind: 'node_failed',
       node: meta,
-      failure: failure('guest_not_ready', { node: meta, lockout }),
+      failure: failure('copy_failed', { node: meta, exitStatus: 1, output: 'not a regular file' }),
       about,
     };
     expect(eventLine(toDisplayEvent(event, { file: null, home: null, lab: 'source' }), false)).toContain(
-      `paddock --lab ${lab} console --root meta`,
+      `paddock --lab ${lab} exec meta`,
     );
   });
 

@@ -1,11 +1,11 @@
 /** @module-tag root */
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { debianSkipReason } from '../../lab/debian-image.ts';
 import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
 import { assertNoFailedUnit } from '../../lab/failed-units.ts';
-import { inTerminal } from '../../lab/in-terminal.ts';
+import { inTerminal, pasteNext } from '../../lab/in-terminal.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import { downloadPackages } from '../../lab/packages/package-proxy.ts';
 import { asRoot, expectRootShell } from '../../lab/root-shell.ts';
@@ -25,7 +25,7 @@ printf 'tmpfs %s tmpfs noexec 0 0\\n' /tmp /var/tmp >>/etc/fstab
 mount -a
 mount -o remount,noexec /run`;
 
-const firewall = `nft 'table inet filter { chain input { type filter hook input priority 0; policy drop
+const firewall = `nft 'table inet site { chain inbound { type filter hook input priority 0; policy drop
   ct state established accept; ip saddr 10.10.10.0/24 tcp dport 22 accept; }; }'`;
 const brokenFstab = "echo '/dev/vdz /wal ext4 x-systemd.device-timeout=5s 0 0' >>/etc/fstab";
 
@@ -46,11 +46,14 @@ withRealQemu(() => {
 
     const warnings = async () => (await lab.json('status --check')).nodes[0].warnings.join('\n');
 
-    /** Runs the command that a message quotes, in the shell that it names. */
-    async function followInShell(message: string) {
-      const advice = /paddock (console --root meta)[^"\n]*"([^"]+)"/u.exec(message);
-      expect(advice, message).not.toBeNull();
-      await lab.check(advice[1], { stdin: advice[2] });
+    /** Requires a failed check with one suggestion, and a passed check after following it. */
+    async function followCheck(expected: RegExp) {
+      const { stdout } = await lab.check('status --check --exit-code', { exit: 10 });
+      expect.soft(stdout).toMatch(expected);
+      expect.soft(stdout.match(/next: /gu), stdout).toHaveLength(1);
+      await pasteNext(lab, stdout);
+      await lab.check('status --check --exit-code');
+      expect(await lab.guest('meta', 'sudo -n cat /srv/log /data/log')).toBe(data + data);
     }
 
     async function expectRepaired() {
@@ -61,11 +64,13 @@ withRealQemu(() => {
 
     beforeAll(async () => {
       lab = await openDebianLab();
-      const packages = downloadPackages(['nftables']);
+      const packages = downloadPackages(['nftables', 'ufw']);
       // Without a name server, its retries slow the guest down.
       await asRoot(lab, 'meta', 'systemctl mask --now systemd-timesyncd');
-      await lab.check(['cp', '-r', packages, 'meta:/tmp/packages']);
-      await asRoot(lab, 'meta', 'cd /tmp/packages && dpkg -i *nft*.deb libjansson*.deb');
+      const missing = /^(?:ufw|iptables|nftables|lib(?:nf|netfilter|ip[46]tc|jansson))/u;
+      const files = readdirSync(packages).filter((name) => missing.test(name));
+      await lab.check(['cp', ...files.map((name) => join(packages, name)), 'meta:/tmp']);
+      await asRoot(lab, 'meta', 'DEBIAN_FRONTEND=noninteractive dpkg -i /tmp/*.deb');
       await damage('hardening', hardening);
     }, timeoutMs);
     afterAll(() => lab.close());
@@ -78,28 +83,59 @@ withRealQemu(() => {
       expect(statSync(dirname(socket)).mode & 0o777).toBe(0o700);
     });
 
+    test.each([
+      ['nftables', firewall, /nft insert rule inet site inbound/u, 'nft delete table inet site'],
+      ['ufw', 'ufw --force enable', /ufw prepend allow/u, 'ufw disable'],
+      [
+        'AllowUsers',
+        'echo AllowUsers deploy >/etc/ssh/sshd_config.d/site.conf; systemctl reload ssh',
+        /AllowUsers dba/u,
+        ':',
+      ],
+    ])('passes its check again after the printed repair of %s', async (_name, script, repair, cleanup) => {
+      await asRoot(lab, 'meta', script);
+      await followCheck(repair).finally(() => asRoot(lab, 'meta', cleanup));
+    });
+
+    test('passes its check again after the printed repair of healed disk errors', async () => {
+      await asRoot(lab, 'meta', 'sync');
+      await lab.check('fault disk meta /data --errors');
+      await asRoot(lab, 'meta', 'touch /data/lost; sync -f /data; true');
+      await lab.check('fault heal');
+      expect.soft((await lab.json('up')).nodes[0].warningDetails).toMatchObject([{ reason: 'file_system_unwritable' }]);
+      await followCheck(/meta: \/data cannot be written.*\n {2}next: paddock restart meta/u);
+      await asRoot(lab, 'meta', 'touch /data/new');
+    });
+
+    test('fails its check while an XFS is shut down', async () => {
+      await asRoot(lab, 'meta', 'truncate -s 300M /srv/xfs && mkfs.xfs -q /srv/xfs && mount /srv/xfs /data');
+      onTestFinished(() => asRoot(lab, 'meta', 'umount /data && rm /srv/xfs'));
+      expect(await warnings()).toBe('');
+      await asRoot(lab, 'meta', 'xfs_io -x -c shutdown /data');
+      expect(await warnings()).toMatch(/^\/data cannot be written/u);
+    });
+
     test('is repaired after a firewall drops SSH, also without the old connection', async () => {
       expect(await damage('firewall', firewall)).toMatch(/drops new connections.*10\.0\.2\.2/u);
       expect(await warnings()).toMatch(/drops new connections/u);
       await lab.check('snapshot save firewall');
       const { stdout, stderr } = await lab.check('snapshot restore firewall --yes', { exit: 1 });
       expect(stdout + stderr).not.toMatch(/host is slow|recreate/u);
-      await followInShell(stdout + stderr);
+      await pasteNext(lab, stdout + stderr);
       await expectRepaired();
     });
 
     test('is repaired after sudo asks for a password', async () => {
       const message = await damage('sudo', 'sed -i s/NOPASSWD:// /etc/sudoers.d/*');
       expect(await warnings()).toMatch(/needs sudo without a password/u);
-      await followInShell(message);
+      await pasteNext(lab, message);
       await expectRepaired();
     });
 
     test('is repaired after authorized_keys is emptied', async () => {
-      const advice = /refuses the login key.* run paddock restart meta/u;
+      const advice = /refuses the login key.*missing from authorized_keys/u;
       expect(await damage('keys', ': >~dba/.ssh/authorized_keys')).toMatch(advice);
-      expect(await warnings()).toMatch(advice);
-      await lab.check('restart meta');
+      await followCheck(/next: paddock restart meta/u);
       await expectRepaired();
     });
 

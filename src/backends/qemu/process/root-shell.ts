@@ -4,6 +4,7 @@
 //   guest   the output, then NUL paddock:exit STATUS;
 // Guests keep their side in saved memory, so these messages must not change.
 import type { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -16,6 +17,8 @@ import { rootShellChardev } from './args.ts';
 import { type ConsoleStreams, forwardInput, queryChardevs, waitForAbort } from './console.ts';
 
 const maxScriptBytes = 1024 * 1024;
+const maxQueryOutputLength = 64 * 1024;
+const queryTimeoutMs = 90_000;
 const messagePrefix = '\0paddock:';
 const messagePattern = /\0paddock:(?:ready|exit (\d{1,3}));/u;
 const maxMessageLength = '\0paddock:exit 255;'.length;
@@ -33,6 +36,20 @@ export function qemuRootShell(streams: ConsoleStreams, timeoutMs = 20_000): Root
       const isLost = end === 'vm_ended' && mode.kind === 'script';
       return isLost ? fail(failure('root_shell_lost', { node: target.name })) : ok(end);
     },
+    async query(target, text, signal) {
+      let printed = '';
+      const output = new PassThrough({ encoding: 'utf8' }).on('data', (chunk: string) => {
+        printed = (printed + chunk).slice(-maxQueryOutputLength);
+      });
+      // A guest without the service delays a diagnosis for the whole wait.
+      const shell = qemuRootShell({ input: new PassThrough(), output }, timeoutMs / 2);
+      const end = await shell.open(
+        target,
+        { kind: 'script', text },
+        AbortSignal.any([signal, AbortSignal.timeout(queryTimeoutMs)]),
+      );
+      return end.ok ? ok(printed) : end;
+    },
   };
 }
 
@@ -41,6 +58,7 @@ async function readRequest({ input }: ConsoleStreams, mode: ShellMode, signal: A
     const type = /^[\w.+-]+$/u.test(mode.type) ? mode.type : 'vt220';
     return ok(Buffer.from(`paddock-terminal ${mode.rows} ${mode.columns} ${type}\n`));
   }
+  if (mode.text !== undefined) return ok(Buffer.from(`paddock-script ${Buffer.byteLength(mode.text)}\n${mode.text}`));
   const chunks: Buffer[] = [];
   let bytes = 0;
   const cleanup = new AbortController();

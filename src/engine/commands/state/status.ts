@@ -1,9 +1,7 @@
 // `status`: compares the recorded state of each node with its observed VM.
 import type { NodeName, Uuid } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
-import { isSudoRefusal, type Lockout, lockoutOf } from '../../../core/guest/lockout.ts';
 import { guestWarnings } from '../../../core/guest/warnings.ts';
 import { staleHostsWarnings } from '../../../core/guest/setup.ts';
 import { closedNodeWarnings } from '../../../core/network/internet.ts';
@@ -19,7 +17,7 @@ import {
   describeReplacementVm,
 } from '../../../core/recovery/evidence.ts';
 import { destructionWarnings, operationNote, recreateWarnings } from '../../../core/report/history.ts';
-import type { GuestAnswer, NodeStatus, StatusReport } from '../../../core/report/reports.ts';
+import type { NodeStatus, StatusReport } from '../../../core/report/reports.ts';
 import { accessOf, hasInternet } from '../../../core/spec/nics.ts';
 import type { VmExit } from '../../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord, LabState } from '../../../core/state/model.ts';
@@ -31,10 +29,10 @@ import { resizeProgress } from '../../../core/state/resize.ts';
 import { type Warning, warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
-import { probeGuests, type GuestProbeOptions } from '../../inspect/guests.ts';
+import type { GuestProbeOptions } from '../../inspect/guests.ts';
 import { forwardWarnings } from '../../inspect/forwards.ts';
 import { layerWarnings } from '../../inspect/layers.ts';
-import { findLockouts } from '../../inspect/lockout.ts';
+import { checkHealth } from '../../inspect/health.ts';
 import { inspectNetwork } from '../../inspect/network.ts';
 import {
   readStateOrLastValid,
@@ -79,17 +77,9 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const instances = records.flatMap((record) => instancesToProbe(labState, record));
   const evidence = await observeNodes(ports, instances);
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
-  const guests =
-    query.check === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.check });
-  const lockouts = query.check === undefined ? null : await findLockouts(ports, running, query.check.signal);
   const openVms = records.every(({ spec }) => hasInternet(spec)) ? [] : findOpenVms(ports);
   const nodes = await Promise.all(
-    records.map((record) =>
-      nodeStatus(ports, labState, selectInstance(labState, record, evidence), {
-        guest: guests?.get(record.uuid) ?? null,
-        openVms,
-      }),
-    ),
+    records.map((record) => nodeStatus(ports, labState, selectInstance(labState, record, evidence), openVms)),
   );
   // State from a newer Paddock cannot be read, but it presumably tracks these nodes, so they are not orphans.
   const isInNewerState = (uuid: string | undefined): boolean =>
@@ -99,7 +89,8 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   return ok({
     deployment: labStatus(labState?.lab ?? null, state.value),
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
-    nodes: nodes.map((node) => withLockout(node, lockouts?.get(node.name))),
+    nodes:
+      query.check === undefined ? nodes : await checkHealth(ports, nodes, { state: labState, running, ...query.check }),
     ...(network !== null && { network }),
     ...(warnings.length > 0 && { warnings }),
     retained: labState?.retained ?? [],
@@ -108,16 +99,6 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
     ),
     unregisteredDisks: orphanedDisks.value.filter(({ of }) => isSelected(of?.node)),
   });
-}
-
-function withLockout(node: NodeStatus, lockout: Lockout | undefined): NodeStatus {
-  if (lockout === undefined || lockoutOf(node.warnings)?.cause === lockout.cause) return node;
-  const isExplained = node.guest?.answers === false && !isSudoRefusal(lockout);
-  return {
-    ...node,
-    guest: isExplained ? { ...node.guest, problem: describeLockoutCause(lockout) } : node.guest,
-    warnings: [...node.warnings, warning('guest_locked_out', { node: node.name, lockout })],
-  };
 }
 
 interface DisplayState extends Omit<BestEffortState, 'fromDirectories'> {
@@ -202,7 +183,7 @@ async function nodeStatus(
   ports: EnginePorts,
   state: LabState | null,
   node: ObservedNode,
-  { guest, openVms }: { readonly guest: GuestAnswer | null; readonly openVms: readonly Uuid[] },
+  openVms: readonly Uuid[],
 ): Promise<NodeStatus> {
   const { record, instance, evidence } = node;
   const { machine, spec, sshPort } = record;
@@ -238,7 +219,7 @@ async function nodeStatus(
     resize: pendingResize(record),
     ...(failedSteps.length > 0 && { failedSteps }),
     ...(faults.length > 0 && { faults }),
-    guest,
+    guest: null,
     warnings: [...openWarnings, ...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };
 }

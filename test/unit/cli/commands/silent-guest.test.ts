@@ -34,5 +34,5 @@ test('cp keeps its reason code when the host key has changed, and names that cau
     fail(failure('guest_identity', { node, detail: '', differs: 'host key', lockout: { cause: 'host_key' } })),
   );
   expect(await sessions.cp(contextOf(cli))).toEqual(result);
-  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('restart meta') });
+  expect(seen.at(-1)).toMatchObject({ warning: { reason: 'guest_locked_out', lockout: { cause: 'host_key' } } });
 });

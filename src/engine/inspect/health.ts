@@ -1,0 +1,92 @@
+// The checks of `status --check`, and the verdict on a node.
+import pLimit from 'p-limit';
+import { describeLockoutCause } from '../../core/errors/lockout.ts';
+import { isSudoRefusal, type Lockout } from '../../core/guest/lockout.ts';
+import type { GuestAnswer, NodeStatus } from '../../core/report/reports.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { type Warning, warning, type WarningReason } from '../../core/warnings/catalog.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+import { probeGuest } from './guests.ts';
+import { findLockout } from './lockout.ts';
+import { findUnwritable } from './unwritable.ts';
+
+const maxParallelChecks = 4;
+const minPatienceMs = 60_000;
+/** A long `vm_boot_timeout` extends the wait for a slow guest to this fraction of it. */
+const patienceFraction = 1 / 10;
+
+const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
+  'disk_cut_off',
+  'disk_deleted',
+  'disk_missing',
+  'file_system_unwritable',
+  'guest_locked_out',
+  'layer_truncated',
+  'share_server_exited',
+  'share_source_replaced',
+]);
+
+interface HealthQuery {
+  readonly state: LabState | null;
+  readonly signal: AbortSignal;
+}
+
+/** Adds the guest's answer, its warnings and the verdict to each node. Only the guests of `running` are asked. */
+export function checkHealth(
+  ports: EnginePorts,
+  nodes: readonly NodeStatus[],
+  query: HealthQuery & { readonly running: readonly NodeRecord[] },
+): Promise<readonly NodeStatus[]> {
+  const limit = pLimit(maxParallelChecks);
+  return Promise.all(
+    nodes.map(async (node) => {
+      const record = query.running.find(({ name }) => name === node.name);
+      if (record === undefined) return { ...node, healthy: false };
+      const checked = await limit(checkNode, ports, node, record, query);
+      return { ...checked, healthy: isHealthy(checked, record) };
+    }),
+  );
+}
+
+async function checkNode(
+  ports: EnginePorts,
+  node: NodeStatus,
+  record: NodeRecord,
+  query: HealthQuery,
+): Promise<NodeStatus> {
+  let guest = await probeGuest(ports, record, query);
+  const lockout = await findLockout(ports, record, query.signal);
+  if (lockout !== null) return withLockout(node, guest, lockout);
+  if (guest.timedOut === true && node.observed === 'running' && node.faults === undefined) {
+    const patienceMs = Math.max(minPatienceMs, (record.bootTimeoutSeconds ?? 0) * 1000 * patienceFraction);
+    ports.events.emit({ kind: 'waiting', node: node.name, what: 'ssh in the guest', timeoutMs: patienceMs });
+    guest = await probeGuest(ports, record, { ...query, patienceMs });
+  }
+  if (!guest.answers) return { ...node, guest };
+  const warnings = withoutStoredLockout(node.warnings).filter(({ reason }) => reason !== 'file_system_unwritable');
+  const paths = await findUnwritable(ports, record, query.signal);
+  if (paths.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths }));
+  return { ...node, guest, warnings };
+}
+
+function withLockout(node: NodeStatus, guest: GuestAnswer, lockout: Lockout): NodeStatus {
+  const { timedOut: _, ...answer } = guest;
+  const isExplained = !guest.answers && !isSudoRefusal(lockout);
+  // The checksum of the managed files needs sudo.
+  const undone = guest.undone.filter(({ reason }) => reason !== 'guest_files_modified');
+  return {
+    ...node,
+    guest: isExplained ? { ...answer, problem: describeLockoutCause(lockout) } : { ...guest, undone },
+    warnings: [...withoutStoredLockout(node.warnings), warning('guest_locked_out', { node: node.name, lockout })],
+  };
+}
+
+/** The new login supersedes the lock-out that the last setup stored. */
+function withoutStoredLockout(warnings: readonly Warning[]): readonly Warning[] {
+  return warnings.map((each) => (each.reason === 'guest_setup_failed' ? { ...each, lockout: undefined } : each));
+}
+
+function isHealthy({ guest, faults, warnings }: NodeStatus, record: NodeRecord): boolean {
+  if (guest?.answers !== true || guest.undone.length > 0 || faults !== undefined) return false;
+  return record.guest?.unmounted === undefined && !warnings.some(({ reason }) => unhealthyReasons.has(reason));
+}

@@ -1,0 +1,57 @@
+// Finds the root and data disks of a guest that no longer accept writes.
+import type { ObservedGuest } from '../../core/guest/results.ts';
+import { parseWriteProbe, showsFailedFileSystem, writeProbeCommand } from '../../core/guest/unwritable.ts';
+import { storedUnwritable } from '../../core/guest/warnings.ts';
+import { vmFaults } from '../../core/plan/vm-faults.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+type ProbePorts = Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>;
+
+const probeTimeoutMs = 60_000;
+const maxOutputLength = 64 * 1024;
+
+/** Returns the mount points. Skips a disk with an active fault, because a write would hang or abort its journal. */
+export async function findUnwritable(
+  { guest }: ProbePorts,
+  record: NodeRecord,
+  signal?: AbortSignal,
+): Promise<readonly string[]> {
+  const target = guestTarget(record, 'login');
+  if (!target.ok) return [];
+  const faults = vmFaults(record);
+  const paths = ['/', ...record.spec.disks.map(({ path }) => path)].filter(
+    (path) => path.startsWith('/') && !faults.some((fault) => 'disk' in fault && fault.disk === path),
+  );
+  const timeout = AbortSignal.timeout(probeTimeoutMs);
+  let stdout = '';
+  await guest.capture(target.value, {
+    command: writeProbeCommand(paths),
+    isInternal: true,
+    stdin: 'none',
+    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+    onOutput({ from, text }) {
+      if (from === 'stdout') stdout = (stdout + text).slice(-maxOutputLength);
+      return Promise.resolve();
+    },
+  });
+  return parseWriteProbe(paths, stdout);
+}
+
+/** Like `findUnwritable`, but spares a guest without signs of disk errors the extra session. */
+export async function findUnwritableAfterErrors(
+  ports: ProbePorts,
+  record: NodeRecord,
+  observed: ObservedGuest,
+): Promise<readonly string[]> {
+  const hasSigns =
+    observed.hasDiskErrors === true ||
+    storedUnwritable(record).length > 0 ||
+    showsFailedFileSystem(await readConsole(ports, record));
+  return hasSigns ? findUnwritable(ports, record) : [];
+}
+
+export function readConsole({ hypervisor, layout }: ProbePorts, record: NodeRecord): Promise<string> {
+  return hypervisor.watchConsole(vmTarget(layout, record), AbortSignal.abort(), () => undefined);
+}
