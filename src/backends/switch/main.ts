@@ -65,7 +65,7 @@ function endUplinks({ ports }: LearningSwitch): void {
     if (state !== 'connected' || config.hostMonitor === undefined) continue;
     connect({ path: config.hostMonitor })
       .on('error', () => undefined)
-      .write('quit\n');
+      .write(encodeMessage({ execute: 'qmp_capabilities' }) + encodeMessage({ execute: 'quit' }));
   }
 }
 

@@ -12,6 +12,8 @@ export const controlFlag = '--paddock-switch';
  */
 export const featureLevel = 5;
 export const captureLevel = 2;
+/** A switch of a lower level can end only the uplinks of its own release, which have the human monitor. */
+export const qmpUplinkLevel = 5;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   /** The Unix socket on which the VM listens. */

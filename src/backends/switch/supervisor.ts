@@ -34,6 +34,7 @@ import {
   type Message,
   parseMessage,
   type PortConfig,
+  qmpUplinkLevel,
   requiredLevel,
   usesGateway,
 } from './protocol.ts';
@@ -189,7 +190,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   ];
   const configure = (): Promise<Message | null> => request(directory, { ports: ports() });
   const level = Math.max(purpose === 'capture' ? captureLevel : 1, requiredLevel(ports()));
-  if (current === null || (current.level ?? 1) < level || (await configure()) === null) {
+  if (!(await canKeepSwitch(current, { level, uplinks }, host)) || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
     const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
@@ -215,7 +216,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
 }
 
 interface WantedUplink extends Uplink {
-  readonly netdev: string;
+  readonly netdev: object;
   readonly isWorking: () => Promise<boolean>;
 }
 
@@ -238,13 +239,28 @@ async function wantedUplinks(
   return uplinks;
 }
 
+async function canKeepSwitch(
+  current: Message | null,
+  wanted: { readonly level: number; readonly uplinks: readonly WantedUplink[] },
+  host: SwitchHost,
+): Promise<boolean> {
+  const level = current?.level ?? 1;
+  if (current === null || level < wanted.level) return false;
+  if (level >= qmpUplinkLevel) return true;
+  return (await Promise.all(wanted.uplinks.map((uplink) => isUplinkUsable(uplink, host)))).every(Boolean);
+}
+
+async function isUplinkUsable(uplink: WantedUplink, { processes }: SwitchHost): Promise<boolean> {
+  const isRunning = existsSync(uplinkFiles(uplink).socket) && findUplinks(uplink, processes).length > 0;
+  return isRunning && (await uplink.isWorking());
+}
+
 async function ensureUplink(
   uplink: WantedUplink & UplinkLaunch,
   lock: LockCheck,
   host: SwitchHost,
 ): Promise<Result<void>> {
-  const isRunning = existsSync(uplinkFiles(uplink).socket) && findUplinks(uplink, host.processes).length > 0;
-  if (isRunning && (await uplink.isWorking())) return ok(undefined);
+  if (await isUplinkUsable(uplink, host)) return ok(undefined);
   const stopped = await stopUplink(uplink, lock, host);
   return stopped.ok ? launchUplink(uplink) : stopped;
 }

@@ -1,12 +1,12 @@
 // An uplink is a QEMU process without a machine, which joins a port of the switch to a network that Node.js cannot
 // provide. The host link leads to a tap device, and the gateway to QEMU's user network.
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { gatewayAddress } from '../../core/network/gateway.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
 import { poll } from '../control-socket.ts';
+import { connectSocket, openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import type { PortConfig } from './protocol.ts';
 
@@ -22,10 +22,10 @@ export interface Uplink {
 }
 
 /** QEMU insists on an address for its DNS proxy, although guests use that of their management NIC. */
-export const gatewayNetdev = `user,host=${gatewayAddress},dns=10.0.2.5,ipv6=off`;
+export const gatewayNetdev = { type: 'user', host: gatewayAddress, dns: '10.0.2.5', ipv6: false };
 
-export function tapNetdev(device: string): string {
-  return `tap,ifname=${device},script=,downscript=,vnet_hdr=off`;
+export function tapNetdev(device: string): object {
+  return { type: 'tap', ifname: device, script: '', downscript: '', vnet_hdr: false };
 }
 
 /** Uplinks are on the inventory network. The host is in the partition of the nodes that no fault names. */
@@ -44,91 +44,110 @@ export function uplinkFiles({ kind, directory }: Uplink): Readonly<Record<'socke
 }
 
 export function findUplinks(uplink: Uplink, processes: Processes): readonly ProcessIdentity[] {
-  return processes.findByArguments(streamArgv(uplink)).map(({ identity }) => identity);
+  return processes.findByArguments(chardevArgv(uplink)).map(({ identity }) => identity);
 }
 
 /** False if the process has ended or hangs, or if its launch was interrupted. */
 export async function isUplinkComplete(uplink: Uplink, processes: Processes): Promise<boolean> {
-  let isComplete = false;
-  const ask = async (): Promise<boolean> => {
-    const output = await runInMonitor(uplinkFiles(uplink).monitor, ['info network'], replyTimeoutMs);
-    isComplete = output?.includes('hub-outside') === true;
-    return output !== null;
-  };
-  // The monitor can refuse a connection while it serves other commands.
-  await poll(ask, replyTimeoutMs, () => findUplinks(uplink, processes).length > 0);
-  return isComplete;
+  const { monitor } = uplinkFiles(uplink);
+  const [running] = processes.findByArguments(chardevArgv(uplink));
+  if (running === undefined) return false;
+  if (running.argv.join(' ').includes(' -mon monitor ')) return isLegacyUplinkComplete(monitor);
+  const opened = await openQmp(monitor, replyTimeoutMs);
+  if (!opened.ok) return false;
+  // QMP cannot list netdevs. This link is always up, so the command only tests that it exists.
+  const link = { name: 'hub-outside', up: true };
+  const reply = await opened.value.execute('set_link', { arguments: link, timeoutMs: replyTimeoutMs });
+  opened.value.close();
+  return reply.ok;
+}
+
+/** An uplink that Paddock 0.6 or older started has only the human monitor. */
+async function isLegacyUplinkComplete(monitor: string): Promise<boolean> {
+  const connected = await connectSocket(monitor, replyTimeoutMs);
+  if (!connected.ok) return false;
+  let output = '';
+  const socket = connected.value.setEncoding('utf8').on('error', () => undefined);
+  socket.on('data', (text: string) => (output += text)).write('info network\n');
+  await poll(() => Promise.resolve(output.split('(qemu) ').length > 2), replyTimeoutMs);
+  socket.destroy();
+  return output.includes('hub-outside');
 }
 
 export interface UplinkLaunch extends Uplink {
   /** The other network, as an argument of `netdev_add` without an ID. */
-  readonly netdev: string;
+  readonly netdev: object;
   /** The QEMU of any architecture. */
   readonly emulator: string;
   /** Makes the switch try its ports again. */
   readonly reconnect: () => Promise<unknown>;
 }
 
-/**
- * The process and the files of an earlier link must be gone. The other network is added last: QEMU sets up its socket in
- * the background and must not receive a frame before that, and an open tap device then proves that the link is complete.
- */
-export async function launchUplink({ netdev, emulator, reconnect, ...uplink }: UplinkLaunch): Promise<Result<void>> {
+/** The process and the files of an earlier link must be gone. */
+export async function launchUplink(uplink: UplinkLaunch): Promise<Result<void>> {
   const { monitor, log } = uplinkFiles(uplink);
   const argv = [
     ...['-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
-    ...['-chardev', `socket,id=monitor,path=${monitor.replaceAll(',', ',,')},server=on,wait=off`, '-mon', 'monitor'],
-    ...streamArgv(uplink),
-    ...['-netdev', 'hubport,id=hub-switch,hubid=0,netdev=switch'],
+    ...chardevArgv(uplink),
+    ...['-qmp', 'chardev:monitor'],
   ];
-  const program = { executable: emulator, argv, logFile: log };
+  const program = { executable: uplink.emulator, argv, logFile: log };
   const spawned = spawnDetached(program);
   if (!spawned.ok) return spawned;
   const child = spawned.value;
-  const hasSwitch = async (): Promise<boolean> => {
-    await reconnect();
-    return (await runInMonitor(monitor, ['info network']))?.includes('type=stream,unix:') === true;
+  const isRunning = (): boolean => child.exit() === null;
+  let client: QmpClient | undefined;
+  const open = async (): Promise<boolean> => {
+    const opened = await openQmp(monitor, launchTimeoutMs);
+    if (opened.ok) client = opened.value;
+    return opened.ok;
   };
   try {
-    const output = (await poll(hasSwitch, launchTimeoutMs, () => child.exit() === null))
-      ? await runInMonitor(monitor, [
-          `netdev_add ${netdev},id=outside`,
-          'netdev_add hubport,id=hub-outside,hubid=0,netdev=outside',
-        ])
-      : null;
-    const problem = /^Error: ([^\r\n]*)/mu.exec(output ?? '')?.[1];
-    if (output !== null && problem === undefined) return ok(undefined);
+    await poll(open, launchTimeoutMs, isRunning);
+    const joined = client === undefined ? ok(false) : await joinNetworks(client, uplink, isRunning);
+    if (joined.ok && joined.value) return ok(undefined);
     child.kill();
-    if (problem !== undefined) return fail(failure('host_change_failed', { problem }));
+    if (!joined.ok) return joined;
     return fail(
       failure('command_failed', { command: { ...failedCommand(program, child), name: `${uplink.kind} link` } }),
     );
   } finally {
+    client?.close();
     child.release();
   }
 }
 
-/** Returns the output of the commands, or null if the monitor does not finish them. */
-function runInMonitor(path: string, commands: readonly string[], timeoutMs = launchTimeoutMs): Promise<string | null> {
-  return new Promise((resolve) => {
-    let output = '';
-    const socket = connect({ path }).setEncoding('utf8');
-    socket.setTimeout(timeoutMs, () => socket.destroy()).on('error', () => undefined);
-    socket.on('close', () => {
-      resolve(null);
-    });
-    socket.on('data', (text: string) => {
-      output += text;
-      if (output.split('(qemu) ').length <= commands.length + 1) return;
-      resolve(output);
-      socket.destroy();
-    });
-    socket.write(`${commands.join('\n')}\n`);
-  });
+/**
+ * False if QEMU or the switch does not respond. The other network is added last: QEMU sets up its socket in the background
+ * and must not receive a frame before that, and an open tap device then proves that the link is complete.
+ */
+async function joinNetworks(
+  client: QmpClient,
+  uplink: UplinkLaunch,
+  isRunning: () => boolean,
+): Promise<Result<boolean>> {
+  const addr = { type: 'unix', path: uplinkFiles(uplink).socket };
+  const added = await addToHub(client, 'switch', { type: 'stream', server: true, addr });
+  if (!added.ok || !added.value) return added;
+  const hasSwitch = async (): Promise<boolean> => {
+    await uplink.reconnect();
+    return client.takeEvents().some(({ event }) => event === 'NETDEV_STREAM_CONNECTED');
+  };
+  return (await poll(hasSwitch, launchTimeoutMs, isRunning)) ? addToHub(client, 'outside', uplink.netdev) : ok(false);
 }
 
-/** These two arguments identify the process. */
-function streamArgv(uplink: Uplink): readonly string[] {
-  const addr = { type: 'unix', path: uplinkFiles(uplink).socket };
-  return ['-netdev', JSON.stringify({ type: 'stream', id: 'switch', server: true, addr })];
+async function addToHub(client: QmpClient, id: string, netdev: object): Promise<Result<boolean>> {
+  const port = { type: 'hubport', id: `hub-${id}`, hubid: 0, netdev: id };
+  for (const each of [{ ...netdev, id }, port]) {
+    const reply = await client.execute('netdev_add', { arguments: each, timeoutMs: launchTimeoutMs });
+    if (reply.ok) continue;
+    const { kind, detail: problem } = reply.error;
+    return kind === 'refused' ? fail(failure('host_change_failed', { problem })) : ok(false);
+  }
+  return ok(true);
+}
+
+/** These two arguments identify the process, whichever release started it. */
+function chardevArgv(uplink: Uplink): readonly string[] {
+  return ['-chardev', `socket,id=monitor,path=${uplinkFiles(uplink).monitor.replaceAll(',', ',,')},server=on,wait=off`];
 }

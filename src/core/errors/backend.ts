@@ -176,9 +176,9 @@ export const qemuTexts = {
   human_monitor_missing: defineError<{ node?: string }>({
     class: 'capability',
     message: (f) =>
-      `${f.node === undefined ? '' : `node ${f.node}: `}QEMU is built without its human monitor, so it cannot forward TCP ports or change the forwards of a running node. Install a QEMU with that monitor${f.node === undefined ? '' : ', or remove the TCP ports from vm_ports and restart the node'}`,
+      `${f.node === undefined ? '' : `node ${f.node}: `}QEMU is built without its human monitor, so it cannot forward TCP ports, follow vm_ssh_port or change the forwards of a running node. Install a QEMU with that monitor${f.node === undefined ? '' : '. A node that has never had vm_ssh_port also starts once you remove the TCP ports from vm_ports'}`,
     explanation:
-      'QEMU offers port forwards at run time only through human-monitor-command, which this build lacks. SSH still works, and so do the UDP forwards that a node starts with.',
+      'QEMU offers port forwards at run time only through human-monitor-command, which this build lacks. SSH on port 22 still works, and so do the UDP forwards that a node starts with.',
     commands: ['doctor'],
   }),
   relay_left: defineError<{ node: string; pid: number }>({

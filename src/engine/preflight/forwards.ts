@@ -1,7 +1,9 @@
 // Finds port forwards that cannot be opened, and decides whether they fail one node or the whole command.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { failure, type Failure } from '../../core/errors/result.ts';
-import type { PortForward } from '../../core/spec/spec.ts';
+import type { NodeSpec, PortForward } from '../../core/spec/spec.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import { type PortOwnerPorts, portOwnerLookup } from '../inspect/port-owners.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { PreflightRequest } from './findings.ts';
@@ -46,16 +48,30 @@ export async function findPortConflicts(
   return { fatal: [], byNode: new Map(blocked.map(({ node, failures }) => [node, failures.map(markChangesMade)])) };
 }
 
-/** Refuses to launch nodes with TCP forwards on a QEMU that cannot open them. Preflight reports a missing QEMU. */
+/** Refuses to launch nodes with TCP forwards or moved SSH ports on a QEMU that cannot open them. Preflight reports a missing QEMU. */
 export async function checkHumanMonitor(
   { hypervisor }: Pick<EnginePorts, 'hypervisor'>,
   arch: PreflightRequest['arch'],
-  launches: readonly { readonly name: NodeName; readonly forwards: readonly PortForward[] }[],
+  launches: readonly Launch[],
 ): Promise<readonly Failure[]> {
-  const nodes = launches.filter(({ forwards }) => forwards.some(({ protocol }) => protocol !== 'udp'));
+  const nodes = launches.filter(needsRelay);
   const features = nodes.length === 0 ? null : await hypervisor.features(arch);
   if (features?.ok !== true || features.value.humanMonitor) return [];
   return nodes.map(({ name }) => failure('human_monitor_missing', { node: name }));
+}
+
+interface Launch {
+  readonly name: NodeName;
+  readonly forwards: readonly PortForward[];
+  readonly desired: { readonly spec: NodeSpec } | null;
+  readonly record: NodeRecord | null;
+  readonly need: string;
+}
+
+/** A node that keeps its root disk also keeps its earlier SSH ports. */
+function needsRelay({ forwards, desired, record, need }: Launch): boolean {
+  if (desired?.spec.sshPort !== undefined || forwards.some(({ protocol }) => protocol !== 'udp')) return true;
+  return record !== null && need !== 'replace' && guestSshPorts(record).length > 0;
 }
 
 /** Finding the process that holds a port scans every process, and a busy range can have thousands of ports. */

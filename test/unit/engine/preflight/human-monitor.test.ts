@@ -23,6 +23,15 @@ test.each(['"8080:80"', '5432'])('no node with the TCP forward %s is created', a
   expect(fixture.host.effects).toEqual([]);
 });
 
+test('a node with vm_ssh_port is neither created nor restarted', async () => {
+  const fixture = lab();
+  const ports = withoutHumanMonitor(fixture);
+  const moved = manifest('').replace('vm_ports: []', 'vm_ssh_port: 2222');
+  expect(reasonsOf(await converge(ports, upRequest(moved)))).toEqual(['human_monitor_missing']);
+  await bringUp(fixture, moved);
+  expect(reasonsOf(await restart(ports, stateRequest()))).toEqual(['human_monitor_missing']);
+});
+
 test.each(['', '"5353:53/udp"'])('a node with the forwards [%s] starts', async (forward) => {
   const report = valueOf(await converge(withoutHumanMonitor(lab()), upRequest(manifest(forward))));
   expect(report.nodes).toMatchObject([{ ready: true }]);
