@@ -42,12 +42,16 @@ expect() {
   fi
 }
 
-# Sends the name of the stage through the share in both directions, and pings the peer.
+# Sends the name of the stage through the share in both directions, pings the peer and opens the root shell.
 check_lab() {
   echo "$1" >"$work/share/$1.host"
   guest "cat /src/$1.host >/src/$1.guest"
   expect "the guest's copy of a shared file" "$(cat "$work/share/$1.guest")" "$1"
   guest 'sudo ping -c 1 -w 60 peer'
+  # Only a guest with systemd serves the root shell.
+  if guest 'test -d /run/systemd/system'; then
+    expect 'the user of the root shell' "$(echo 'id -un' | "$program" console main --root)" root
+  fi
 }
 
 mkdir "$work/share"

@@ -62,7 +62,7 @@ shell_run_script() {
       set -- "$?"
       rm -f "$file"
       shell_report "$1"
-    } </dev/null 2>&1 | cat &
+    } </dev/null 2>&1 | shell_copy_output &
     cat >/dev/null
     kill "$!"
   fi
@@ -70,6 +70,13 @@ shell_run_script() {
   # The client has left before the end of the script.
   rm -f "$file"
   kill -s HUP 0
+}
+
+# The cat of uutils 0.8 takes an empty pipe for the end when it writes to a port. The systems that use it have Perl.
+shell_copy_output() {
+  command -v perl >/dev/null || exec cat
+  # shellcheck disable=SC2016  # for Perl
+  exec perl -C0 -e '$| = 1; print while sysread STDIN, $_, 65536'
 }
 
 # shell_open_terminal ROWS COLUMNS TYPE: Fedora's images lack `script`.

@@ -243,6 +243,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
   readonly awaitsMemory?: true;
   /** The CPU model that the awaited memory records. */
   readonly savedCpuModel?: string | undefined;
+  /** The awaited memory records that the RNG shares its PCI slot. */
+  readonly savedMultifunctionRng?: boolean;
   /** Set for memory that was saved with the default interrupt controller of the machine type. */
   readonly usesDefaultIrqchip?: boolean;
   readonly serialLog: string;

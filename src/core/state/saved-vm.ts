@@ -31,6 +31,8 @@ const vmHardwareSchema = z.strictObject({
   memoryBytes: positiveInt,
   hotplugMemoryBytes: nonNegativeInt,
   balloon: flag,
+  /** The RNG shares its PCI slot with the port of the root shell. Absent if a balloon already implies a shared slot. */
+  multifunctionRng: flag.exactOptional(),
   /** QEMU was told to emulate the interrupt controller. Absent if it used the default of the machine type. */
   emulatedIrqchip: flag.exactOptional(),
   /** Absent in memory that Paddock 0.3 or older saved. */

@@ -165,8 +165,8 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
 
 /** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
 function nodeFileFormat({ origin, spec }: NodeRecord): NodeFile['format'] {
-  if (spec.destinations !== undefined) return 3;
   const memory = origin?.memory?.saved;
+  if (spec.destinations !== undefined || memory?.hardware.multifunctionRng !== undefined) return 3;
   const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];
   return newValues.every((value) => value === undefined) ? 1 : 2;
 }

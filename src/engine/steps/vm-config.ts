@@ -79,7 +79,7 @@ export function selectAccelerator({ host }: NodeContext, record: NodeRecord): Ac
 /** A suspended node gets the hardware that it was saved with, whatever this host would choose for a new VM. */
 function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']): Partial<VmConfig> {
   if (suspended === undefined) return {};
-  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon, emulatedIrqchip, cpu } =
+  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon, multifunctionRng, emulatedIrqchip, cpu } =
     suspended.memory.hardware;
   const savedFeatures = { ...features, freePageReporting: balloon };
   return {
@@ -90,6 +90,7 @@ function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']
     features: savedFeatures,
     usesDefaultIrqchip: emulatedIrqchip !== true,
     savedCpuModel: cpu?.model,
+    savedMultifunctionRng: multifunctionRng === true,
     awaitsMemory: true,
   };
 }

@@ -209,8 +209,8 @@ function rngAndBalloonArgv(config: VmConfig): readonly string[] {
 }
 
 /** QEMU refuses saved memory if the RNG has become a multifunction device since. */
-function sharesRngSlot({ features, nics }: VmConfig): boolean {
-  return features.freePageReporting || nics.length > 1;
+function sharesRngSlot({ features, nics, awaitsMemory, savedMultifunctionRng }: VmConfig): boolean {
+  return awaitsMemory !== true || savedMultifunctionRng === true || features.freePageReporting || nics.length > 1;
 }
 
 /** Takes an unused function of the RNG's slot, so no other device moves, and memory that was saved without it loads. */

@@ -142,6 +142,7 @@ async function queryHardware(monitor: Monitor): Promise<Result<VmHardware>> {
   const memory = await queryMemory(monitor);
   if (!memory.ok) return memory;
   const { memoryBytes, device } = memory.value;
+  const hasDevice = (id: string): boolean => devices.value.some(({ name }) => name === id);
   return ok({
     bootCpus: smp.value.cpus,
     cpus: cpus.value.length,
@@ -149,7 +150,8 @@ async function queryHardware(monitor: Monitor): Promise<Result<VmHardware>> {
     bootMemoryBytes: memoryBytes - (device?.sizeBytes ?? 0),
     memoryBytes,
     hotplugMemoryBytes: device?.maxBytes ?? 0,
-    balloon: devices.value.some(({ name }) => name === 'balloon'),
+    balloon: hasDevice('balloon'),
+    ...(hasDevice('ports') && !hasDevice('balloon') && { multifunctionRng: true }),
   });
 }
 

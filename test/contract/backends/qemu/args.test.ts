@@ -54,7 +54,10 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-netdev {"type":"socket","id":"private","mcast":"239.192.7.8:31000","localaddr":"127.0.0.1"}',
     '-device {"driver":"virtio-net-pci","id":"nic-private","netdev":"private","mac":"52:54:aa:bb:cd:0b","romfile":""}',
     '-object {"qom-type":"rng-builtin","id":"entropy"}',
-    '-device {"driver":"virtio-rng-pci","rng":"entropy"}',
+    '-device {"driver":"virtio-rng-pci","rng":"entropy","addr":"3.0","multifunction":true}',
+    '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',
+    '-device {"driver":"virtio-serial-pci","id":"ports","addr":"3.3","max_ports":2}',
+    '-device {"driver":"virtserialport","chardev":"root-shell","name":"paddock.root-shell"}',
     '-device {"driver":"VGA","id":"display","addr":"1f.7","vgamem_mb":4}',
     '-blockdev {"driver":"qcow2","node-name":"root","discard":"unmap","file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/root.qcow2","locking":"on","discard":"unmap"}}',
     '-device {"driver":"virtio-blk-pci","id":"disk-root","drive":"root","serial":"paddock_root","bootindex":1}',
@@ -85,14 +88,13 @@ test.each([{ image: 'el10' }, { image: 'alma9' }, { image: 'fedora', internet: f
   },
 );
 
-test("the root shell has a private socket without a log, and a function of the RNG's slot", () => {
-  const features = { ...sampleVm.features, freePageReporting: true };
-  const argv = lines(vmArgv({ ...sampleVm, features }, machineProfiles.amd64));
-  expect(argv.filter((line) => /root-shell|virtio-serial/u.test(line))).toEqual([
-    '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',
-    '-device {"driver":"virtio-serial-pci","id":"ports","addr":"3.3","max_ports":2}',
-    '-device {"driver":"virtserialport","chardev":"root-shell","name":"paddock.root-shell"}',
-  ]);
+test.each([
+  [{}, false],
+  [{ savedMultifunctionRng: true }, true],
+  [{ features: { freePageReporting: true } }, true],
+])("saved memory with %j has the root shell in the RNG's slot: %s", (saved, expected) => {
+  const argv = vmArgv({ ...sampleVm, ...saved, awaitsMemory: true }, machineProfiles.amd64).join(' ');
+  expect([argv.includes('multifunction'), argv.includes('paddock.root-shell')]).toEqual([expected, expected]);
 });
 
 test.each([
@@ -151,7 +153,10 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-netdev {"type":"socket","id":"private","mcast":"239.192.7.8:31000","localaddr":"127.0.0.1"}',
     '-device {"driver":"virtio-net-pci","id":"nic-private","netdev":"private","mac":"52:54:aa:bb:cd:0b","romfile":""}',
     '-object {"qom-type":"rng-builtin","id":"entropy"}',
-    '-device {"driver":"virtio-rng-pci","rng":"entropy"}',
+    '-device {"driver":"virtio-rng-pci","rng":"entropy","addr":"3.0","multifunction":true}',
+    '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',
+    '-device {"driver":"virtio-serial-pci","id":"ports","addr":"3.3","max_ports":2}',
+    '-device {"driver":"virtserialport","chardev":"root-shell","name":"paddock.root-shell"}',
     '-device {"driver":"virtio-mem-pci","id":"memory","memdev":"growth","requested-size":0}',
     '-blockdev {"driver":"qcow2","node-name":"root","discard":"unmap","file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/root.qcow2","locking":"on","discard":"unmap"}}',
     '-device {"driver":"virtio-blk-pci","id":"disk-root","drive":"root","serial":"paddock_root","bootindex":1}',

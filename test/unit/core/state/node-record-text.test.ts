@@ -34,6 +34,7 @@ test.each([
   [2, { wasProtected: true }, {}],
   [2, {}, { cpuIdentity: 'model 1' }],
   [2, {}, { hardware: { cpu: { accelerator: 'tcg', model: 'max' } } }],
+  [3, {}, { hardware: { multifunctionRng: true } }],
 ])('a copy has format %i with %j and memory with %j', (format, added, addedToMemory) => {
   const { lab, nodes } = modelDocument();
   const origin = { ...added, memory: { saved: { hardware: {}, ...addedToMemory } } };

@@ -16,7 +16,7 @@ const terminal = { kind: 'terminal', rows: 31, columns: 97, type: 'xterm' };
 const ready = '\0paddock:ready;';
 
 /** Runs the guest's side of each session on this host, with a socket in place of the port, unless `serve` replaces it. */
-function openShell({ mode = { kind: 'script' }, chardevs = [idlePort], serve, timeoutMs, lacks } = {}) {
+function openShell({ mode = { kind: 'script' }, chardevs = [idlePort], serve, timeoutMs, lacks, env } = {}) {
   const folder = temporaryDirectory('paddock-shell-');
   const script = join(folder, 'shell.sh');
   const functions = readFileSync('qemu/guest/boot-root-shell.sh', 'utf8').replace(`command -v ${lacks}`, 'false');
@@ -24,7 +24,7 @@ function openShell({ mode = { kind: 'script' }, chardevs = [idlePort], serve, ti
   const cat = mode === terminal ? 'cat() { grep --line-buffered ""; }\n' : '';
   writeFileSync(script, `${cat}${functions.replaceAll(/(?<=[" =])\/(?:run|root)\b/gu, folder)}"shell_$@"\n`);
   const runSession = (socket) => {
-    spawn('sh', [script, 'session'], { detached: true, stdio: [socket, socket, 'ignore'] });
+    spawn('sh', [script, 'session'], { env, detached: true, stdio: [socket, socket, 'ignore'] });
     socket.destroy();
   };
   const target = { name: 'meta', sockets: { console: join(folder, 'tty') } };
@@ -49,6 +49,17 @@ test('a script returns its exact output and status, and its commands cannot cons
   expect(await shell.run(`cat\nhead -c 300000 /dev/zero\nprintf '\u{1d}\\377\\n\\0pad' >&2\nexit 7`)).toEqual(ok(7));
   expect(shell.shown()).toBe(`${'\0'.repeat(300_000)}\u{1d}\u{ff}\n\0pad`);
   expect(readdirSync(shell.folder).toSorted()).toEqual(['shell.sh', 'tty.r']);
+});
+
+test('the output of a script does not depend on a cat that ends at an empty pipe', async () => {
+  const bin = temporaryDirectory('paddock-cat-');
+  writeFileSync(join(bin, 'cat'), '#!/bin/sh\n[ -p /dev/stdin ] || exec /bin/cat\n', { mode: 0o755 });
+  const shell = openShell({ env: { PATH: `${bin}:${process.env['PATH']}` } });
+  expect([await shell.run('echo text'), shell.shown()]).toEqual([ok(0), 'text\n']);
+});
+
+test('a script runs without Perl', async () => {
+  expect(await openShell({ lacks: 'perl' }).run('exit 3')).toEqual(ok(3));
 });
 
 test('an empty script succeeds, and an oversized script is refused', async () => {
