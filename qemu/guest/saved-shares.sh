@@ -4,16 +4,18 @@
 # be unmounted, and then leave all shares mounted.
 set -u
 cd / || exit
+MAX_NAMED_USERS=20
 
 main() {
-  local problem='' error
+  local problem='' error='another mount uses it'
   case $1 in
-    check) problem=$(find_other_mount || find_program) ;;
+    check) problem=$(list_uses | describe_users) ;;
     unmount)
       remount_shares || return 1
-      if ! problem=$(find_other_mount) && ! error=$(unmount_shares 2>&1); then
+      if [ -n "$(list_other_mounts)" ] || ! error=$(unmount_shares 2>&1); then
         remount_shares || return 1
-        problem=$(find_program || printf '%s\n' "a share cannot be unmounted ($error)")
+        problem=$(list_uses | describe_users)
+        problem=${problem:-"a share cannot be unmounted ($error)"}
       fi
       ;;
     mount) remount_shares || return 1 ;;
@@ -21,9 +23,21 @@ main() {
   [ -z "$problem" ] || printf 'busy %s\n' "$problem"
 }
 
-# Describes a mount that keeps a share in use, and fails if there is none. A copy of the share in the namespace of a
+# Prints `PID TEXT` for each use of a share. PID is `self` for a mount of the guest itself.
+list_uses() {
+  local target path
+  list_other_mounts
+  list_9p_shares | while read -r target _; do
+    unescape_mount_path "$target"
+    path=$REPLY
+    list_links "$path"
+    list_mappings "$path" "$target"
+  done
+}
+
+# Lists the mounts that keep a share in use. A copy of the share in the namespace of a
 # service is no obstacle if the unmount propagates to it, which needs the same place in the same file system.
-find_other_mount() {
+list_other_mounts() {
   local pid text
   # grep, unlike awk, continues after a process that has just exited.
   text=$(grep -sH '' /proc/self/mountinfo /proc/[0-9]*/mountinfo | awk '
@@ -39,38 +53,25 @@ find_other_mount() {
     END {
       for (id in pid) {
         if (!isShare[id]) {
-          if (isShare[parent[id]]) { print pid[id], "a mount at " target[id] " inside the share"; exit }
+          if (isShare[parent[id]]) print pid[id], "a mount at " target[id] " inside the share"
           continue
         }
         own = share[device[id]]
         isCopy = pid[id] != "self" && follows[id] && isWhole[id] && name(target[id]) == name(target[own])
         if (id == own || (isCopy && device[parent[id]] == device[parent[own]])) continue
-        print pid[id], "a bind mount of a share at " target[id]; exit
+        print pid[id], "a bind mount of a share at " target[id]
       }
     }') || text='self a mount table that cannot be read'
-  [ -n "$text" ] || return 1
-  pid=${text%% *}
-  unescape_mount_path "${text#* }"
-  if [ "$pid" = self ]; then printf '%s\n' "the guest has $REPLY"; else describe_program "$pid" "has $REPLY"; fi
-}
-
-# Describes a program that has opened, mapped or entered a file of a share, and fails if there is none.
-find_program() {
-  local target path
-  list_9p_shares | {
-    while read -r target _; do
-      unescape_mount_path "$target"
-      path=$REPLY
-      if find_link "$path" || find_mapping "$path" "$target"; then return 0; fi
-    done
-    return 1
-  }
+  [ -z "$text" ] || printf '%s\n' "$text" | while read -r pid text; do
+    unescape_mount_path "$text"
+    printf '%s has %s\n' "$pid" "$REPLY"
+  done
 }
 
 # A container can have its own directory at the same path, so the device decides. Only links that lead below PATH are
 # followed, because another file system could hang.
-find_link() {
-  local path="$1" link file device
+list_links() {
+  local path="$1" link file device pid seen=''
   # shellcheck disable=SC2012  # ls reads all links in one process
   ls -l /proc/[0-9]*/cwd /proc/[0-9]*/root /proc/[0-9]*/fd/ 2>/dev/null | BELOW=$path/ awk '
     /^\/proc\/.*:$/ { directory = substr($0, 1, length($0) - 1) }
@@ -79,34 +80,80 @@ find_link() {
       print (words[count] ~ /^\// ? "" : directory) words[count], substr($0, at + 4)
     }' | {
     while read -r link file; do
+      pid=${link#/proc/}
+      pid=${pid%%/*}
+      # A service can have thousands of open files, and each check starts two processes.
+      find_owner "$pid"
+      case $seen in *"/$REPLY/"*) continue ;; esac
       # A deleted file of a share has no status.
       if device=$(stat -Lc %d "$link" 2>/dev/null); then
         [ "$device" = "$(stat -c %d "$path")" ] || continue
       else
         [ -L "$link" ] || continue
       fi
-      link=${link#/proc/}
-      describe_program "${link%%/*}" "uses $file"
-      return 0
+      seen=$seen/$REPLY/
+      printf '%s uses %s\n' "$pid" "$file"
     done
-    return 1
   }
 }
 
-# find_mapping PATH TARGET: mountinfo gives device numbers in decimal, and maps in hexadecimal.
-find_mapping() {
-  local path="$1" device maps
+# list_mappings PATH TARGET: mountinfo gives device numbers in decimal, and maps in hexadecimal.
+list_mappings() {
+  local path="$1" device pid
   device=$(TARGET=$2 awk '$5 == ENVIRON["TARGET"] && / - 9p / { split($3, n, ":"); printf "%02x:%02x", n[1], n[2] }' /proc/self/mountinfo)
-  maps=$(grep -slF " $device " /proc/[0-9]*/maps)
-  [ -n "$maps" ] || return 1
-  maps=${maps#/proc/}
-  describe_program "${maps%%/*}" "runs or has mapped a file in $path"
+  grep -slF " $device " /proc/[0-9]*/maps | while IFS=/ read -r _ _ pid _; do
+    printf '%s runs or has mapped a file in %s\n' "$pid" "$path"
+  done
 }
 
-describe_program() {
-  local pid="$1" activity="$2" name='a program'
-  { read -r name <"/proc/$pid/comm"; } 2>/dev/null
-  printf '%s (pid %s) %s\n' "$name" "$pid" "$activity"
+# Joins the output of list_uses into one line, with the first use of each container, unit or other process.
+describe_users() {
+  local pid activity seen='' text='' count=0
+  while read -r pid activity; do
+    REPLY='the guest'
+    if [ "$pid" != self ]; then
+      find_owner "$pid"
+      case $seen in *"/$REPLY/"*) continue ;; esac
+      seen=$seen/$REPLY/
+      name_process "$pid" "$REPLY"
+    fi
+    count=$((count + 1))
+    [ "$count" -gt "$MAX_NAMED_USERS" ] || text="${text:+$text; }$REPLY $activity"
+  done
+  [ "$count" -le "$MAX_NAMED_USERS" ] || text="$text; and $((count - MAX_NAMED_USERS)) more"
+  printf '%s' "$text"
 }
+
+# find_owner PID: sets $REPLY to `container ID`, to the innermost service of the process, or else to PID.
+find_owner() {
+  local path group id
+  REPLY=$1
+  while IFS=: read -r _ group path; do
+    case $group in '' | 'name=systemd') path=$path/ ;; *) continue ;; esac
+    while [ -n "$path" ]; do
+      group=${path%%/*} path=${path#*/}
+      id=${group%.scope}
+      id=${id##*[-:]}
+      case ${#id}:$group in
+        # Stopping these services is not the way to end a login session.
+        *:ssh.service | *:sshd.service | *:user@*) ;;
+        *.service) REPLY=$group ;;
+        64:*) REPLY="container $id" && return ;;
+        *:lxc.payload.*) REPLY="container ${group#lxc.payload.}" && return ;;
+      esac
+    done
+  done <"/proc/$1/cgroup"
+} 2>/dev/null
+
+# name_process PID OWNER: sets $REPLY. Every container engine accepts the first 12 digits of an ID.
+name_process() {
+  local pid="$1" owner="$2" id="${2#container }" program='a program' name
+  read -r program <"/proc/$pid/comm"
+  if [ "$id" != "$owner" ] && [ "${#id}" -eq 64 ]; then
+    name=$(sed -n 's|.*"Name":"/\([^"]*\)".*|\1|p' "/var/lib/docker/containers/$id/config.v2.json")
+    owner="container ${name:-$(printf %.12s "$id")}"
+  fi
+  if [ "$owner" = "$pid" ]; then REPLY="$program (pid $pid)"; else REPLY="$owner ($program, pid $pid)"; fi
+} 2>/dev/null
 
 main "$@"

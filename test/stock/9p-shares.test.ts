@@ -49,7 +49,7 @@ withRealQemu(() => {
       );
       const { json } = await lab.runJson('suspend');
       await lab.guest('meta', 'systemctl stop worker', rootShell);
-      expect(json).toMatchObject({ left: 'nothing', message: expect.stringMatching(/sleep \(pid \d+\) uses \/src/u) });
+      expect(json).toMatchObject({ left: 'nothing', message: expect.stringMatching(/worker\.service .* uses \/src/u) });
     });
 
     test('is mounted by up after a kill of a save', () => expectRecoveryFromKills(lab, 'snapshot save killed', [1200]));

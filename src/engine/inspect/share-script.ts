@@ -6,6 +6,8 @@ import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 const scriptTimeoutMs = 90_000;
+/** The script names 20 users of the shares, and then counts the rest. */
+const maxUses = 21;
 
 /**
  * Checks, unmounts or mounts the 9p shares of a guest. Returns what keeps a share busy, or null. It ignores interrupts,
@@ -33,9 +35,8 @@ export async function runShareScript(
     return fail(failure('guest_script_cut_off', { node: record.name, script, detail, connectionLost: false }));
   }
   const [, use] = /^busy (.+)$/mu.exec(stdout) ?? [];
-  return ok(
-    use === undefined
-      ? null
-      : `its 9p shares must be unmounted for that, but ${sanitizeGuestMessage(use)}. End that use, and try again`,
-  );
+  if (use === undefined) return ok(null);
+  const uses = use.split('; ', maxUses).map(sanitizeGuestMessage);
+  const remedy = `End ${uses.length === 1 ? 'that use' : 'those uses'}, and try again`;
+  return ok(`its 9p shares must be unmounted for that, but ${uses.join('; ')}. ${remedy}`);
 }

@@ -59,6 +59,12 @@ withRealQemu(() => {
       ['a bind mount', 'mkdir -p /b; mount --bind /src /b', /a bind mount of a share at \/b/u, 'umount /b'],
       ['a mount inside', 'mkdir -p /src/m; mount -t tmpfs m /src/m', /a mount at \/src\/m inside/u, 'umount /src/m'],
       ['a container', detach('unshare -m sleep 600'), /sleep \(pid \d+\) has a bind mount of a share/u, endProgram],
+      [
+        'each of several users',
+        `mkdir -p /b; mount --bind /src /b; cd /src; ${detach('sleep 600')}`,
+        /a bind mount of a share at \/b; sleep \(pid \d+\) uses \/src/u,
+        `umount /b; ${endProgram}`,
+      ],
     ])('%s is named, and nothing changes', async (_name, use, message, release) => {
       await lab.guest('meta', use, rootShell);
       const [mounts, { version }] = [await lab.guest('meta', 'cat /proc/self/mountinfo'), lab.state()];
