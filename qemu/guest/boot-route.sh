@@ -3,7 +3,7 @@
 # system-route.sh copies every function whose name starts with `route_` into a script that runs at each boot, so these
 # functions may call only each other.
 
-# route_main add|wait|keep
+# route_main add|wait|keep|poll
 route_main() {
   route_find || return 0
   "route_$1" "${REPLY%:*}" "${REPLY#*:}"
@@ -103,5 +103,20 @@ route_keep() {
       esac
     done
   }
+  return 1
+}
+
+# Replaces route_keep in a guest without systemd, whose BusyBox has no `ip monitor`. Only one instance runs.
+route_poll() {
+  mkdir /run/paddock-route 2>/dev/null || return 0
+  while sleep 2; do route_exists || route_main add; done
+}
+
+# Recognizes the routes of route_add by their metrics, without starting a program.
+route_exists() {
+  local destination metric
+  while read -r _ destination _ _ _ _ metric _; do
+    case $destination:$metric in 00000000:50 | 00000000:30000) return 0 ;; esac
+  done </proc/net/route
   return 1
 }

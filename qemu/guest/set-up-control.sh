@@ -95,7 +95,7 @@ set_root_keys() {
 
 # The server's configuration stays as it is, because a hardening step closes root logins on purpose.
 check_root_login() {
-  case $(sshd -T -C 'user=root,host=10.0.2.2,addr=10.0.2.2' 2>/dev/null </dev/null 9>&-) in
+  case $(sshd -T -C 'user=root,host=10.0.2.2,addr=10.0.2.2' 2>/dev/null </dev/null 9>&- | tr '[:upper:]' '[:lower:]') in
     *'permitrootlogin no'* | *'permitrootlogin forced'*)
       warn_about_key_file /etc/ssh/sshd_config 'refuses root despite vm_root_login. To admit it, set PermitRootLogin prohibit-password in a step'
       ;;
@@ -228,14 +228,11 @@ install_port_finder() {
 directory=${0%/*} user=$1 host=$2 port=$3
 shift 3
 [[ " $* " == *" $port "* ]] || set --
-known_hosts=$directory/paddock_known_hosts strict=yes
-# The only node of a lab has no pinned key.
-[ -f "$known_hosts" ] || known_hosts=/dev/null strict=no
 
 # Logs in, because OpenSSH penalizes a client that only reads the host key.
 has_host_key() {
-  output=$(ssh -n -F /dev/null -o BatchMode=yes -o ConnectTimeout=30 -o "StrictHostKeyChecking=$strict" \
-    -o "UserKnownHostsFile=$known_hosts" -o "HostKeyAlias=$host" -o CheckHostIP=no -o IdentitiesOnly=yes \
+  output=$(ssh -n -F /dev/null -o BatchMode=yes -o ConnectTimeout=30 -o StrictHostKeyChecking=yes \
+    -o "UserKnownHostsFile=$directory/paddock_known_hosts" -o "HostKeyAlias=$host" -o CheckHostIP=no -o IdentitiesOnly=yes \
     -i "$directory/paddock_control" -l "$user" -p "$1" "$host" exit 2>&1) || [[ $output == *"Permission denied ("* ]]
 }
 

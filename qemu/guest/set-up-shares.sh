@@ -39,7 +39,7 @@ load_share_driver() {
 }
 
 prepare_share() {
-  local tag="$1" type="$2" path="$3" mode="$4" user="$5" target mounted_source
+  local tag="$1" type="$2" path="$3" mode="$4" user="$5" target mounted_source options
   target=$(mount_table_path "$path")
   mounted_source=$(TARGET=$target awk '$2 == ENVIRON["TARGET"] { from = $1 } END { print from }' /proc/self/mounts)
   if [ "$mounted_source" = "$GUARD_SOURCE" ]; then
@@ -52,7 +52,14 @@ prepare_share() {
     apply_share_mode "$path" "$target" "$mode" "$user"
     # Store the effective mode, because write access is not checked at boot.
     share_options "$type" "$REPLY"
-    print_fstab_entry "$tag" "$target" "$type" "$REPLY" >>"$WORK_DIR/shares"
+    options=$REPLY
+    if [ "$type" = 9p ] && has_systemd; then
+      # Linux loads the transport on demand only since 5.16.
+      install_file /etc/modules-load.d/paddock.conf 644 "9pnet_virtio$NL" ||
+        warn_about_usable_mount "$path" 'may be missing after a reboot, because /etc/modules-load.d cannot be written'
+      options=x-systemd.after=systemd-modules-load.service,$options
+    fi
+    print_fstab_entry "$tag" "$target" "$type" "$options" >>"$WORK_DIR/shares"
   fi
 }
 

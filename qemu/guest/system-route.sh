@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Installs boot-route.sh and the name server of a node with a list, and corrects the network of a node that was closed after its memory was saved.
+# Installs boot-route.sh and the DNS settings, and corrects the network of a node that was closed after its memory was saved.
 
 ROUTE_SCRIPT=/etc/paddock/route.sh
 
@@ -50,7 +50,12 @@ ExecStart=/bin/sh $ROUTE_SCRIPT wait
 
 install_route_entry() {
   read_without_block /etc/inittab 'paddock route' ''
-  write_file /etc/inittab 644 0:0 "$REPLY# paddock route begin$NL::wait:/bin/sh $ROUTE_SCRIPT wait$NL# paddock route end$NL"
+  write_file /etc/inittab 644 0:0 "$REPLY# paddock route begin
+::wait:/bin/sh $ROUTE_SCRIPT wait
+::once:/bin/sh $ROUTE_SCRIPT poll
+# paddock route end
+" || return 1
+  (cd / && exec setsid /bin/sh "$ROUTE_SCRIPT" poll) >/dev/null 2>&1 &
 }
 
 # install_name_server LINES: the name servers of vm_dns outrank these.
@@ -69,6 +74,26 @@ install_name_server() {
   # A reload would need D-Bus, which has not started when the boot hook runs.
   [ ! -d /run/NetworkManager ] || systemctl kill --kill-who=main --signal=HUP NetworkManager
   [ ! -d /run/systemd/resolve ] || timeout 60 systemctl try-restart systemd-resolved
+  return 0
+}
+
+# Makes systemd-networkd use the search list from DHCP, unless the seed or the user has decided that.
+install_search_list() {
+  local device index network file domains
+  [ -d /run/systemd/netif/links ] && route_device 10.0.2.15 || return 0
+  device=$REPLY
+  read -r index <"/sys/class/net/$device/ifindex"
+  network=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$index")
+  [ -n "$network" ] || return 0
+  file=/etc/systemd/network/${network##*/}.d/00-paddock-search.conf
+  [ -e "$file" ] || ! grep -qs '^UseDomains=' "$network" "${file%/*}"/*.conf || return 0
+  install_file "$file" 644 "[DHCP]${NL}UseDomains=yes$NL" || return 1
+  # A reload would drop the address that setup is connected to. D-Bus has not started when the boot hook runs.
+  domains=$(sed -n 's/^DOMAIN_SEARCH_LIST=//p' "/run/systemd/netif/leases/$index")
+  if [ -n "$domains" ] && ! grep -q '^DOMAINS=.' "/run/systemd/netif/links/$index" && systemctl -q is-active dbus; then
+    # shellcheck disable=SC2086 # a list of names
+    timeout 60 resolvectl domain "$device" $domains
+  fi
   return 0
 }
 

@@ -49,9 +49,9 @@ export async function openOutside(enterNetwork: readonly string[]) {
 }
 
 /** The command prefix under which QEMU forwards the queries of its guests to these servers. */
-export function withOutsideResolver(directory: string) {
+export function withOutsideResolver(directory: string, options = '') {
   const resolver = join(directory, 'resolv.conf');
-  writeFileSync(resolver, 'nameserver 127.0.0.1\n');
+  writeFileSync(resolver, `nameserver 127.0.0.1\n${options}`);
   return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolver];
 }
 

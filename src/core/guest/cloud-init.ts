@@ -152,6 +152,9 @@ function networkConfig(seed: GuestSeed): string {
     '    dhcp4: true',
     // The default client id follows the machine id. A change would move the guest away from the SSH forward.
     '    dhcp-identifier: mac',
+    // Except on Ubuntu, systemd-networkd ignores the search list by default.
+    '    dhcp4-overrides:',
+    '      use-domains: true',
     '  private0:',
     '    match:',
     `      macaddress: ${quote(seed.privateNetwork.mac)}`,

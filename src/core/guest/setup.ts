@@ -59,7 +59,7 @@ export interface LabView {
 }
 
 /** Raise it when the fstab entries or mount.paddock change, so that existing guests get them at their next setup. */
-const mountFilesRevision = 'revision 2';
+const mountFilesRevision = 'revision 3';
 
 /** Derives the setup of a guest without probing the host or the guest. */
 export function desiredSetup(record: NodeRecord, context: SetupContext): DesiredSetup {
@@ -122,14 +122,11 @@ function sortableAddress(address: string): string {
   return address.replaceAll(/\d+/gu, (digits) => digits.padStart(3, '0'));
 }
 
-/**
- * The control node gets the private key and its peers' host keys, and every other node accepts that key. A lab with one
- * node needs neither.
- */
+/** The control node gets the private key and the host keys, and every node accepts that key. */
 function controlLines(record: NodeRecord, context: SetupContext): readonly string[] {
   const { state, lab } = context;
   const all = labMembers(context);
-  if (all.length < 2 || lab.control === null) return [];
+  if (lab.control === null) return [];
   const key = controlKeyId(state, lab);
   if (record.name !== lab.control) return [`accept ${key}`];
   const linesOf = (keyword: 'peer' | 'self', isWanted: (node: NodeSpec) => boolean) =>
@@ -137,7 +134,7 @@ function controlLines(record: NodeRecord, context: SetupContext): readonly strin
   const peers = linesOf('peer', ({ name }) => name !== record.name);
   // Tools such as Ansible run against the whole inventory, so the control node also logs in to itself.
   const self = linesOf('self', ({ name }) => name === record.name);
-  return peers.length === 0 ? [] : [`private ${key}`, ...peers, ...self];
+  return [`private ${key}`, ...peers, ...self];
 }
 
 /** Sorted, so that the lines are the same before and after the state has recorded a new port. */

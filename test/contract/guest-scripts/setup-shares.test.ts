@@ -20,3 +20,21 @@ echo "$REPLY"`;
   const output = execFileSync('sh', ['-c', script, shippedScripts, join(folder, path)], { env, encoding: 'utf8' });
   expect(output).toBe(`${mode}\n`);
 });
+
+test('a boot loads the transport of 9p before it mounts a share', () => {
+  const { folder, close } = openScriptFixture();
+  onTestFinished(close);
+  const script = `. "$0/set-up-shares.sh"
+WORK_DIR=$1 GUARD_SOURCE=guard
+for name in mount_table_path load_share_driver mount_share set_mount_mode has_systemd; do eval "$name() { :; }"; done
+has_selinux() { false; }
+install_file() { echo "$1 $3"; }
+print_fstab_entry() { echo "$4"; }
+prepare_share tag 9p /src ro dba
+cat "$1/shares"`;
+  expect(execFileSync('sh', ['-c', script, shippedScripts, folder], { encoding: 'utf8' }).split(/[\n,]/u, 3)).toEqual([
+    '/etc/modules-load.d/paddock.conf 9pnet_virtio',
+    'x-systemd.after=systemd-modules-load.service',
+    'ro',
+  ]);
+});

@@ -60,6 +60,19 @@ withRealQemu(() => {
     await expectGateway(box);
   });
 
+  test('the only node logs in to itself', async () => {
+    expect(await lab.guest('box', 'ssh box hostname; ssh 10.10.10.10 hostname')).toBe('box\nbox\n');
+  });
+
+  test('the route returns after its NIC was down, also in a later boot', async () => {
+    for (const command of ['up', 'restart']) {
+      await lab.check(command);
+      await box('ip link set lan0 down; ip link set lan0 up');
+      await expect.poll(() => box(printRoute), { timeout: 60_000 }).toMatch(throughGateway('10.10.10.10', 'lan0'));
+      await expectGateway(box);
+    }
+  });
+
   test('a node from the cache and its clone use their gateways', async () => {
     expect((await lab.json('recreate --cache --yes')).cache.result).toBe('hit');
     await expectGateway(box);

@@ -72,6 +72,7 @@ describe('cloudInitFiles', () => {
           match: { macaddress: '52:54:00:00:00:01' },
           dhcp4: true,
           'dhcp-identifier': 'mac',
+          'dhcp4-overrides': { 'use-domains': true },
         },
         private0: {
           match: { macaddress: '52:54:00:00:00:02' },

@@ -103,9 +103,9 @@ describe('desired guest setup', () => {
     expect(linesOf('node-1', given).control.lines[0]).toBe('private to-be-made');
   });
 
-  it('omits the control key in a one-node lab and the names of nodes being destroyed', () => {
+  it('lets the only node log in to itself, and omits the names of nodes being destroyed', () => {
     const one = facts(modelDocument(1));
-    expect(linesOf('meta', one).control.lines).toEqual([]);
+    expect(linesOf('meta', one).control.lines).toEqual([`private ${key}`, expect.stringMatching(/^self meta,/u)]);
     const destroying = updateNode('node-1' as NodeName & string, (record) => ({ ...record, phase: 'destroying' }))(
       lab(),
     );

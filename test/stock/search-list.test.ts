@@ -1,0 +1,55 @@
+/** @module-tag root */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { rootShell } from '../lab/commands.ts';
+import { startServer } from '../lab/company-network.ts';
+import { debianSkipReason } from '../lab/debian-image.ts';
+import { withOutsideResolver } from '../lab/outside.ts';
+import { expectRootShell } from '../lab/root-shell.ts';
+import { openStockLab } from '../lab/stock-lab.ts';
+import { withRealQemu } from '../lab/with-real-qemu.ts';
+
+const manifest = (vars = '') => `all:
+  vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], ${vars} }
+  hosts:
+    10.10.10.10: { nodename: box, vm_shares: [{ host: src, guest: /src, transport: 9p }] }
+`;
+
+const resolveShortName = 'getent ahostsv4 db || echo unknown';
+const findNic = `nic=$(ip -4 -o address show to 10.0.2.15 | awk '{ print $2 }')`;
+const reloadNetwork = `${findNic}; resolvectl revert $nic; networkctl reload; sleep 3
+/lib/systemd/systemd-networkd-wait-online --interface $nic:routable --ipv4`;
+const imitateEarlierRelease = `sed -i /^UseDomains=/d /run/systemd/network/*.network
+sed -i '/^stage system /d' /var/lib/paddock/ready
+${reloadNetwork}`;
+
+withRealQemu(() => {
+  describe.skipIf(debianSkipReason !== null)('a Debian guest', { timeout: 60 * 60_000 }, () => {
+    test("uses the host's search list, and its busy share names the units", async () => {
+      const lab = await openStockLab({ manifest: manifest() });
+      onTestFinished(() => lab.close());
+      mkdirSync(join(lab.folder, 'src'));
+      const server = await startServer(lab, join(import.meta.dirname, '../lab/name-server.program.ts'), ['127.0.0.1']);
+      onTestFinished(() => void server.stop());
+      const box = (script) => lab.guest('box', script, rootShell);
+      const under = withOutsideResolver(lab.folder, 'search corp.test\n');
+
+      expect.soft((await lab.json('up', { under })).nodes).toMatchObject([{ warnings: [] }]);
+      expect.soft(await box(resolveShortName), 'a new node').toContain('192.0.2.7');
+
+      expect.soft(await box(`${imitateEarlierRelease}; ${resolveShortName}`)).toBe('unknown');
+      await lab.check('up');
+      expect.soft(await box(resolveShortName), 'an existing node').toContain('192.0.2.7');
+      expect.soft(await box(`${reloadNetwork}; ${resolveShortName}`), 'its stored setting').toContain('192.0.2.7');
+
+      writeFileSync(lab.manifest, manifest('vm_dns: [10.0.2.2]'));
+      await lab.check('up');
+      expect.soft(await box(`resolvectl dns; ${resolveShortName}`)).toMatch(/10\.0\.2\.2[^]*192\.0\.2\.7/u);
+
+      await box('for unit in one two; do systemd-run -u $unit -p Type=exec -p WorkingDirectory=/src sleep 900; done');
+      expect.soft((await lab.runJson('suspend')).json.message).toMatch(/(?=.*one\.service).*two\.service/u);
+      await expectRootShell(lab, 'box');
+    });
+  });
+});
