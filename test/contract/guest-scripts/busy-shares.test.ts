@@ -14,7 +14,7 @@ function usersIn(cgroups: readonly string[]) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), `${text}\n`);
   };
-  write('proc/self/mountinfo', '');
+  write('proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/vda1 rw');
   write(`var/lib/docker/containers/${named}/config.v2.json`, '{"Name":"/web","MountPoints":{"/src":{"Name":""}}}');
   for (const [index, cgroup] of cgroups.entries()) {
     write(`proc/${10 + index}/cgroup`, cgroup);
@@ -24,7 +24,7 @@ function usersIn(cgroups: readonly string[]) {
   const script = `list_9p_shares() { echo ${root}; }
 unescape_mount_path() { REPLY=$1; }
 ${readFileSync(join(shippedScripts, 'saved-shares.sh'), 'utf8').replaceAll(/\/(?:proc|var)\//gu, `${root}$&`)}`;
-  const output = execFileSync('sh', ['-c', script, 'sh', 'check'], { encoding: 'utf8' });
+  const output = execFileSync('sh', ['-c', script, 'sh', 'check'], { encoding: 'utf8', timeout: 120_000 });
   return output
     .replace(/^busy /u, '')
     .replaceAll(` uses ${root}`, '')
