@@ -104,7 +104,7 @@ describe('desired guest setup', () => {
   });
 
   it('lets the only node log in to itself, and omits the names of nodes being destroyed', () => {
-    const one = facts(modelDocument(1));
+    const one = facts(lab(), { specs: { meta: facts(lab()).lab.specs['meta'] } });
     expect(linesOf('meta', one).control.lines).toEqual([`private ${key}`, expect.stringMatching(/^self meta,/u)]);
     const destroying = updateNode('node-1' as NodeName & string, (record) => ({ ...record, phase: 'destroying' }))(
       lab(),
