@@ -5,7 +5,13 @@ import { classifyWriteError, unreachable, type WriteOutcome } from '../core/base
 import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
-import { type InvocationOptions, commandFailureJson, type CommandFailureJson, failureLines } from '../ui/errors.ts';
+import {
+  type InvocationOptions,
+  commandFailureJson,
+  type CommandFailureJson,
+  failureLines,
+  splitAlternatives,
+} from '../ui/errors.ts';
 import { escapeForTerminal, escapeKeepingColor, jsonText } from '../ui/format.ts';
 import { type FailedOutcome, failedOutcomeJson, type Output } from '../ui/outcomes.ts';
 import type { CommandOutcome, OutputFormat, StreamOutcome } from './command.ts';
@@ -88,7 +94,8 @@ async function presentFailure(outcome: FailedOutcome, presentation: Presentation
     [...outcome.failures, ...outputFailures(written)],
     presentation.commandOptions,
   );
-  await writeFailures({ failures, next: failed.next }, presentation);
+  const ways = splitAlternatives(failed.next, outcome.failures, presentation.commandOptions);
+  await writeFailures(failures, ways, presentation);
   return outcome.exit ?? presentation.failureExit ?? exitCodes[error];
 }
 
@@ -96,7 +103,7 @@ async function presentFailure(outcome: FailedOutcome, presentation: Presentation
 async function exitAfterWrite(written: WriteOutcome, exit: number, presentation: Presentation): Promise<number> {
   if (typeof written === 'string') return exit;
   const writeFailure = commandFailureJson(outputFailures(written), presentation.commandOptions);
-  await writeFailures(writeFailure, presentation);
+  await writeFailures(writeFailure.failures, [writeFailure.next], presentation);
   return presentation.failureExit ?? exitCodes[writeFailure.error];
 }
 
@@ -123,8 +130,9 @@ async function writeResult(output: Output, { format, streams, color }: Presentat
 }
 
 async function writeFailures(
-  { failures, next }: Pick<CommandFailureJson, 'failures' | 'next'>,
+  failures: CommandFailureJson['failures'],
+  ways: readonly (readonly string[])[],
   { streams }: Presentation,
 ): Promise<void> {
-  await writeAll(streams.stderr, `${escapeForTerminal(failureLines(failures, next).join('\n'))}\n`);
+  await writeAll(streams.stderr, `${escapeForTerminal(failureLines(failures, ...ways).join('\n'))}\n`);
 }

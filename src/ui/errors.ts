@@ -3,6 +3,7 @@ import { oneLine, shellQuote } from '../core/base/text.ts';
 import { type DescribedFailure, describeFailure } from '../core/errors/catalog.ts';
 import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
+import { failureTexts } from '../core/errors/reasons.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
 import { type CallName, isCallName, readsManifest, traits } from '../core/traits.ts';
@@ -108,13 +109,43 @@ export function mostSevereClass(classes: readonly FailureClass[]): FailureClass 
 const maxStderrLines = 8;
 
 /** Renders each error with the tail of the failed program's stderr or the guest's console, followed by the suggested commands. */
-export function failureLines(failures: readonly FailureJson[], next: readonly string[]): readonly string[] {
+export function failureLines(
+  failures: readonly FailureJson[],
+  ...ways: readonly (readonly string[])[]
+): readonly string[] {
   const errors = failures.flatMap(({ message, command, console = [] }) => [
     `error: ${oneLine(message)}`,
     ...stderrLines(command?.stderr ?? '').slice(-maxStderrLines),
     ...console.map((line) => `  | ${oneLine(line)}`),
   ]);
-  return [...errors, ...next.map((command) => `next: ${oneLine(command)}`)];
+  const advice = ways.flatMap((commands, index) => {
+    const [first, later] = index === 0 ? ['next', 'next'] : ['  or', 'then'];
+    return commands.map((command, position) => `${position === 0 ? first : later}: ${oneLine(command)}`);
+  });
+  return [...errors, ...advice];
+}
+
+/** Splits the suggested lines into alternatives, each of which is a sequence. An alternative that erases data is last. */
+export function splitAlternatives(
+  next: readonly string[],
+  failures: readonly Failure[],
+  options: InvocationOptions,
+): readonly (readonly string[])[] {
+  const overrides: NextCommand[] = [];
+  const fallbacks: NextCommand[] = [];
+  let erases = false;
+  for (const failure of failures) {
+    const commands = describeFailure(failure).next;
+    erases ||= commands.some(([verb]) => verb === 'recreate' || verb === 'destroy');
+    if ('overrides' in failure) overrides.push(...failure.overrides.map((override) => override.next));
+    if ('start' in failure) fallbacks.push(failure.start);
+    fallbacks.push(...commands.slice(failureTexts[failure.reason].alternativesFrom ?? commands.length));
+  }
+  const others = formatSuggestions([...overrides, ...fallbacks], options).filter((line) => next.includes(line));
+  const ways = others.map((line) => [line]);
+  const main = next.filter((line) => !others.includes(line));
+  if (main.length === 0) return ways;
+  return erases || overrides.length > 0 ? [...ways, main] : [main, ...ways];
 }
 
 /** Splits a program's stderr into indented lines. */

@@ -35,6 +35,8 @@ export interface FailureText<Fields> {
   readonly message: (fields: Fields, run: CommandFormatter) => string;
   /** Suggested commands. They must work in the state that the failure leaves. */
   readonly next?: (fields: Fields) => readonly NextCommand[];
+  /** From this index on, each suggested command is an alternative to the earlier commands. */
+  readonly alternativesFrom?: number;
   /** One or two sentences for `paddock explain` and docs/codes.md. */
   readonly explanation: string;
   /** Rules that a user meets only through this error, one sentence or two each. `paddock explain` lists them. */

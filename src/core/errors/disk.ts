@@ -131,6 +131,7 @@ export const resizeTexts = {
       ...(f.restart === 'helps' ? [['resize', '--restart', f.node]] : []),
       ...(f.restart === 'vm_unresponsive' ? [['stop', '--force', f.node]] : []),
     ],
+    alternativesFrom: 1,
     explanation:
       'The node did not reach the requested size. Another resize resumes the change, and some changes need --restart.',
     commands: ['resize <node>'],

@@ -128,6 +128,7 @@ export const provisionTexts = {
       ['provision', '--step', f.step, '--mark-done', ...f.nodes],
       ['provision', '--step', f.step, ...f.nodes],
     ],
+    alternativesFrom: 2,
     explanation:
       'A step was started, and nothing shows how it ended, for example because the guest stopped. Repeating it could erase data, so you decide.',
     details: [
