@@ -71,6 +71,7 @@ test('a command without the override suggests it before a recreate', async () =>
     next,
   };
   expect(await attempt('up')).toMatchObject(refusal);
+  expect((await world.run(['up'])).stderr).toContain(`\nnext: ${next[0]}\n  or: ${next[1]}\n`);
   expect((await attempt('plan')).blocked).toMatchObject([refusal]);
   expect((await world.run(['plan'])).stdout).toMatch(/--image local-other.*\nnext: paddock recreate/u);
   expect((await run(next[0])).operationId).toBeNull();
@@ -80,7 +81,12 @@ test('a command without the override suggests it before a recreate', async () =>
   const [plan] = (await attempt('up')).next;
   expect((await run(plan)).next).toEqual(['paddock resize --image local-other db']);
 
-  await run('recreate --yes');
+  const warning = /warning: .*db was created with --image local-other, but this recreate uses local-base/u;
+  expect((await world.run(['recreate', '--dry-run'])).stdout).toMatch(warning);
+  expect((await world.run(['recreate', '--dry-run', '--image', 'local-base'])).stdout).not.toMatch(warning);
+  const recreated = await world.run(['recreate', '--yes', '--json']);
+  expect(recreated.stderr).toMatch(warning);
+  expect(JSON.parse(recreated.stdout).notices).toMatchObject([{ reason: 'image_override_dropped' }]);
   world.writeManifest(manifest({ vm_cpu: 2, vm_image: 'local-other' }));
   expect((await attempt('up')).next).toEqual(['paddock recreate db']);
 });

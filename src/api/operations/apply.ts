@@ -7,6 +7,7 @@ import { expandGroups } from '../../core/manifest/groups.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { renderSavedManifest } from '../../core/manifest/render.ts';
+import { droppedOverrideNotices } from '../../core/plan/image-override.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
@@ -171,7 +172,10 @@ async function applyManifest(
   const { operationId } = report.value;
   const { scope, source, desired } = planned.value;
   const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));
-  return ok({ report: report.value, scope, source, notices: desired?.notices ?? [], savedManifest });
+  const replaced = application.command === 'recreate' && prefetch.state.ok ? prefetch.state.value : null;
+  const dropped = droppedOverrideNotices(replaced, desired, scope);
+  for (const notice of dropped) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
+  return ok({ report: report.value, scope, source, notices: [...(desired?.notices ?? []), ...dropped], savedManifest });
 }
 
 function isCached({ command, request, manifest: { desired }, prefetch: { state } }: Application): boolean {

@@ -81,6 +81,7 @@ export type NoticeReason =
   | 'decimal_size'
   | 'duplicate_key'
   | 'foreign_host'
+  | 'image_override_dropped'
   | 'image_override_unused'
   | 'group_conflict'
   | 'ignored_key'

@@ -1,6 +1,7 @@
 // Remembers which nodes got their image from `--image`, so that a command without it does not just suggest a recreate.
 import type { NodeName } from '../base/primitives.ts';
 import type { OmittedOverride } from '../errors/plan.ts';
+import type { Notice } from '../manifest/diagnostics.ts';
 import { imageArgument } from '../manifest/image-override.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { LabState } from '../state/model.ts';
@@ -46,6 +47,22 @@ export function findOmittedOverrides(
       omittedOverrides.push([spec.name, imageArgument(record.spec.image), isFromManifest]);
   }
   return omittedOverrides.length === 0 ? {} : { omittedOverrides };
+}
+
+/** Warns about each selected node that a recreate would return from an earlier override to the manifest's image. */
+export function droppedOverrideNotices(
+  state: LabState | null,
+  manifest: ResolvedLab | null,
+  scope: readonly string[] | null,
+): readonly Notice[] {
+  if (manifest === null || manifest.imageOverride !== undefined) return [];
+  const { omittedOverrides = [] } = findOmittedOverrides(state, manifest);
+  return manifest.nodes.flatMap(({ spec, at }): Notice[] => {
+    const [, image] = omittedOverrides.find(([name]) => name === spec.name) ?? [];
+    if (image === undefined || scope?.includes(spec.name) === false) return [];
+    const message = `${spec.name} was created with --image ${image}, but this recreate uses ${imageArgument(spec.image)}. To use ${image} again, repeat that option`;
+    return [{ level: 'warning', reason: 'image_override_dropped', at, message }];
+  });
 }
 
 /** Suggests `up` with the override where that succeeds. Otherwise it suggests `plan`, which names the right command. */

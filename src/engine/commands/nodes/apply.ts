@@ -15,7 +15,7 @@ import { unusedDiskWarnings } from '../../../core/plan/effects.ts';
 import { mustResume } from '../../../core/plan/refusals.ts';
 import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
-import { recordImageOverride } from '../../../core/plan/image-override.ts';
+import { droppedOverrideNotices, recordImageOverride } from '../../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
@@ -344,7 +344,7 @@ async function fetchImages(
 /** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
 async function recreateQuestion(
   ports: EnginePorts,
-  { command, expectPlan, wait, scope, provision, cache, deletePersistent }: PlannedRequest,
+  { command, expectPlan, wait, scope, provision, cache, deletePersistent, desired }: PlannedRequest,
   { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
@@ -360,7 +360,7 @@ async function recreateQuestion(
     lines:
       plan.source.kind === 'applied'
         ? [...lines, 'no provisioning step will run, because there is no manifest']
-        : lines,
+        : [...lines, ...droppedOverrideNotices(state, desired, scope).map(({ message }) => `warning: ${message}`)],
     expected: expectedAnswer(command, grants),
     nonInteractiveCommand: [
       command,
