@@ -295,6 +295,8 @@ function planNotes(
   notes.push(...outOfSupportLines(nodes.flatMap(({ desired }) => desired?.spec ?? [])));
   const formatting = nodes.filter(({ actionEffects: { makes, replaces } }) => makes.length + replaces.length > 0);
   notes.push(...missingXfsLines(formatting.flatMap(({ desired }) => desired?.spec ?? [])));
+  if (nodes.some(({ changes }) => changes.some(({ path, to }) => path.endsWith('].persistent') && to === true)))
+    notes.push('note: a disk stays persistent if you remove the setting later, until you run unprotect --disk');
   if (note !== null) notes.push(`note: ${note}; for details, run ${formatCommand(['recover', '--dry-run'], options)}`);
   // A plan reads only the state, so "nothing to do" could hide a VM that has crashed.
   if (nodes.length > 0 && nodes.every(({ action }) => action === 'none')) {

@@ -111,11 +111,13 @@ export function previewDestruction(
 }
 
 export function unprotect(
-  request: NodesRequest,
+  request: NodesRequest & ApprovalRequest & { readonly disk?: string | null },
   context: OperationContext,
 ): Promise<Result<{ readonly unprotected: readonly string[] }>> {
   return withScope(request, context, async (ports, scope) => {
     const engine = await import('../../engine/commands/nodes/unprotect.ts');
+    const { disk: path = null, yes = false } = request;
+    if (path !== null) return engine.unprotectDisk(ports, { scope, path, yes, signal: context.signal });
     return engine.unprotect(ports, { scope, signal: context.signal });
   });
 }

@@ -14,6 +14,7 @@ import {
   noWaitOption,
   selectedNodes,
   stepParallelOption,
+  textOption,
   yesOption,
 } from '../options.ts';
 
@@ -116,15 +117,26 @@ export const purgeCommand: Command = {
 
 export const unprotectCommand: Command = {
   name: 'unprotect',
-  summary: 'Remove vm_protect from nodes without applying a manifest',
-  details: 'The next up protects the nodes again if the manifest still sets vm_protect.',
+  summary: 'Remove vm_protect from nodes, or persistence from a disk',
+  details:
+    'Applies no manifest. The next up restores the setting if the manifest still has it. Only --disk asks for confirmation.',
   arguments: [nodesArgument],
-  options: [],
-  examples: ['paddock unprotect db', 'paddock unprotect --lab trial'],
+  options: [
+    { flags: '--disk <path>', description: 'Make this disk non-persistent, keeping its data and vm_protect' },
+    yesOption,
+  ],
+  examples: ['paddock unprotect db', 'paddock unprotect db --disk /data', 'paddock unprotect --lab trial'],
   async run(invocation) {
-    const result = await operations.unprotect({ nodes: selectedNodes(invocation) }, invocation);
+    const disk = textOption(invocation, 'disk');
+    const request = { nodes: selectedNodes(invocation), disk, yes: flag(invocation, 'yes') };
+    const result = await operations.unprotect(request, invocation);
     if (!result.ok) return result;
     const { unprotected } = result.value;
+    if (disk !== null)
+      return success({
+        json: result.value,
+        text: `disk ${disk} is ${unprotected.length === 0 ? 'not' : 'no longer'} persistent`,
+      });
     const text = unprotected.length === 0 ? 'no selected node is protected' : `unprotected ${unprotected.join(', ')}`;
     return success({ json: result.value, text });
   },

@@ -35,6 +35,7 @@ interface RetainedIncompatibleFields {
   readonly problem: string;
   /** How to avoid the conflict without deleting the disk. */
   readonly remedy: string;
+  readonly dropsPersistence?: true;
   readonly deletable: Deletable;
 }
 
@@ -116,7 +117,8 @@ export const engineTexts = {
   }),
   retained_incompatible: defineError<RetainedIncompatibleFields>({
     class: 'conflict',
-    message: (f) => `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${deletionAdvice(f)}`,
+    message: (f, run) =>
+      `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${persistenceAdvice(f, run)}${deletionAdvice(f)}`,
     explanation:
       'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
     details: [
@@ -217,6 +219,13 @@ function baseImageAdvice(remedy: ImageChainBrokenFields['remedy']): string {
     case undefined:
       return 'Restore the original file, or recreate the node, which erases the root disk and non-persistent data disks';
   }
+}
+
+/** This is not a `next:` line, because the setting may have been deleted by mistake. */
+function persistenceAdvice(f: RetainedIncompatibleFields, run: CommandFormatter): string {
+  if (f.dropsPersistence !== true) return '';
+  const first = f.deletable === 'after_its_node' ? '' : 'first attach it with the setting, then ';
+  return `To keep its data but end its persistence, ${first}run ${run(['unprotect', f.node, '--disk', f.path])}. `;
 }
 
 function deletionAdvice({ node, path, deletable }: RetainedIncompatibleFields | KeptDiskLostFields): string {

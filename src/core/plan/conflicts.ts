@@ -47,4 +47,6 @@ export type Deletable = 'now' | 'after_later_ones' | 'after_its_node';
 export interface RetainedDiskProblem {
   readonly problem: string;
   readonly remedy: string;
+  /** The disk fits, except that the manifest no longer marks it as persistent. */
+  readonly dropsPersistence?: true;
 }

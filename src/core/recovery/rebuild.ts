@@ -326,8 +326,13 @@ function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode):
     ...(rootLogin !== undefined && { rootLogin }),
   };
   const { userDataSha256, control } = spec;
+  // Only the lost state knew of an `unprotect --disk`, so such a disk is persistent again.
+  const wanted = requested.disks.map((disk) => ({
+    ...disk,
+    persistent: disks.some(({ id, persistent }) => id === disk.id && persistent),
+  }));
   return canonicalJson(updated) ===
-    canonicalJson({ ...withNicLayout(requested, spec), image: spec.image, userDataSha256, control })
+    canonicalJson({ ...withNicLayout(requested, spec), disks: wanted, image: spec.image, userDataSha256, control })
     ? updated
     : spec;
 }

@@ -155,12 +155,14 @@ export function retainedDiskProblem(
     );
   }
   // A manifest edit alone must never make persistent data deletable.
-  if (!wanted.persistent && existing.detachedFrom === undefined)
-    return mismatch('is persistent, but the manifest does not mark it as persistent', 'persistent: true');
+  if (!wanted.persistent && existing.detachedFrom === undefined) {
+    const problem = 'is persistent, but the manifest does not mark it as persistent';
+    return { ...mismatch(problem, 'persistent: true'), dropsPersistence: true };
+  }
   return null;
 }
 
-/** Copies `persistent: true` from the wanted disks to the node's spec. The flag is never cleared. */
+/** Copies `persistent: true` from the wanted disks to the node's spec. Only `unprotect --disk` clears the flag. */
 export function markDisksPersistent(record: NodeRecord, wanted: readonly DiskSpec[]): NodeRecord {
   const persistentIds = new Set(wanted.flatMap(({ id, persistent }) => (persistent ? [id] : [])));
   const disks = record.spec.disks.map((disk) => (persistentIds.has(disk.id) ? { ...disk, persistent: true } : disk));

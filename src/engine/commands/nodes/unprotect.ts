@@ -1,19 +1,26 @@
 // `unprotect`: removes `vm_protect` from the state, for a lab to which no manifest can or should be applied.
-import type { Instant, NodeName } from '../../../core/base/primitives.ts';
+// With `--disk`, it ends the persistence of a disk, which a manifest edit alone must never do.
+import type { Instant, NodeName, Sha256 } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { ok, type Result } from '../../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
-import { type LabState, recordEvent } from '../../../core/state/model.ts';
+import { hashSpec, type NodeSpec } from '../../../core/spec/spec.ts';
+import { persistentDisks } from '../../../core/state/disks.ts';
+import { type LabState, recordEvent, type RetainedDisk } from '../../../core/state/model.ts';
+import { updateNode } from '../../../core/state/nodes.ts';
+import { withOutputs } from '../../../core/state/resources.ts';
+import { requireConfirmation } from '../../runtime/confirmation.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { guardDiscarded, requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
+
+const command = 'unprotect';
 
 /** Returns the selected nodes that were protected. */
 export async function unprotect(
   ports: EnginePorts,
   { scope, signal }: Pick<StateRequest, 'scope' | 'signal'>,
 ): Promise<Result<{ readonly unprotected: readonly NodeName[] }>> {
-  const command = 'unprotect';
   const state = await requireState(ports, command);
   if (!state.ok) return state;
   const selected = selectNodes(scope, { nodes: Object.values(state.value.nodes), skipped: [] });
@@ -41,4 +48,77 @@ function removeProtection(state: LabState, node: NodeName, at: Instant): LabStat
   const kind = 'node.unprotected';
   const key = `${state.version}/${node}/${kind}`;
   return recordEvent(changed, { key, at, kind, node, operationId: null, text: 'protection removed' });
+}
+
+/** Returns the node if its disk was persistent. */
+export async function unprotectDisk(
+  ports: EnginePorts,
+  { scope, path, yes, signal }: Pick<StateRequest, 'scope' | 'yes' | 'signal'> & { readonly path: string },
+): Promise<Result<{ readonly unprotected: readonly NodeName[] }>> {
+  const state = await requireState(ports, command);
+  if (!state.ok) return state;
+  const found = await findPersistentDisk(ports, state.value, scope, path);
+  if (!found.ok) return found;
+  if (found.value === null) return ok({ unprotected: [] });
+  const { node, diskUuid } = found.value;
+  const lines = [`disk ${path} of ${node} keeps its data now, but the next recreate or destroy will delete it`];
+  const question = { command, lines, expected: node, nonInteractiveCommand: [command, '--yes', node, '--disk', path] };
+  const confirmed = yes ? ok(undefined) : await requireConfirmation(ports, question);
+  if (!confirmed.ok) return confirmed;
+  return withLock(ports, { command, signal }, async (session) => {
+    const current = await findPersistentDisk(ports, session.state, scope, path);
+    if (!current.ok) return current;
+    const disk = current.value;
+    if (disk?.diskUuid !== diskUuid)
+      return fail(
+        failure('usage_error', { problem: `another command has changed disk ${path} of ${node}. Try again` }),
+      );
+    const committed = await session.commit((latest) => removePersistence(latest, disk, ports.identifiers.sha256));
+    return committed.ok ? ok({ unprotected: [node] }) : committed;
+  });
+}
+
+/** Null if the disk is not persistent. */
+async function findPersistentDisk(
+  ports: EnginePorts,
+  state: LabState,
+  scope: StateRequest['scope'],
+  path: string,
+): Promise<Result<RetainedDisk | null>> {
+  const nodes = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
+  const selected = selectNodes(scope, { nodes, skipped: [] });
+  if (!selected.ok) return selected;
+  const [record, ...others] = nodes.filter(({ name }) => selected.value?.includes(name));
+  if (record === undefined || others.length > 0)
+    return fail(failure('usage_error', { problem: 'unprotect --disk needs exactly one node' }));
+  const { name: node, phase, spec } = record;
+  const known = spec.disks.map((disk) => disk.path);
+  if (!known.includes(path)) return fail(failure('unknown_disk', { node, path, known }));
+  // The rollback or the cleanup of an unfinished change spares only persistent disks.
+  if (phase !== 'committed' || state.replacements[node] !== undefined || state.operation !== null) {
+    const problem = `an earlier command has not finished. Run up with persistent: true for disk ${path} of ${node} first`;
+    return fail(failure('usage_error', { problem }));
+  }
+  const disk = persistentDisks(record).find((each) => each.path === path);
+  if (disk === undefined) return ok(null);
+  const allowed = await guardDiscarded(ports, state, [disk.diskUuid]);
+  return allowed.ok ? ok(disk) : allowed;
+}
+
+function removePersistence(state: LabState, { node, disk }: RetainedDisk, sha256: Sha256): LabState {
+  const { lab } = state;
+  const applied = lab?.applied[node];
+  if (lab === null || applied === undefined) return state;
+  const clear = (spec: NodeSpec): NodeSpec => ({
+    ...spec,
+    disks: spec.disks.map((each) => (each.id === disk ? { ...each, persistent: false } : each)),
+  });
+  const next = updateNode(node, (record) => ({
+    ...record,
+    spec: clear(record.spec),
+    disks: record.disks.map((each) => (each.disk === disk ? withOutputs(each, { reattached: false }) : each)),
+  }))(state);
+  const spec = clear(applied.spec);
+  const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
+  return { ...next, lab: { ...lab, applied: { ...lab.applied, [node]: { ...applied, spec, specHash } } } };
 }

@@ -78,6 +78,33 @@ describe('a persistent disk that the manifest changes to persistent: false', () 
     expect(attached(cli)).toBe(file);
   });
 
+  test.each(['up', 'recreate --yes'])(
+    'unprotect --disk undoes the persistence from %s, and keeps the disk',
+    async (line) => {
+      const cli = await labOf(plain);
+      const file = attached(cli);
+      await works(cli, persistent, line);
+      vi.spyOn(cli.ports.approver, 'confirm').mockResolvedValueOnce({ kind: 'no_terminal' });
+      expect((await cli.run('unprotect n1 --disk /data')).answer.reason).toBe('confirmation_required');
+      expect((await cli.run('unprotect n1 --disk /log --yes')).answer.reason).toBe('unknown_disk');
+      expect((await cli.run('unprotect --disk /data --yes')).answer.reason).toBe('usage_error');
+      await works(cli, plain, 'unprotect n1 --yes');
+      await refused(cli, plain, 'up --yes');
+      expect((await cli.run('up')).answer.failures?.at(-1)?.message).toContain('unprotect n1 --disk /data');
+      await works(cli, plain, 'unprotect n1 --disk /data --yes', 'plan --exit-code', 'up');
+      expect([attached(cli), fileExists(cli, file)]).toEqual([file, true]);
+      await works(cli, plain, 'recreate --yes');
+      expect(fileExists(cli, file)).toBe(false);
+    },
+  );
+
+  test('unprotect --disk refuses while the superseded instance shares the disk', async () => {
+    const cli = await labOf(persistent);
+    await works(cli, persistent, 'recreate --yes --no-wait');
+    expect((await cli.run('unprotect n1 --disk /data --yes')).answer.reason).toBe('usage_error');
+    await works(cli, persistent, 'up', 'unprotect n1 --disk /data --yes');
+  });
+
   test('if already reattached, destroy retains it, recreate is refused and persistent: true restores it', async () => {
     const cli = await labOf(persistent);
     const file = attached(cli);
