@@ -1,5 +1,5 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
-import { isAbsolute, resolve } from 'node:path';
+import { basename, isAbsolute, resolve } from 'node:path';
 import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
 import { normalizeImage } from '../core/image/selector.ts';
 import { imageVariable } from '../core/manifest/image-override.ts';
@@ -116,15 +116,25 @@ function withoutProtection(manifest: LoadedManifest): LoadedManifest {
 
 /**
  * Returns the path of the manifest that last changed the lab, or of its saved copy if the manifest came from stdin or
- * is gone. Returns null if no manifest is known, or if the default search finds it.
+ * is gone. Returns null if no manifest is known, or if the default search finds it. `project` is the lab's current
+ * project directory, where the manifest is after a move. The saved copy would have the old paths of shares and files.
  */
-export async function lastManifestPath(ports: ManifestPorts, cwd: string | null): Promise<string | null> {
+export async function lastManifestPath(
+  ports: ManifestPorts,
+  cwd: string | null,
+  project: string | null = null,
+): Promise<string | null> {
   const last = await lastManifest(ports.store);
   if (last === null) return null;
   const { path, savedCopy } = last;
   if (path === '-') return savedCopy;
-  if ((await locateManifest(ports, { file: null, cwd })) === path) return null;
-  return (await locateManifest(ports, { file: path, cwd })) === null ? savedCopy : path;
+  const discovered = await locateManifest(ports, { file: null, cwd });
+  const hasMoved = project !== null && !path.startsWith(`${project}/`);
+  for (const file of hasMoved ? [path, resolve(project, basename(path))] : [path]) {
+    if (discovered === file) return null;
+    if ((await locateManifest(ports, { file, cwd })) !== null) return file;
+  }
+  return savedCopy;
 }
 
 /** Returns the absolute path of the manifest, or null if it cannot be read. */

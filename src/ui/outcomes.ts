@@ -89,6 +89,8 @@ const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
   'guest_identity',
   'disk_deleted',
   'guest_unwritten',
+  'saved_memory_unusable',
+  'share_source',
   'step_outcome_unknown',
 ]);
 

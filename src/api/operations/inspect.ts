@@ -93,7 +93,8 @@ export async function findManifestPath(
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
   const image = (await lastManifest(ports.value.store))?.image;
-  return ok({ file: await lastManifestPath(ports.value, context.cwd), ...(image !== undefined && { image }) });
+  const file = await lastManifestPath(ports.value, context.cwd, context.selected?.project);
+  return ok({ file, ...(image !== undefined && { image }) });
 }
 
 export async function history(_request: EmptyRequest, context: OperationContext): ReturnType<typeof History.history> {

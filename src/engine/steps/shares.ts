@@ -11,6 +11,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import type { SavedShares } from '../../core/state/saved-vm.ts';
+import { asMemoryFailure } from '../inspect/saved-shares.ts';
 import { identifyShareSource, selectShareTransport } from '../inspect/shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
@@ -127,6 +128,9 @@ async function requireSameSource(
   expected: string | undefined,
 ): Promise<Result<string>> {
   const current = await identifyShareSource(context.ports, context.name, share);
+  const { phase, suspended } = getNodeRecord(context);
+  if (!current.ok && phase === 'committed' && suspended !== undefined)
+    return fail(...current.failures.map((each) => asMemoryFailure(each)));
   if (!current.ok || expected === undefined || current.value === expected) return current;
   const problem = 'was replaced by another directory after it was checked';
   return fail(failure('share_source', { node: context.name, source: share.host, problem }));

@@ -26,7 +26,7 @@ import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
-import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
+import { asMemoryFailure, findShareLoadProblem } from '../../inspect/saved-shares.ts';
 import { requireVms } from '../../inspect/vms.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
@@ -143,7 +143,8 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
     (record): HostNeed => ({
       name: record.name,
       need: 'restart',
-      grant: { kind: 'restart', node: record.name },
+      // With `shares`, a missing directory refuses the restore of a stopped node too, before its disks are rewound.
+      grant: { kind: 'restart', node: record.name, shares: record.spec.shares },
       desired: null,
       others: { replacement: null, superseded: [] },
       changesForwards: false,
@@ -153,7 +154,12 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
     }),
   );
   const host = await assessHost(ports, { state, plan: null, needs, isAllOrNothing: true });
-  return host.ok ? ok({ grants, starting, vms: evidence.value, ...host.value }) : host;
+  if (host.ok) return ok({ grants, starting, vms: evidence.value, ...host.value });
+  const failures = host.failures.map((each) => {
+    const grant = grants.find(({ saved }) => 'node' in each && saved.name === each.node && saved.memory !== null);
+    return grant === undefined ? each : asMemoryFailure(each, grant.snapshot);
+  });
+  return fail(...failures);
 }
 
 /** Predicts a node's record after the revert. It omits the saved memory, which does not match the disks yet. */
