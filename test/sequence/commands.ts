@@ -82,6 +82,7 @@ export const commandKinds: Record<string, CommandKind> = {
     weight: 2,
     choices: () => ({ lab, node: [null, ...node], verb: ['stop', 'start', 'suspend'] }),
     apply(command, { lab, refuse }) {
+      if (command.verb === 'stop') for (const name of selected(lab, command.node)) endVm(lab, name);
       refuseVmFaults({ lab, refuse }, selected(lab, command.node));
       const nodes = selected(lab, command.node).map((name) => lab.nodes[name]);
       if (nodes.length === 0 || nodes.some(({ power }) => (power === 'running') === (command.verb === 'start')))
@@ -303,9 +304,9 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 1,
     choices: (model) => ({ lab, node, image: image(model) }),
-    apply(command, { model, lab, refuse }) {
+    apply(command, { model, lab }) {
       if (!(command.node in lab.nodes)) return null;
-      refuseVmFaults({ lab, refuse }, [command.node]);
+      endVm(lab, command.node);
       destroyNode(lab, command.node);
       createNode(model, lab, command.node, command.image);
       provision(model, lab, command.node);
@@ -316,9 +317,9 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'cache',
     weight: 5,
     choices: () => ({ lab, node: [null, ...node], deletePersistent: [false, true, true] }),
-    apply(command, { model, lab, refuse }) {
+    apply(command, { model, lab }) {
       const names = selected(lab, command.node);
-      refuseVmFaults({ lab, refuse }, names);
+      for (const name of names) endVm(lab, name);
       // The manifest always has db, so a recreate of the whole lab would create it.
       if (names.length === 0 || (command.node === null && !names.includes('db'))) return null;
       for (const name of names) {

@@ -163,7 +163,8 @@ function standInGuest(real, host, io) {
       await request.onOutput({ from: 'stdout', text: evidence.map(([name]) => `${name}\n`).join('') });
       return ok(0);
     },
-    check: (...args) => callGuest('check', ...args),
+    // A probe begins before Paddock can know that the VM has crashed.
+    check: (target, ...args) => (host.vms.has(target.uuid) ? callGuest('check', target, ...args) : model.check(target)),
     runScript: (...args) => callGuest('runScript', ...args),
     runStep: (...args) => callGuest('runStep', ...args),
   };
