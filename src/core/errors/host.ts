@@ -158,6 +158,14 @@ export const hostTexts = {
     explanation: 'A required program is not installed or not on PATH.',
     commands: ['doctor'],
   }),
+  host_user_unknown: defineError<{ uid: number }>({
+    class: 'capability',
+    message: (f) =>
+      `uid ${f.uid} has no passwd entry on this host, so ssh refuses to run. Use an existing user, or run as root: useradd --uid ${f.uid} paddock-${f.uid}`,
+    explanation:
+      'OpenSSH needs a passwd entry for your uid, which a container with a numeric user often lacks. Add the user.',
+    commands: ['doctor'],
+  }),
   /** The host has no supported package manager. */
   packages_unmanaged: defineError<{ packages: readonly string[] }>({
     class: 'capability',

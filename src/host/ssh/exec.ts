@@ -1,6 +1,7 @@
 // Runs user commands, provisioning scripts, Paddock's own scripts and identity checks in a guest over SSH.
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { userInfo } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import { basename } from 'node:path/posix';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
@@ -374,12 +375,21 @@ export function relaySsh(deps: GuestDependencies, request: RelayRequest): Promis
   });
 }
 
-/** Fails with `tool_missing` for each required OpenSSH program that is not in an absolute directory of `searchPath`. */
+/** Fails unless the required OpenSSH programs are in absolute directories of `searchPath`, and this user can run them. */
 export function checkGuestTools(searchPath: string): Result<void> {
   const directories = searchPath.split(':').filter((directory) => isAbsolute(directory));
   const missing = ['ssh', 'ssh-keygen'].filter(
     (tool) => !directories.some((directory) => isExecutable(join(directory, tool))),
   );
-  if (missing.length === 0) return ok(undefined);
+  if (missing.length === 0) return requirePasswdEntry();
   return fail(...missing.map((tool) => failure('tool_missing', { tool, packages: 'openssh-client' })));
+}
+
+function requirePasswdEntry(): Result<void> {
+  try {
+    userInfo();
+    return ok(undefined);
+  } catch {
+    return fail(failure('host_user_unknown', { uid: process.getuid?.() ?? 0 }));
+  }
 }

@@ -1,8 +1,9 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { checkGuestTools } from '../../../../src/host/ssh/exec.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 
 test('reports every tool missing from PATH and ignores non-executable files', () => {
   const directory = mkdtempSync(join(tmpdir(), 'paddock-tools-'));
@@ -20,4 +21,17 @@ test('reports every tool missing from PATH and ignores non-executable files', ()
   expect(missing()).toEqual(['ssh-keygen']);
   writeFileSync(join(directory, 'ssh-keygen'), '#!/bin/sh\n', { mode: 0o755 });
   expect(missing()).toEqual([]);
+});
+
+describe('without a passwd entry', () => {
+  const userInfo = () => {
+    throw new Error('uv_os_get_passwd returned ENOENT');
+  };
+  replaceBuiltin([os, { userInfo }]);
+
+  test('the installed tools are unusable', () => {
+    expect(checkGuestTools(process.env.PATH).failures).toMatchObject([
+      { reason: 'host_user_unknown', uid: process.getuid() },
+    ]);
+  });
 });
