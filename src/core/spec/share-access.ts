@@ -1,6 +1,6 @@
 // The limits of shares without ID mapping: 9p, and a virtiofsd such as version 1.10 without a user namespace.
 import type { Result } from '../errors/result.ts';
-import type { NodeRecord } from '../state/model.ts';
+import type { NodeRecord, RetainedDisk } from '../state/model.ts';
 import type { ShareTransport } from './devices.ts';
 import { firstOrdinaryIds, type LoginIds, loginIds, type ShareServer } from './shares.ts';
 import { type Envelope, loginUid, type NodeSpec } from './spec.ts';
@@ -56,11 +56,33 @@ export function writerIds(
 
 /**
  * Whether the login user of a new node can have the host user's IDs. A default uid gives way, unless the node has a
- * persistent disk, whose files would lose their owner.
+ * persistent disk, whose files would lose their owner. `owner` is the result of `keptOwner`.
  */
-export function canTakeHostIds(settings: LoginSettings, { disks }: Pick<NodeSpec, 'disks'>, host: WriterIds): boolean {
+export function canTakeHostIds(
+  settings: LoginSettings,
+  { disks }: Pick<NodeSpec, 'disks'>,
+  host: WriterIds,
+  owner?: WriterIds,
+): boolean {
   // The login user must not become a second root.
   if (host.uid === 0) return false;
+  if (settings.uid === undefined && owner !== undefined) return owner.uid === host.uid;
   if (expectedUid(settings, host) === host.uid) return true;
   return settings.uid === undefined && !disks.some(({ persistent }) => persistent);
+}
+
+/** The IDs that the instance's seed requests, unless they are the defaults of its login user. */
+export function customLoginIds({ seed, guestSetup, origin, labSettings }: NodeRecord): WriterIds | undefined {
+  // A rebuilt state has only the IDs that the guest has reported since.
+  const { loginUid: uid = guestSetup.outputs.loginUid ?? null } = seed.outputs;
+  if (uid === null || uid === loginUid({ user: labSettings.envelope.user }, null)) return undefined;
+  // The seed of a copy has no gid.
+  const gid = seed.outputs.loginGid ?? (origin && guestSetup.outputs.loginGid) ?? null;
+  return { uid, ...(gid !== null && { gid }) };
+}
+
+/** The owner of the files on the disks that a new instance keeps. The disks of the current instance take precedence. */
+export function keptOwner(kept: readonly RetainedDisk[], current: NodeRecord | undefined): WriterIds | undefined {
+  const attached = kept.find(({ diskUuid }) => current?.disks.some((disk) => disk.diskUuid === diskUuid) === true);
+  return (attached ?? kept[0])?.owner;
 }

@@ -4,6 +4,7 @@ import { failure, type FailureOf } from '../errors/result.ts';
 import type { ActionOf, DiskRef } from '../plan/actions.ts';
 import type { RetainedDiskProblem } from '../plan/conflicts.ts';
 import { diskPath, isRawDisk } from '../spec/disks.ts';
+import { customLoginIds } from '../spec/share-access.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
 import {
@@ -110,6 +111,7 @@ export function toRetainedDisk(record: NodeRecord, resource: Resource, retainedA
   const spec = record.spec.disks.find((each) => each.id === resource.disk);
   if (spec === undefined || resource.diskUuid === null) return null;
   const size = resource.outputs.virtualSizeBytes;
+  const owner = customLoginIds(record);
   return {
     diskUuid: resource.diskUuid,
     node: record.name,
@@ -120,6 +122,7 @@ export function toRetainedDisk(record: NodeRecord, resource: Resource, retainedA
     virtualSizeBytes: typeof size === 'number' ? size : spec.sizeBytes,
     file: resource.file ?? labPaths.dataDisk(resource.diskUuid),
     retainedAt,
+    ...(owner && { owner }),
     ...diskMarks(resource.outputs),
   };
 }

@@ -289,6 +289,8 @@ export const retainedDiskSchema = z.lazy(() =>
     retainedAt: instant,
     /** Set if the disk was not persistent when it was detached from this instance. See `outlivesInstance`. */
     detachedFrom: uuid.exactOptional(),
+    /** The IDs of the login user that wrote to the disk. Absent for the default IDs. */
+    owner: z.strictObject({ uid: nonNegativeInt, gid: nonNegativeInt.exactOptional() }).exactOptional(),
     ...diskMarksSchema.shape,
   }),
 );

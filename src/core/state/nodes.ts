@@ -35,6 +35,8 @@ interface NewNode {
   readonly diskUuids: { readonly [disk: string]: Uuid };
   /** Existing disks to reattach, at most one for each disk id. */
   readonly retained: readonly RetainedDisk[];
+  /** The owner of the files on those disks. The seed holds these IDs until it is written. */
+  readonly owner?: RetainedDisk['owner'] | undefined;
 }
 
 /** Builds the state entry of a new instance. All resources are pending, except reattached disks. */
@@ -60,12 +62,14 @@ export function newNodeRecord(node: NewNode): NodeRecord {
 
 function initialResources(node: NewNode, folder: string): NodeResources {
   const isUefi = node.machine.firmware === 'uefi';
+  const { uid, gid } = node.owner ?? {};
+  const ids = { ...(uid !== undefined && { loginUid: uid }), ...(gid !== undefined && { loginGid: gid }) };
   return {
     recordFile: pendingResource('node_record', labPaths.nodeRecord(folder)),
     hostKey: pendingResource('host_key', labPaths.hostKey(node.uuid)),
     rootDisk: pendingResource('root_disk', labPaths.rootDisk(folder)),
     disks: node.spec.disks.map((disk) => dataDiskResource(node, disk.id)),
-    seed: pendingResource('seed', labPaths.seed(folder)),
+    seed: { ...pendingResource('seed', labPaths.seed(folder)), outputs: ids },
     firmwareVars: isUefi ? pendingResource('firmware_vars', labPaths.firmwareVars(folder)) : null,
     shareServers: node.spec.shares.length > 0 ? pendingResource('shares', null) : null,
     vm: pendingResource('vm', null),

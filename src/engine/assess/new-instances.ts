@@ -8,6 +8,7 @@ import { givenUpDisks } from '../../core/plan/actions.ts';
 import { appliedNode } from '../../core/plan/desired.ts';
 import { disksToKeep } from '../../core/plan/disks.ts';
 import type { Plan } from '../../core/plan/model.ts';
+import { keptOwner } from '../../core/spec/share-access.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import type { NodeRecord, LabState, ReplacementInstance, LabRecord } from '../../core/state/model.ts';
 import { newNodeRecord } from '../../core/state/nodes.ts';
@@ -62,6 +63,7 @@ export async function allocateInstances(
       );
       continue;
     }
+    const retained = disksToKeep(state, spec, givenUpDisks(grant));
     const record = newNodeRecord({
       ...own,
       spec,
@@ -70,7 +72,8 @@ export async function allocateInstances(
       machine: pinnedMachine(image, findings),
       image: { selector: spec.image, digest: image.digest, path: image.file },
       diskUuids: Object.fromEntries(spec.disks.map((disk) => [disk.id, ports.identifiers.uuid()])),
-      retained: disksToKeep(state, spec, givenUpDisks(grant)),
+      retained,
+      owner: keptOwner(retained, current),
     });
     const macSeed = (current ?? existing[0])?.macSeed;
     instances.set(spec.name, macSeed === undefined ? record : { ...record, macSeed });

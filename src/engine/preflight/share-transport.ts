@@ -5,6 +5,7 @@ import {
   canTakeHostIds,
   expectedUid,
   hasWritableShare,
+  keptOwner,
   type WriterIds,
   writerIds,
 } from '../../core/spec/share-access.ts';
@@ -22,6 +23,8 @@ interface Writer {
   /** Null for a new node. */
   readonly record: NodeRecord | null;
   readonly ids: WriterIds;
+  /** The owner of the files on the disks that a new node keeps. */
+  readonly owner: WriterIds | undefined;
   readonly transport: SelectedTransport;
 }
 
@@ -47,7 +50,11 @@ export async function checkShareTransport(
       continue;
     }
     const ids = writerIds(transport.value.kind, server, ports.resources.uid());
-    if (ids !== null && hasWritableShare(spec)) writers.push({ ...node, ids, transport: transport.value });
+    if (ids === null || !hasWritableShare(spec)) continue;
+    const kept = request.disksToReattach.map(({ disk }) => disk).filter((disk) => disk.node === spec.name);
+    const current = request.replaces.find((each) => each.spec.name === spec.name)?.current;
+    const owner = node.record === null ? keptOwner(kept, current) : undefined;
+    writers.push({ ...node, ids, owner, transport: transport.value });
   }
   const refusal = findUidRefusal(writers, request);
   if (refusal !== null) return [refusal, ...failures];
@@ -66,16 +73,19 @@ function missing9pFailure(spec: NodeSpec, virtiofsFailures: readonly Failure[]):
 
 /** One edit fixes all nodes, so only the first is reported. */
 function findUidRefusal(writers: readonly Writer[], { login }: PreflightRequest): Failure | null {
-  for (const { spec, record, ids, transport } of writers) {
-    if (record !== null || transport.kind === '9p' || canTakeHostIds(login, spec, ids)) continue;
-    const uids = { uid: expectedUid(login, ids), hostUid: ids.uid, isDefault: login.uid === undefined };
+  for (const { spec, record, ids, owner, transport } of writers) {
+    if (record !== null || transport.kind === '9p' || canTakeHostIds(login, spec, ids, owner)) continue;
+    const isDefault = login.uid === undefined;
+    const uids = { uid: isDefault && owner ? owner.uid : expectedUid(login, ids), hostUid: ids.uid, isDefault };
     return failure('share_uid_differs', { node: spec.name, server: transport.server.executable, ...uids });
   }
   return null;
 }
 
 function takenUidWarnings(writers: readonly Writer[], { login }: PreflightRequest): readonly Warning[] {
-  const takers = writers.filter(({ spec, record, ids }) => record === null && canTakeHostIds(login, spec, ids));
+  const takers = writers.filter(
+    ({ spec, record, ids, owner }) => record === null && canTakeHostIds(login, spec, ids, owner),
+  );
   const ids = takers[0]?.ids;
   if (ids === undefined || expectedUid(login, ids) === ids.uid) return [];
   const nodes = takers.map(({ spec }) => spec.name);
@@ -85,9 +95,9 @@ function takenUidWarnings(writers: readonly Writer[], { login }: PreflightReques
 /** Warns about nodes that begin to use 9p with another uid. They can still write to a directory that is open to everyone. */
 function keptUidWarnings(writers: readonly Writer[], { login }: PreflightRequest): readonly Warning[] {
   const warnings = new Map<UidRemedy, Extract<Warning, { reason: 'share_needs_host_uid' }>>();
-  for (const { spec, record, ids, transport } of writers) {
+  for (const { spec, record, ids, owner, transport } of writers) {
     if (transport.kind !== '9p') continue;
-    const canTake = canTakeHostIds(login, spec, ids);
+    const canTake = canTakeHostIds(login, spec, ids, owner);
     if (record === null ? canTake : recordedShareTransport(record) === '9p' || loginIds(record).uid === ids.uid)
       continue;
     const remedy = ids.uid === 0 ? 'permissions' : canTake ? 'recreate' : 'manifest';

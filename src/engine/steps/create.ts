@@ -4,7 +4,7 @@ import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/clou
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
 import { systemLines } from '../../core/guest/system-files.ts';
-import { canTakeHostIds, mayTakeHostIds, writerIds } from '../../core/spec/share-access.ts';
+import { canTakeHostIds, customLoginIds, mayTakeHostIds, writerIds } from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
@@ -112,18 +112,22 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   });
 }
 
-/** The login user takes the host user's IDs if it could not write to a share otherwise. */
+/** In order of precedence: `node_admin_uid`, the owner of the kept disks, the host user if a share needs it, the default. */
 async function newLoginIds(
   { host, ports: { hypervisor, resources } }: NodeContext,
-  { spec, labSettings: { envelope } }: NodeRecord,
+  record: NodeRecord,
 ): Promise<Pick<GuestSeed['login'], 'uid' | 'gid'>> {
+  const { spec } = record;
+  const { envelope } = record.labSettings;
+  const owner = customLoginIds(record);
   if (mayTakeHostIds(envelope, spec)) {
     const server = await hypervisor.shareServer();
     const transport = selectShareTransport(server, host?.features ?? null, { spec, record: null });
     const ids = writerIds(transport.ok ? transport.value.kind : 'virtiofs', server, resources.uid());
-    if (ids !== null && canTakeHostIds(envelope, spec, ids)) return ids;
+    if (ids !== null && canTakeHostIds(envelope, spec, ids, owner)) return { ...owner, ...ids };
   }
-  return { uid: loginUid(envelope, resources.uid()) };
+  if (owner !== undefined && envelope.uid === undefined) return owner;
+  return { ...owner, uid: loginUid(envelope, resources.uid()) };
 }
 
 async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {

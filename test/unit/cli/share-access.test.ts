@@ -168,3 +168,30 @@ it('warns while the server cannot map the IDs of an existing node', async () => 
     expect((await lab.run('status')).answer.nodes[0].warnings).toEqual(warnings);
   }
 });
+
+it.each([
+  [current, nineP, ['up', 'recreate --yes', 'recreate --yes'], [501, undefined]],
+  [current, nineP, ['recreate --yes'], [501, undefined]],
+  [current, nineP, ['up', 'destroy --yes', 'up'], [501, undefined]],
+  [older, writable, ['up', 'recreate --yes', 'destroy --yes', 'up'], [501, 20]],
+])('a new instance keeps the IDs that own its persistent disk (%#)', async (server, share, lines, ids) => {
+  const lab = await sharingLab(server, [share, persistent.replace('true', 'false')]);
+  const edit = (from, to) => lab.manifests.set('paddock.yml', lab.manifests.get('paddock.yml').replace(from, to));
+  const idsAfter = async (...commands) => {
+    for (const line of commands) {
+      expect(await lab.notices()).not.toContain('share_needs_host_uid');
+      expect(await lab.run(line)).toMatchObject({ exit: 0 });
+    }
+    const { loginUid, loginGid } = lab.record().seed.outputs;
+    return [loginUid, loginGid];
+  };
+  await lab.run('up');
+  edit('persistent: false', 'persistent: true');
+  expect(await idsAfter(...lines)).toEqual(ids);
+  edit(share, 'vm_shares: []');
+  expect(await idsAfter('recreate --yes')).toEqual(ids);
+  edit('vm_shares: []', 'node_admin_uid: 1500');
+  expect(await idsAfter('recreate --yes')).toEqual([1500, ids[1]]);
+  edit('node_admin_uid: 1500', 'vm_shares: []');
+  expect(await idsAfter('recreate --yes --delete-persistent')).toEqual([88, undefined]);
+});
