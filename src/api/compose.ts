@@ -53,6 +53,7 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
     manifests,
     approver,
     discardGuard,
+    writeGuard: composeWriteGuard({ ...state.value, manifests }, environment),
     otherLabs: otherLabs(environment),
   });
 }
@@ -64,6 +65,18 @@ export function composeDiscardGuard(
   return async (state, discarded) => {
     const { requireOwnData } = await import('./selection/discard-guard.ts');
     return requireOwnData({ store, directories, labRegistry }, location, { state, discarded });
+  };
+}
+
+export function composeWriteGuard(
+  ports: Pick<ReadOnlyPorts, 'manifests' | 'identifiers' | 'layout'> & {
+    readonly store: Pick<StateStore, 'operations'>;
+  },
+  location: LabLocation,
+): NonNullable<LabPorts['writeGuard']> {
+  return async (state, write) => {
+    const { requireOwnWrite } = await import('./selection/write-guard.ts');
+    return requireOwnWrite({ ...ports, directories, labRegistry }, location, { state, write });
   };
 }
 

@@ -12,7 +12,7 @@ import type { EnginePorts } from '../engine/runtime/ports.ts';
 import type { Archives } from '../ports/archives.ts';
 import type { Console, Hypervisor } from '../ports/backend.ts';
 import type { ClientProject } from '../ports/client.ts';
-import type { HostPackages, Identifiers, LogFiles, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
+import type { HostPackages, Identifiers, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
 import type { Layout, StateStore } from '../ports/state.ts';
 
 /** Ansible passes no options to an inventory script, so this variable takes the place of `-f`. */
@@ -78,7 +78,6 @@ export interface Streams {
 
 /** The engine's ports, plus the ports that callers use directly. */
 export interface LabPorts extends EnginePorts, Pick<ReadOnlyPorts, 'manifests' | 'client'> {
-  readonly logs: LogFiles;
   readonly console: Console;
   readonly scripts: ScriptFiles;
   readonly packages: HostPackages;

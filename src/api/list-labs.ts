@@ -3,12 +3,13 @@ import { existsSync } from 'node:fs';
 import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
-import { labRegistry } from './compose.ts';
+import { directories, labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import type { Summary } from './operations/inspect.ts';
 import { locateLab } from './remote/locate.ts';
+import { isInPlace } from './selection/ownership.ts';
 import { readLabs } from './selection/select-lab.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
@@ -35,11 +36,13 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
     const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
     const remote = located.ok ? located.value.remote : undefined;
     const summary = located.ok ? await summarize({ ...environment, selected: located.value }, unreachable) : located;
+    const current = labs.value.filter((each) => each.project === project && isInPlace(directories, each));
+    const isReplaced = current.length > 0 && current.every((each) => each.name !== name);
     summaries.push({
       ...lab,
       ...(remote !== undefined && { server: remote.server }),
       selected: selected?.name === name,
-      projectMissing: project !== null && !existsSync(project),
+      projectMissing: project !== null && (isReplaced || !existsSync(project)),
       ...(summary.ok ? summary.value : await unknownSummary(home, summary)),
     });
   }

@@ -68,7 +68,7 @@ async function findExcluded({ manifests, layout }: Ports, { desired, inventory }
 }
 
 /** Ansible reads these by itself, beside the inventory or the playbook. */
-const ansibleFiles = ['ansible.cfg', 'group_vars', 'host_vars'];
+export const ansibleFiles = ['ansible.cfg', 'group_vars', 'host_vars'];
 
 /** Reads everything that the key of a template covers: the files of the steps, the inputs of the playbooks, and the shares. */
 export async function readSteps(

@@ -51,6 +51,8 @@ export interface Directories {
   readonly identity: (directory: string) => string | null;
   /** Null if the file system has no creation times. */
   readonly createdAtMs: (directory: string) => number | null;
+  /** The new path of the directory. Null unless it is still in the same parent. */
+  readonly renamedTo: (oldPath: string, identity: string) => string | null;
   /** The latest time at which the directory can have left `oldPath`. Null unless it is still in the same parent. */
   readonly renamedAtMs: (oldPath: string, identity: string) => number | null;
   /** The SHA-256 digest of a manifest file, or null if it is unreadable. */

@@ -55,6 +55,7 @@ export function openClientContext(call: ServerCall, home: string, session: Clien
       stepHost: { ...ports.value.stepHost, ...clientStepHost(call, session) },
       scripts: { read: () => ask(client.call('readScript')) },
       discardGuard: (state, discarded) => ask(client.call('guardDiscard', state, discarded)),
+      writeGuard: (state, write) => ask(client.call('guardWrite', state, write)),
     });
   };
   return {

@@ -92,6 +92,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     templates: modelTemplates(host),
     events: { emit: (event) => void seen.push(event) },
     approver: modelApprover(options.answer ?? { kind: 'approved' }),
+    logs: { tail: () => Promise.resolve({ ok: true, value: null }) },
     discardGuard: () => Promise.resolve({ ok: true, value: undefined }),
   };
 }

@@ -207,3 +207,91 @@ test('of two first ups, the project that creates the nodes owns the lab', async 
   expect(record().project).toBe(projects.at(winner));
   await expectRefusal(loser);
 });
+
+const init = { name: 'init', run: 'fill 8388608 1' };
+const extra = { name: 'extra', run: 'fill 8388608 2' };
+const writeSteps = (directory, ...steps) =>
+  projects.write(
+    `${directory}/paddock.yml`,
+    manifest('one').replace('"hosts"', `"vars":${JSON.stringify({ vm_provision: steps })},"hosts"`),
+  );
+
+describe('a copy of a project with steps', () => {
+  beforeEach(async () => {
+    await writeSteps('one', init);
+    await check('one', 'up');
+  });
+
+  test.each(['two', 'one/tree'])("in %s runs only the owner's steps without a selection", async (copy) => {
+    await writeSteps(copy, init, extra);
+    for (const line of ['up --no-provision', 'provision --step init', 'plan']) await check(copy, line);
+    for (const line of ['up --yes', 'reload', 'provision', 'provision --step extra'])
+      expect(await expectRefusal(copy, line)).toMatchObject({ left: 'nothing' });
+    await writeSteps('one', init, extra);
+    expect((await check(copy, 'up')).provisioning.steps.at(-1).nodes).toMatchObject([{ ran: true }]);
+    await writeSteps(copy, { ...init, run: 'fill 8388608 3' });
+    await check(copy, 'up');
+    await expectRefusal(copy, 'provision --step init');
+    await check(copy, `provision --step init -f ${projects.at('one/paddock.yml')}`);
+    await writeSteps(copy, { ...init, rerun: 'always' });
+    const { next } = await expectRefusal(copy, 'up');
+    await check(copy, 'up --lab default');
+    await check(copy, next[0]);
+  });
+
+  test("is restricted only while the owner's directory exists", async () => {
+    const fault = 'fault disk a / --iops 100';
+    await writeSteps('two', init, extra);
+    await expectRefusal('two', fault);
+    for (const line of [`${fault} --lab default`, 'fault pause a', 'fault heal']) await check('two', line);
+    await projects.move('one', 'uno');
+    await check('two', 'provision --step init');
+    for (const line of ['up', fault]) await expectRefusal('two', line);
+    await projects.write('uno/paddock.yml', 'all: [');
+    await expectRefusal('two', 'provision --step init');
+    projects.remove('uno');
+    for (const line of ['up', fault]) await check('two', line);
+  });
+
+  test('takes the empty default lab with its own steps', async () => {
+    await check('one', 'destroy --yes');
+    await writeSteps('two', extra);
+    await check('two', 'up');
+  });
+
+  test('may not run a playbook whose role differs', async () => {
+    for (const directory of ['one', 'two']) {
+      await writeSteps(directory, init, { name: 'site', playbook: 'site.yml', env: { KEY: { from_env: 'UNSET' } } });
+      for (const file of ['site.yml', 'roles/db/tasks/main.yml']) await projects.write(`${directory}/${file}`, '[]');
+    }
+    // The secret is checked after the ownership, and keeps Ansible from running.
+    expect((await projects.run('two', 'up')).failures.map(({ reason }) => reason)).toContain('secret_missing');
+    await projects.write('two/roles/db/tasks/main.yml', '[{ command: reset }]');
+    await expectRefusal('two', 'up');
+  });
+});
+
+test('a new checkout is told about the earlier lab at its path', async () => {
+  const env = { PADDOCK_LAB: '.' };
+  await check('one', 'up', env);
+  const [earlier] = Object.keys(projects.data());
+  projects.remove('one');
+  await projects.write('one/paddock.yml', manifest('edited'));
+  const purge = `paddock purge --lab ${earlier}`;
+  for (const line of ['purge --yes', 'up', 'status']) expect((await check('one', line, env)).stderr).toContain(purge);
+  const { labs } = await check('one', 'list', env);
+  expect(labs.filter(({ projectMissing }) => projectMissing)).toMatchObject([{ name: earlier }]);
+  await check('one', `${purge} --yes`, env);
+  expect((await check('one', 'status', env)).stderr).not.toContain(purge);
+  expect(Object.keys(projects.data())).toHaveLength(1);
+});
+
+test("a cache hit has the provision log of the other project's build", async () => {
+  const logs = [];
+  for (const [directory, result] of Object.entries({ one: 'miss', two: 'hit' })) {
+    await writeSteps(directory, init);
+    expect(await check(directory, 'up --cache --lab .')).toMatchObject({ cache: { result } });
+    logs.push((await check(directory, 'logs a --source provision')).lines.join('\n'));
+  }
+  expect(logs).toEqual([expect.stringContaining('init'), logs[0]]);
+});

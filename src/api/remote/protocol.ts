@@ -6,6 +6,7 @@ import type { Event } from '../../core/events.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
+import type { GuestWrite } from '../../core/provision/writes.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { NodeOutput } from '../../engine/commands/guests/exec.ts';
@@ -101,6 +102,7 @@ export interface UserFunctions {
   confirm(question: Confirmation): Promise<Answer>;
   /** The client knows which project selected the lab. */
   guardDiscard(state: LabState | null, discarded: readonly Uuid[]): Promise<Result<void>>;
+  guardWrite(state: LabState, write: GuestWrite): Promise<Result<void>>;
   output(output: NodeOutput): Promise<void>;
   log(addition: LogAddition): Promise<void>;
   capture(bytes: Uint8Array): Promise<boolean>;

@@ -7,9 +7,10 @@ import { readImageOverride } from '../../core/manifest/image-override.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { type CallName, traits } from '../../core/traits.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import { labRegistry } from '../compose.ts';
+import { directories, labRegistry } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
+import { currentDirectory } from './ownership.ts';
 import {
   findManifestConflict,
   findProjectConflict,
@@ -70,6 +71,7 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
     });
   }
   if (traits[command].changes === 'nodes' && request.dryRun !== true) await preserveProject(lab, query);
+  if (['up', 'status', 'destroy', 'purge'].includes(command)) await noteEarlierLabs(lab, request);
   const locate = (): Promise<Result<SelectedLab>> =>
     locateLab(lab, { server: server.value, env, cwd, ignoresLab: traits[command].lab === 'unused' });
   if (command === 'up') return chooseForUp(lab, query, request, locate);
@@ -180,6 +182,22 @@ async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promis
     node: null,
     warning: warning('outside_project', { lab: name, owner: project, convertFrom }),
   });
+}
+
+/** A new checkout with a separate lab would otherwise hide the labs of the directory that it has replaced. */
+async function noteEarlierLabs(lab: SelectedLab, { env, notify }: LabRequest): Promise<void> {
+  if (lab.manifest === null || (lab.selectedBy !== 'directory' && lab.isNearest !== true)) return;
+  const directory = directories.realPath(dirname(lab.manifest));
+  const labs = await labRegistry.read(env);
+  for (const other of labs.ok ? labs.value : []) {
+    if (other.name === lab.name || other.project !== directory) continue;
+    if (currentDirectory(directories, other) !== null || (await labRegistry.contents(other.home)) !== 'data') continue;
+    const purge = plainCommand(['purge', '--lab', other.name]);
+    await notify({
+      kind: 'note',
+      text: `note: lab ${other.name} belongs to an earlier directory at ${directory}, and may still be running. If you no longer need its data, run: ${purge}`,
+    });
+  }
 }
 
 /** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */

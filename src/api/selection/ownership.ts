@@ -77,6 +77,15 @@ export function isInPlace(
   return identity === null ? existsSync(project) : directories.identity(project) === identity;
 }
 
+/** Follows a rename within the parent directory. Null if the project was deleted or has moved elsewhere. */
+export function currentDirectory(
+  directories: Directories,
+  { project, identity }: Pick<RegisteredLab, 'project' | 'identity'>,
+): string | null {
+  if (isInPlace(directories, { project, identity })) return project;
+  return project === null || identity === null ? null : directories.renamedTo(project, identity);
+}
+
 /** Includes an interrupted operation, which is still open. */
 export async function readHistory(
   store: Pick<StateStore, 'operations'>,

@@ -38,16 +38,21 @@ export const labTexts = {
     directory: string;
     isOwnerGone: boolean;
     separateLab: NextCommand;
+    /** The steps that the owner's project lacks, or defines differently. */
+    steps?: readonly string[];
   }>({
     class: 'conflict',
     message: (f) =>
-      `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would discard its data or change its disks from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
+      `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would ${f.steps === undefined ? 'discard its data or change its disks' : `run new or changed steps (${f.steps.join(', ')})`} from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
     next: (f) => [f.separateLab],
     explanation:
-      "The working directory is in a project that uses another project's lab, as a copy or a worktree does. A command that discards data or changes disks there needs --lab.",
+      "The working directory is in a project that uses another project's lab, as a copy or a worktree does. A command that discards data, changes disks or runs different steps there needs --lab.",
     details: [
       "A manifest or a Vagrantfile marks a project. The refusal also applies after the lab's project was renamed or deleted, and in a new directory at its path.",
-      'It covers deleting disk data, adding, growing or reattaching a disk, and stop --force on a suspended node. Other commands that change the lab only warn, and ssh, exec and cp do not.',
+      'It covers deleting disk data, adding, growing or reattaching a disk, and stop --force on a suspended node.',
+      "While the owner's directory exists, it also covers fault disk, and running a step that the owner's manifest lacks or defines differently. If that manifest cannot be read, every step counts as different.",
+      'The comparison of a playbook includes its arguments, its inputs, roles/, group_vars/, host_vars/ and ansible.cfg, but no other files or inventory variables.',
+      'Other commands that change the lab only warn, and ssh, exec and cp do not.',
       '--lab NAME, --home, PADDOCK_LAB and PADDOCK_HOME lift the refusal; --yes and -f do not.',
       "It does not apply outside every project, in a new checkout with a byte-identical manifest after the owner's directory has gone, or where up -f created the nodes from the owner's manifest.",
     ],

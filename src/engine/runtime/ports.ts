@@ -5,6 +5,7 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PersistentDeletion } from '../../core/plan/authorize-persistent.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
+import type { GuestWrite } from '../../core/provision/writes.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
@@ -12,7 +13,7 @@ import type { Hypervisor } from '../../ports/backend.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { RootConsole } from '../../ports/root-shell.ts';
-import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
+import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
@@ -43,12 +44,15 @@ export interface EnginePorts {
   readonly stepHost: StepHost;
   readonly images: ImageStore;
   readonly templates: TemplateStore;
+  readonly logs: LogFiles;
   readonly events: EventSink;
   readonly approver: Approver;
   /** Set by `holdLock`. Commands then run under that lock, and leave it held. */
   readonly heldLock?: StateSession;
   /** Fails if the caller may not discard or change these instances and disks, because it is another project's. */
   readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
+  /** Fails if the caller is another project, and the work could overwrite the data of the lab's project. */
+  readonly writeGuard?: (state: LabState, write: GuestWrite) => Promise<Result<void>>;
   /** Gives a lab that holds no data to the manifest's project. Called under the lock, before nodes are created. */
   readonly claimLab?: (source: PlanSource) => Promise<Result<unknown>>;
 }
@@ -99,7 +103,7 @@ export interface PlannedRequest extends RunOptions {
   /** With `false`, runs no steps. Guest settings are still applied. */
   readonly provision?: boolean;
   /** Called with the report of the operation, before the steps. */
-  readonly betweenSteps?: (report: OperationReport) => BetweenSteps | undefined;
+  readonly betweenSteps?: (report: OperationReport) => Promise<BetweenSteps | undefined>;
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
 }

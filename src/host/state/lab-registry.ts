@@ -42,6 +42,7 @@ export const directories: Directories = {
   ancestorsOf,
   identity: directoryIdentity,
   createdAtMs,
+  renamedTo,
   renamedAtMs,
   manifestDigest,
   findManifest: findDefaultManifest,
@@ -104,12 +105,18 @@ function createdAtMs(directory: string): number | null {
 }
 
 function renamedAtMs(oldPath: string, identity: string): number | null {
+  const path = renamedTo(oldPath, identity);
+  const stats = path === null ? null : statWithBirthtime(path);
+  return stats === null ? null : Number(stats.ctimeMs);
+}
+
+function renamedTo(oldPath: string, identity: string): string | null {
   const parent = dirname(oldPath);
   try {
     const renamed = readdirSync(parent, { withFileTypes: true }).find(
       (entry) => entry.isDirectory() && directoryIdentity(join(parent, entry.name)) === identity,
     );
-    return renamed === undefined ? null : Math.floor(statSync(join(parent, renamed.name)).ctimeMs);
+    return renamed === undefined ? null : join(parent, renamed.name);
   } catch {
     return null;
   }

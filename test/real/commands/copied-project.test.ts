@@ -46,11 +46,15 @@ test("the library's lab . never selects the original's lab", async () => {
   expect(lab.vms()).toHaveLength(1);
 });
 
-test('provision in the copy warns before its step runs', async () => {
-  const step = 'vm_provision: [{ name: init, run: echo step-output }]';
+test("the copy overwrites the original's data only if it names the lab", async () => {
+  await lab.guest('meta', 'echo original >/var/db', { sudo: true });
+  const step = 'vm_provision: [{ name: init, run: "echo copy >/var/db", sudo: true }]';
   writeFileSync(join(copy, 'paddock.yml'), oneNode.replace('vm_disks: []', `vm_disks: [], ${step}`));
-  const { exit, stderr } = await lab.run(['provision'], { cwd: copy, env: { PADDOCK_HOME: undefined } });
-  expect([exit, stderr]).toEqual([0, expect.stringMatching(new RegExp(`belongs to ${original}.*step-output`, 'su'))]);
+  for (const line of ['up --yes', 'provision', 'fault disk meta / --errors'])
+    expect(await run(copy, line)).toMatchObject({ exit: 4, reason: 'lab_of_other_project', left: 'nothing' });
+  expect(await lab.guest('meta', 'cat /var/db')).toBe('original\n');
+  expect(await run(copy, 'provision --lab default')).toMatchObject({ exit: 0 });
+  expect(await lab.guest('meta', 'cat /var/db')).toBe('copy\n');
 });
 
 test('stop --force keeps suspended memory if --lab names another lab than PADDOCK_HOME', async () => {

@@ -13,6 +13,6 @@ test('the login user of a new instance can read its private files on a persisten
   writeFileSync(lab.manifest, manifest);
   for (const lines of [['recreate --yes'], ['destroy --yes', 'up']]) {
     for (const line of lines) await lab.check(line);
-    expect(await lab.guest('meta', 'id -u; cat /data/own/file')).toBe('1500\nkept');
+    expect(await lab.guest('meta', 'id -u; cat /data/own/file')).toBe('1500\nkept\n');
   }
 });

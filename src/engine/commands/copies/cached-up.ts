@@ -9,10 +9,11 @@ import type { CacheReport, OperationReport } from '../../../core/report/reports.
 import type { Warning } from '../../../core/warnings/catalog.ts';
 import { needsNewInstance } from '../../assess/needs.ts';
 import { finishCloudInit } from '../../provision/cloud-init.ts';
-import type { EnginePorts } from '../../runtime/ports.ts';
+import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { converge, type Prefetch, type PreparedPlan } from '../nodes/apply.ts';
 import { type CachedUpRequest, hostInputs } from './cache-key.ts';
 import { type CacheLookup, decideCache, findCandidates, linkTemplate, unusableTemplate } from './cache-lookup.ts';
+import { copyProvisionLogs } from './template-logs.ts';
 import { type Saving, TemplateSaver } from './template-saver.ts';
 import { bootInsteadOfCopies } from './unusable-copy.ts';
 
@@ -42,6 +43,8 @@ class CachedBuild {
   #booted: NonNullable<CacheReport['booted']> = [];
   /** Null unless the command builds the whole lab. */
   #saver: TemplateSaver | null = null;
+  /** The directory of a template whose nodes failed. Until a plain boot works, the host may be the cause. */
+  #suspectTemplate: string | null = null;
   /** The warning that followed the last step. */
   #lockedOut: Extract<Warning, { reason: 'guest_locked_out' }> | null = null;
 
@@ -62,21 +65,31 @@ class CachedBuild {
   }
 
   async run(prefetch: Prefetch): Promise<Result<OperationReport>> {
-    const betweenSteps: CachedUpRequest['betweenSteps'] = (report) =>
-      hasBuiltAll(report) ? this.#saver?.checkpointsAfter(this.#lookup.start?.template.record ?? null) : undefined;
-    const request = { ...this.#request, betweenSteps };
+    const request = { ...this.#request, betweenSteps: (applied: OperationReport) => this.#beforeSteps(applied) };
     let report = await converge(this.#ports, { ...request, chooseTemplate: (each) => this.#choose(each) }, prefetch);
     const { start } = this.#lookup;
     if (!report.ok) return report;
     const faults = start === null || request.signal.aborted ? [] : templateFaults(report.value, start.nodes);
     if (start !== null && this.#prepared !== null && faults.length > 0) {
-      await this.#ports.templates.remove(start.template.directory);
       const onBoot = (): void => {
+        this.#suspectTemplate = start.template.directory;
         this.#announce(unusableTemplate(start.template, faults));
       };
       report = (await bootInsteadOfCopies(this.#ports, request, { prepared: this.#prepared, start, onBoot })) ?? report;
     }
     return report.ok ? ok(await this.#finish(report.value)) : report;
+  }
+
+  /** Precedes every save, because a new template can take the directory of the deleted template. */
+  async #beforeSteps(report: OperationReport): Promise<BetweenSteps | undefined> {
+    const { start } = this.#lookup;
+    if (report.status === 'complete' && this.#suspectTemplate !== null)
+      await this.#ports.templates.remove(this.#suspectTemplate);
+    if (report.status === 'complete' && start !== null) {
+      const { template, nodes } = start;
+      await copyProvisionLogs(this.#ports, { direction: 'restore', directory: template.directory, nodes });
+    }
+    return hasBuiltAll(report) ? this.#saver?.checkpointsAfter(start?.template.record ?? null) : undefined;
   }
 
   async #choose(prepared: PreparedPlan): Promise<Result<FrozenLab | null>> {

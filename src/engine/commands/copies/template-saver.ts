@@ -28,6 +28,7 @@ import { guestTarget } from '../../runtime/context.ts';
 import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
 import { freezeLab } from './freeze.ts';
+import { copyProvisionLogs } from './template-logs.ts';
 
 /** A login to an emulated guest on a busy host can take over a minute, and a lost template costs more. */
 const patienceMs = 180_000;
@@ -245,6 +246,8 @@ export class TemplateSaver {
         return { reason: 'lab_changed', problem: 'another command has changed the lab' };
       const refused = await this.#readRefusals();
       if (!refused.ok) return failed(refused.failures);
+      const nodes = frozen.value.nodes.map(({ applied }) => applied.spec.name);
+      await copyProvisionLogs(this.#ports, { direction: 'save', directory, nodes });
       const id = templateId(key, identifiers.sha256);
       const published = await templates.publish(directory, id, {
         createdAt: clock.now(),

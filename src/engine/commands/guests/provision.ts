@@ -16,6 +16,7 @@ import {
   Tally,
 } from '../../../core/provision/progress.ts';
 import { planStep } from '../../../core/provision/status.ts';
+import { type StepOnNode, stepSignature } from '../../../core/provision/writes.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
@@ -45,7 +46,7 @@ function automaticSteps({ steps }: Provisioning): Selection['steps'] {
 export async function checkPlannedSteps(
   ports: EnginePorts,
   request: PlannedRequest,
-  { plan }: Pick<Review, 'plan'>,
+  { plan, state }: Pick<Review, 'plan' | 'state'>,
 ): Promise<Result<unknown>> {
   const allowed = new Set(allowedProvisionSteps(request).map(({ name }) => name));
   const due = (plan?.nodes ?? []).flatMap(({ name: node, steps = [] }) =>
@@ -54,7 +55,24 @@ export async function checkPlannedSteps(
       .map(({ name }) => ({ step: name, node })),
   );
   if (request.provisioning === undefined || due.length === 0) return ok(undefined);
-  return checkSteps(ports, request.provisioning, due);
+  const own = await requireOwnSteps(ports, state, { provisioning: request.provisioning }, due);
+  return own.ok ? checkSteps(ports, request.provisioning, due) : own;
+}
+
+/** Exempts the built-in step, which writes none of the user's data. */
+async function requireOwnSteps(
+  { writeGuard }: EnginePorts,
+  state: LabState | null,
+  { provisioning, addedArguments }: Pick<Selection, 'provisioning' | 'addedArguments'>,
+  due: readonly DueStep[],
+): Promise<Result<void>> {
+  const steps: StepOnNode[] = [];
+  for (const { step: name, node } of due) {
+    const step = provisioning.steps.find((each) => each.name === name && each.action.kind !== 'settings');
+    if (step !== undefined) steps.push({ name, node, signature: stepSignature(step, node, addedArguments) });
+  }
+  if (writeGuard === undefined || state === null || steps.length === 0) return ok(undefined);
+  return writeGuard(state, { kind: 'steps', steps });
 }
 
 /** Runs the pending steps on the nodes of a completed operation. Otherwise only reports them. */
@@ -73,7 +91,7 @@ export async function provisionAfter(
   const selection = { provisioning, steps, nodes, forced: null };
   const result = await runSelected(ports, read.value, selection, {
     ...request,
-    between: request.betweenSteps?.(report),
+    between: await request.betweenSteps?.(report),
   });
   const unrun = { state: read.value, tally: new Tally() };
   return ok(withSteps(report, selection, result.ok ? result.value : { ...unrun, failures: result.failures }, request));
@@ -98,7 +116,10 @@ export async function provisionSteps(
   if (!state.ok) return state;
   const selection = selectSteps(state.value, request);
   if (!selection.ok) return selection;
-  const busy = [...new Set(findDue(state.value, selection.value).map(({ node }) => node))];
+  const due = findDue(state.value, selection.value);
+  const own = await requireOwnSteps(ports, state.value, selection.value, request.markDone ? [] : due);
+  if (!own.ok) return own;
+  const busy = [...new Set(due.map(({ node }) => node))];
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));
   if (busy.length > 0 && !request.markDone) {

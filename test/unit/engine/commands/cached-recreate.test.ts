@@ -130,6 +130,25 @@ test.each([
   expect([dataFiles(it).length, stateOf(it).nodes.meta.origin]).toEqual([1, undefined]);
 });
 
+test('a template survives a host on which no VM starts', async () => {
+  const it = await builtLab();
+  const before = templateFiles(it);
+  const launch = async () => fail(failure('file_error', { path: '/qemu', doing: 'run it', code: 'ENOMEM' }));
+  const broken = { ...it.ports, hypervisor: { ...it.ports.hypervisor, launch } };
+  const failed = valueOf(await cachedRecreate(broken, manifest, { deletePersistent: true }));
+  expect([failed.status, failed.cache.result, templateFiles(it)]).toEqual(['error', 'miss', before]);
+  const report = valueOf(await cachedUp(labWithCacheOf(it).ports, manifest));
+  expect(report).toMatchObject({ status: 'complete', cache: { result: 'hit' } });
+});
+
+test('a template is deleted once a plain boot has worked', async () => {
+  const it = await builtLab();
+  const before = valueOf(await it.ports.templates.list());
+  it.host.failing.set('load db-1', unloadable);
+  valueOf(await cachedRecreate(it.ports, manifest));
+  expect(valueOf(await it.ports.templates.list())).toHaveLength(before.length - 1);
+});
+
 test('a persistent disk from an unusable template is not kept', async () => {
   const source = await builtLab();
   const it = labWithCacheOf(source);
