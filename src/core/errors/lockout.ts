@@ -94,16 +94,16 @@ function repairCause(node: string, { cause, user, access, findings }: Lockout): 
       );
     case 'login_shell':
       return {
-        text: 'Restore its shell. Hardening often disables accounts with a UID below 1000, which node_admin_uid: 1000 avoids in a new lab',
+        text: 'Restore the shell. Hardening often disables accounts with a UID below 1000, which node_admin_uid: 1000 avoids in a new lab',
         // Not every guest has usermod.
         script: `sed -i "/^${user}:/s,[^:]*$,/bin/bash," /etc/passwd`,
       };
     case 'expired_account':
       return { text: 'Remove the expiry', script: `chage -E -1 -M -1 -d -1 ${user}` };
     case 'sudo_rule':
-      return { text: 'Restore its sudo rule', script: `echo "${user} ALL=(ALL) NOPASSWD:ALL" >>/etc/sudoers` };
+      return { text: 'Restore the sudo rule', script: `echo "${user} ALL=(ALL) NOPASSWD:ALL" >>/etc/sudoers` };
     case 'sudo_terminal':
-      return { text: 'Exempt it from requiretty', script: `echo Defaults:${user} \\!requiretty >>/etc/sudoers` };
+      return { text: 'Exempt the user from requiretty', script: `echo Defaults:${user} \\!requiretty >>/etc/sudoers` };
   }
 }
 
@@ -138,7 +138,7 @@ function repairFinding(
       };
     case 'key_mode':
       return {
-        text: "Remove other users' write access to its authorized_keys",
+        text: "Remove other users' write access to authorized_keys",
         script: `chmod go-w ~${user} ~${user}/.ssh ~${user}/.ssh/authorized_keys`,
       };
     case 'allow_users':

@@ -1,12 +1,13 @@
 // Detects a file system that has stopped accepting writes. After I/O errors, /proc/mounts can still list it as `rw`.
 
 /**
- * Skips a path that is not mounted, or whose mount is read-only, which errors never cause. Setting the access time needs
- * no free space. ext4 notices an aborted journal during the first write, and refuses only the second.
+ * Skips a path that is not mounted, or whose mount is read-only, which errors never cause. Creates a file, because
+ * some kernels hide the failure of a smaller change. A full disk does not count, because a restart would not help.
  */
 const probeScript = String.raw`for p; do
   P=$(readlink -f "$p" || echo "$p") awk '{ gsub(/\\040/, " ", $5) } $5 == ENVIRON["P"] { o = $6 } END { exit o !~ /^rw/ }' /proc/self/mountinfo || continue
-  case $(LC_ALL=C touch -ca "$p" "$p" 2>&1) in *Read-only* | *'Input/output error'* | *'I/O error'*) printf 'paddock-unwritable %s\n' "$p" ;; esac
+  if f=$(LC_ALL=C mktemp "$p/.paddock-XXXXXX" 2>&1); then rm -f "$f"; continue; fi
+  case $f in *Read-only* | *'Input/output error'* | *'I/O error'*) printf 'paddock-unwritable %s\n' "$p" ;; esac
 done`;
 
 export function writeProbeCommand(paths: readonly string[]): readonly string[] {

@@ -1,4 +1,5 @@
 /** @module-tag root */
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -13,6 +14,14 @@ import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 30 * 60_000;
+
+const firewallPackages = /^(?:ufw|iptables|nftables|lib(?:nf|netfilter|jansson))/u;
+/** The packages' own scripts take minutes in an emulated guest. */
+const installFirewalls = `set -e
+tar -xf /tmp/firewalls.tar -C / --keep-directory-symlink --no-overwrite-dir
+for name in ip{,6}tables{,-restore}; do ln -s xtables-nft-multi /usr/sbin/$name; done
+cp /usr/share/ufw/ufw.conf /usr/share/ufw/iptables/*.rules /etc/ufw
+sed -i s/^IPV6=yes/IPV6=no/ /etc/default/ufw`;
 
 const hardening = `set -e
 touch /etc/cloud/cloud-init.disabled
@@ -67,10 +76,12 @@ withRealQemu(() => {
       const packages = downloadPackages(['nftables', 'ufw']);
       // Without a name server, its retries slow the guest down.
       await asRoot(lab, 'meta', 'systemctl mask --now systemd-timesyncd');
-      const missing = /^(?:ufw|iptables|nftables|lib(?:nf|netfilter|ip[46]tc|jansson))/u;
-      const files = readdirSync(packages).filter((name) => missing.test(name));
-      await lab.check(['cp', ...files.map((name) => join(packages, name)), 'meta:/tmp']);
-      await asRoot(lab, 'meta', 'DEBIAN_FRONTEND=noninteractive dpkg -i /tmp/*.deb');
+      const root = join(lab.folder, 'firewalls');
+      for (const name of readdirSync(packages).filter((each) => firewallPackages.test(each)))
+        execFileSync('dpkg-deb', ['-x', join(packages, name), root]);
+      execFileSync('tar', ['-cf', `${root}.tar`, '-C', root, '--exclude=doc', '--exclude=man', '.']);
+      await lab.check(['cp', `${root}.tar`, 'meta:/tmp']);
+      await asRoot(lab, 'meta', installFirewalls);
       await damage('hardening', hardening);
     }, timeoutMs);
     afterAll(() => lab.close());
