@@ -13,7 +13,7 @@ import { withRealQemu } from '../lab/with-real-qemu.ts';
 const manifest = (vars = '') => `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], ${vars} }
   hosts:
-    10.10.10.10: { nodename: box, vm_shares: [{ host: src, guest: /src, transport: 9p }] }
+    10.10.10.10: { nodename: box, vm_boot_timeout: 40m, vm_shares: [{ host: src, guest: /src, transport: 9p }] }
 `;
 
 const resolveShortName = 'getent ahostsv4 db || echo unknown';
