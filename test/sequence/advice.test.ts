@@ -121,3 +121,13 @@ test.each(firstRows(2, ['up', 'snapshot restore s1', 'resume', 'reload --shares'
     expect(world.host.vms.get(uuid).config.shares).toMatchObject([{ source: join(world.paths.project, 'shared') }]);
   },
 );
+
+test('a command for the new name of a node leads to the edit that keeps the node', async () => {
+  const world = new World(rig);
+  onTestFinished(() => world.remove());
+  const manifest = await createLab(world, 1);
+  manifest.nodes[0].nodename = 'app';
+  world.writeManifest(inventoryOf(manifest));
+  expect(await followAdvice({ world, pick: ([first]) => first, reasons }, 'recreate app')).toBe(false);
+  expect(world.log.at(-1)).toBe('paddock plan');
+});

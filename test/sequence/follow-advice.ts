@@ -48,7 +48,7 @@ export function followAdvice({ world, pick, reasons }: Pursuit, request: string)
     const { exit, stdout, stderr } = await world.run(['--json', ...line.split(' ')]);
     world.log.push(`paddock ${line}`, ...(stderr.match(/^(?:error|next| {2}or|then): .*/gmu) ?? []).map(indent));
     const result = JSON.parse(stdout);
-    if (exit === 0) return verbOf(line) === 'plan' ? followPlan(result, open) : true;
+    if (exit === 0) return verbOf(line) === 'plan' ? followPlan(line, result, open) : true;
     const { failures } = result;
     for (const { reason } of failures) reasons.add(reason);
     const symptom = `${verbOf(line)} fails with ${failures.map(({ reason }) => reason).join(', ')}`;
@@ -70,8 +70,14 @@ export function followAdvice({ world, pick, reasons }: Pursuit, request: string)
     return true;
   }
 
-  async function followPlan({ next, blocked }, open: readonly string[]): Promise<boolean> {
-    return (await reachAll(next.map(withoutProgram), open)) && !blocked.some(statesEdit);
+  async function followPlan(line: string, { next, blocked }, open: readonly string[]): Promise<boolean> {
+    if (!(await reachAll(next.map(withoutProgram), open)) || blocked.some(statesEdit)) return false;
+    if (blocked.length === 0) return true;
+    // A blocked plan may have left out commands.
+    if (next.length > 0) return reach(line, open);
+    const [way] = blocked.flatMap((each) => waysInMessage(each, line));
+    assert(way !== undefined, `dead end: plan is blocked by ${blocked.map(({ reason }) => reason).join(', ')}`);
+    return (await reachAll(way, open)) && reach(line, open);
   }
 
   return reach(request, []);
@@ -104,7 +110,7 @@ function waysInMessage(failure, line: string): string[][] {
 /** True if the advice is another form of the command, which therefore need not be repeated. */
 function replaces(advice: string, line: string, { reason }): boolean {
   if (reason === 'memory_not_savable' || /^(?:up|plan) --image/u.test(advice)) return true;
-  return verbOf(advice) === verbOf(line);
+  return line !== 'up' && verbOf(advice) === verbOf(line);
 }
 
 const statesEdit = ({ reason, message }) => manualEdits[reason]?.test(message) === true;

@@ -7,7 +7,7 @@ import type { Authorized, Grant } from './actions.ts';
 import { blockerFailures, isProtected } from './blockers.ts';
 import { changesFor, hasChange, networkKinds } from './changes.ts';
 import type { LabPlan, PlanAction, PlannedCommand, PlanNode } from './model.ts';
-import { driftFailure, explainRefusals } from './refusals.ts';
+import { driftFailure, explainRefusals, suggestPlanIfStuck } from './refusals.ts';
 
 interface AuthorizeRequest {
   readonly command: PlannedCommand;
@@ -92,7 +92,7 @@ export function authorize(request: AuthorizeRequest): Result<readonly Authorized
     ...(protectedNodes.length === 0 ? [] : [failure('node_protected', { nodes: protectedNodes, command })]),
     ...conflictFailures(nodes, plan),
   ];
-  if (failures.length > 0) return fail(...failures);
+  if (failures.length > 0) return fail(...suggestPlanIfStuck(failures));
   return ok(nodes.flatMap((node) => grantFor(node, restart) ?? []).map((grant) => grant as Authorized<Grant>));
 }
 

@@ -48,6 +48,18 @@ export function explainRefusals(refused: readonly PlanNode[], command: PlannedCo
   });
 }
 
+/** A refusal has no command if another node blocks it. Unless another failure says so, `plan` shows the conflict. */
+export function suggestPlanIfStuck(failures: readonly Failure[]): readonly Failure[] {
+  const advised: Failure[] = [];
+  for (const each of failures) {
+    const { reason } = each;
+    if (reason !== 'not_created' && reason !== 'reload_required' && reason !== 'recreate_required') return failures;
+    if (each.next.length > 0 || 'opening' in each) return failures;
+    advised.push({ ...each, next: [['plan']] });
+  }
+  return advised;
+}
+
 function reasonFor({ action, committed, desired, released }: PlanNode): RefusalReason {
   if (committed?.phase === 'destroying') return 'destruction_unfinished';
   return action === 'destroy' && desired !== null ? 'creation_unfinished' : reasonsByOutcome[released.outcome];
