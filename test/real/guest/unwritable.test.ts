@@ -16,18 +16,22 @@ withRealQemu(() => {
     onTestFinished(() => lab.close());
     const warnings = async (command) => (await lab.json(command)).nodes[0].warnings.join('\n');
     await lab.check('up');
-    await lab.guest('a', 'echo kept >/data/file; mount -o remount,ro /frozen; touch /file; sync -f /; sync');
+    await lab.guest('a', 'echo kept >/data/file; mount -o remount,ro /frozen; sync');
     await lab.check('status --check --exit-code');
 
     for (const [path, expected] of [
       ['/data', /^\/data cannot be written/u],
       ['/', /^\/, \/data cannot be written/u],
     ]) {
+      // The writer starts first, because a login needs the root disk.
+      const writer = `while mktemp -p ${path}; do sync -f ${path} || :; sleep 1; done; echo failed ${path}. >/dev/console`;
+      await lab.guest('a', `(${writer}) </dev/null >/dev/null 2>&1 &`);
       await lab.check(`fault disk a ${path} --errors`);
-      await lab.runGuest('a', `touch ${path}/file; sync -f ${path}`);
+      await expect.poll(() => lab.output('logs a'), { interval: 2000 }).toContain(`failed ${path}.`);
       await lab.check('fault heal');
       expect.soft(await warnings('up')).toMatch(expected);
       expect.soft(await warnings('status --check')).toMatch(expected);
+      expect((await lab.runGuest('a', `touch ${path}/new`)).exit).toBe(1);
     }
 
     await pasteNext(lab, (await lab.check('status --check --exit-code', { exit: 10 })).stdout);
