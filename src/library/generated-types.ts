@@ -352,6 +352,7 @@ export type ReasonCode =
   | 'host_link_unsupported'
   | 'host_not_address'
   | 'host_range'
+  | 'host_user_unknown'
   | 'hosts_block_damaged'
   | 'human_monitor_missing'
   | 'identity_mismatch'
