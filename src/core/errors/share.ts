@@ -91,11 +91,27 @@ export const shareTexts = {
     message: (f) => `virtiofsd did not exit for these sockets: ${f.sockets.join(', ')}`,
     explanation: 'A virtiofsd process did not exit. The error lists its socket.',
   }),
-  share_source: defineError<{ node: NodeName; source: string; problem: string }>({
+  /** `memory` is the saved memory that needs the directory at this path. */
+  share_source: defineError<{
+    node: NodeName;
+    source: string;
+    problem: string;
+    memory?: 'suspended' | { snapshot: string };
+  }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with reload --shares`,
+      f.memory === undefined
+        ? `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with reload --shares`
+        : `node ${f.node}: share ${f.source} ${f.problem}. To keep the saved memory, put the directory back at that path and retry. Otherwise boot from the disks`,
+    next: ({ node, memory }) => {
+      if (memory === undefined) return [];
+      if (memory !== 'suspended') return [['snapshot', 'restore', memory.snapshot, '--disk-only']];
+      return [
+        ['stop', '--force', node],
+        ['reload', '--shares', node],
+      ];
+    },
     explanation: 'The host directory of a share is missing or unusable. Restore it before starting the node.',
     details: [
       'The host directory must exist and have no symbolic link in its path. A missing directory stops only the nodes that share it.',

@@ -119,13 +119,15 @@ export const savedVmTexts = {
       'suspend checks all nodes before it suspends any.',
     ],
   }),
-  /** With `lacksShare`, a plain start would fail on the same directory. */
-  saved_memory_unusable: defineError<{ node: string; problem: string; lacksShare?: true }>({
+  saved_memory_unusable: defineError<{ node: string; problem: string }>({
     class: 'integrity',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: its saved memory cannot be used: ${f.problem}. To discard the memory and boot from the disks, run stop --force and then ${f.lacksShare ? 'reload --shares' : 'start'}`,
-    next: (f) => [['stop', '--force', f.node], f.lacksShare ? ['reload', '--shares', f.node] : ['start', f.node]],
+      `node ${f.node}: its saved memory cannot be used: ${f.problem}. To discard the memory and boot from the disks, run stop --force and then start`,
+    next: (f) => [
+      ['stop', '--force', f.node],
+      ['start', f.node],
+    ],
     explanation:
       'The saved memory is incomplete, a disk or a shared directory has changed, or this QEMU cannot load it. Use the QEMU and accelerator that saved it, or discard the memory and boot from the disks.',
     details: [

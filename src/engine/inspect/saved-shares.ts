@@ -3,7 +3,7 @@
 // are unmounted for the save, so the memory has nothing of them.
 import type { Miss } from '../../core/copy/templates.ts';
 import { describeFailures } from '../../core/errors/catalog.ts';
-import { failure, type Failure } from '../../core/errors/result.ts';
+import type { Failure } from '../../core/errors/result.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
@@ -165,16 +165,13 @@ export async function findShareLoadProblem(
 }
 
 /**
- * Saved memory pins the paths of its shares, so `reload --shares` cannot replace a missing directory. Restates that
- * failure for the memory of a suspended node, or of `snapshot`.
+ * Saved memory pins the paths of its shares, so `reload --shares` cannot replace a missing directory. Gives that
+ * failure the advice for the memory of a suspended node, or of `snapshot`.
  */
 export function asMemoryFailure(cause: Failure, snapshot?: string): Failure {
-  if (cause.reason !== 'share_source') return cause;
-  const { node } = cause;
-  const problem = `the shared directory ${cause.source} ${cause.problem}`;
-  if (snapshot !== undefined) return failure('snapshot_memory_unusable', { node, snapshot, problem });
-  const remedy = 'To keep the memory, put the directory back at that path and retry';
-  return failure('saved_memory_unusable', { node, problem: `${problem}. ${remedy}`, lacksShare: true });
+  return cause.reason === 'share_source'
+    ? { ...cause, memory: snapshot === undefined ? 'suspended' : { snapshot } }
+    : cause;
 }
 
 /** True if the servers that a start would launch can save and load their state. */
