@@ -96,17 +96,16 @@ export const shareTexts = {
     node: NodeName;
     source: string;
     problem: string;
-    memory?: 'suspended' | { snapshot: string };
+    memory?: 'suspended' | 'snapshot';
   }>({
     class: 'resource',
     left: 'known',
     message: (f) =>
       f.memory === undefined
         ? `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with reload --shares`
-        : `node ${f.node}: share ${f.source} ${f.problem}. To keep the saved memory, put the directory back at that path and retry. Otherwise boot from the disks`,
+        : `node ${f.node}: share ${f.source} ${f.problem}. To keep the saved memory, put the directory back at that path and retry. Otherwise ${f.memory === 'snapshot' ? 'add --disk-only to ' : ''}boot from the disks`,
     next: ({ node, memory }) => {
-      if (memory === undefined) return [];
-      if (memory !== 'suspended') return [['snapshot', 'restore', memory.snapshot, '--disk-only']];
+      if (memory !== 'suspended') return [];
       return [
         ['stop', '--force', node],
         ['reload', '--shares', node],

@@ -166,12 +166,10 @@ export async function findShareLoadProblem(
 
 /**
  * Saved memory pins the paths of its shares, so `reload --shares` cannot replace a missing directory. Gives that
- * failure the advice for the memory of a suspended node, or of `snapshot`.
+ * failure the advice for the memory of a suspended node, or of a snapshot.
  */
-export function asMemoryFailure(cause: Failure, snapshot?: string): Failure {
-  return cause.reason === 'share_source'
-    ? { ...cause, memory: snapshot === undefined ? 'suspended' : { snapshot } }
-    : cause;
+export function asMemoryFailure(cause: Failure, memory: 'suspended' | 'snapshot'): Failure {
+  return cause.reason === 'share_source' ? { ...cause, memory } : cause;
 }
 
 /** True if the servers that a start would launch can save and load their state. */

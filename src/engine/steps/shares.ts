@@ -130,7 +130,7 @@ async function requireSameSource(
   const current = await identifyShareSource(context.ports, context.name, share);
   const { phase, suspended } = getNodeRecord(context);
   if (!current.ok && phase === 'committed' && suspended !== undefined)
-    return fail(...current.failures.map((each) => asMemoryFailure(each)));
+    return fail(...current.failures.map((each) => asMemoryFailure(each, 'suspended')));
   if (!current.ok || expected === undefined || current.value === expected) return current;
   const problem = 'was replaced by another directory after it was checked';
   return fail(failure('share_source', { node: context.name, source: share.host, problem }));

@@ -157,7 +157,7 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
   if (host.ok) return ok({ grants, starting, vms: evidence.value, ...host.value });
   const failures = host.failures.map((each) => {
     const grant = grants.find(({ saved }) => 'node' in each && saved.name === each.node && saved.memory !== null);
-    return grant === undefined ? each : asMemoryFailure(each, grant.snapshot);
+    return grant === undefined ? each : asMemoryFailure(each, 'snapshot');
   });
   return fail(...failures);
 }
