@@ -17,8 +17,9 @@ find_lockout() {
   echo examined
 }
 
+# OpenSSH 10.4 prints its keywords in mixed case.
 print_server_settings() {
-  sshd -T -C "user=$1,host=$HOST_ADDRESS,addr=$HOST_ADDRESS"
+  sshd -T -C "user=$1,host=$HOST_ADDRESS,addr=$HOST_ADDRESS" | awk '{ $1 = tolower($1); print }'
 }
 
 # Fails if the key is missing.

@@ -43,6 +43,7 @@ test.each([
 test.each([
   ['OTHER', '', ['missing_key']],
   ['KEY', 'allowusers deploy', ['allow_users sshd']],
+  ['KEY', 'AllowUsers deploy', ['allow_users sshd']],
   ['KEY', 'allowusers deploy\nallowusers d*@10.0.2.*\nallowgroups staff', []],
   ['KEY', 'allowgroups admins', ['allow_groups sshd staff']],
 ])('the refused key %s with the settings %j has the findings %j', (key, settings, expected) => {
