@@ -94,6 +94,7 @@ function standInHypervisor(real, host, self) {
     setBackingFile: needsImageLock('setBackingFile'),
     revertDisks: needsImageLock('revertDisks'),
     growDisk: (permit, disk) => real.growDisk(permit, { ...disk, target: offline(disk.target) }),
+    deleteSnapshot: (permit, disk) => real.deleteSnapshot(permit, { ...disk, target: offline(disk.target) }),
     deleteSavedVm: (permit, target, files) => real.deleteSavedVm(permit, offline(target), files),
     async launch(_permit, config) {
       const { uuid, cpus, memoryBytes, awaitsMemory } = config;

@@ -1,19 +1,18 @@
 /** @module-tag root */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
 import { startServer } from '../lab/company-network.ts';
 import { debianSkipReason } from '../lab/debian-image.ts';
 import { withOutsideResolver } from '../lab/outside.ts';
-import { expectRootShell } from '../lab/root-shell.ts';
 import { openStockLab } from '../lab/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = (vars = '') => `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], ${vars} }
   hosts:
-    10.10.10.10: { nodename: box, vm_boot_timeout: 40m, vm_shares: [{ host: src, guest: /src, transport: 9p }] }
+    10.10.10.10: { nodename: box, vm_boot_timeout: 40m }
 `;
 
 const resolveShortName = 'getent ahostsv4 db || echo unknown';
@@ -26,10 +25,9 @@ ${reloadNetwork}`;
 
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('a Debian guest', { timeout: 60 * 60_000 }, () => {
-    test("uses the host's search list, and its busy share names the units", async () => {
+    test("uses the host's search list, and the printed repair ends a lock-out by AllowUsers", async () => {
       const lab = await openStockLab({ manifest: manifest() });
       onTestFinished(() => lab.close());
-      mkdirSync(join(lab.folder, 'src'));
       const server = await startServer(lab, join(import.meta.dirname, '../lab/name-server.program.ts'), ['127.0.0.1']);
       onTestFinished(() => void server.stop());
       const box = (script) => lab.guest('box', script, rootShell);
@@ -47,9 +45,11 @@ withRealQemu(() => {
       await lab.check('up');
       expect.soft(await box(`resolvectl dns; ${resolveShortName}`)).toMatch(/10\.0\.2\.2[^]*192\.0\.2\.7/u);
 
-      await box('for unit in one two; do systemd-run -u $unit -p Type=exec -p WorkingDirectory=/src sleep 900; done');
-      expect.soft((await lab.runJson('suspend')).json.message).toMatch(/(?=.*one\.service).*two\.service/u);
-      await expectRootShell(lab, 'box');
+      await box('echo AllowUsers other >/etc/ssh/sshd_config.d/50-test.conf; systemctl reload ssh; sleep 5');
+      const { nodes } = await lab.json('status --check --exit-code', { exit: 10 });
+      const [, script] = /^paddock console --root box --run '(.*)'$/u.exec(nodes[0].warningDetails[0].next[0]);
+      await lab.check(['console', '--root', 'box', '--run', script]);
+      await lab.check('status --check --exit-code');
     });
   });
 });

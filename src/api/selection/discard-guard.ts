@@ -58,7 +58,8 @@ export async function findForeignCaller(
     return fail(failure('usage_error', { problem: 'the working directory no longer exists; select a lab with --lab' }));
   if (ownership.kind !== 'foreign') return ok(null);
   const { directory } = ownership;
-  const separateLab = separateLabCommand(ownership, unusedLabName(directory, labs.value));
+  const server = selected.remote && ownership.manifest !== null ? ['--remote', selected.remote.server] : [];
+  const separateLab = [...separateLabCommand(ownership, unusedLabName(directory, labs.value)), ...server];
   return ok({
     refusal: failure('lab_of_other_project', { name, owner: project, directory, isOwnerGone, separateLab }),
     ownerDirectory: currentDirectory(directories, owner),

@@ -135,7 +135,7 @@ export const unprotectCommand: Command = {
     if (disk !== null)
       return success({
         json: result.value,
-        text: `disk ${disk} is ${unprotected.length === 0 ? 'not' : 'no longer'} persistent`,
+        text: `disk ${disk} is ${unprotected.length === 0 ? 'not' : 'no longer'} persistent in the lab's state. If the manifest has persistent: true for it, that setting still applies`,
       });
     const text = unprotected.length === 0 ? 'no selected node is protected' : `unprotected ${unprotected.join(', ')}`;
     return success({ json: result.value, text });

@@ -118,7 +118,7 @@ export const engineTexts = {
   retained_incompatible: defineError<RetainedIncompatibleFields>({
     class: 'conflict',
     message: (f, run) =>
-      `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${persistenceAdvice(f, run)}${deletionAdvice(f)}`,
+      `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${persistenceAdvice(f, run)}${deletionAdvice(f, run)}`,
     explanation:
       'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
     details: [
@@ -128,8 +128,8 @@ export const engineTexts = {
   }),
   kept_disk_lost: defineError<KeptDiskLostFields>({
     class: 'integrity',
-    message: (f) =>
-      `node ${f.node}: the retained disk for ${f.path} is unusable: ${f.file} ${fileProblems[f.problem]}. Restore the complete file to keep its data. ${deletionAdvice(f)}; the next up then creates an empty disk`,
+    message: (f, run) =>
+      `node ${f.node}: the retained disk for ${f.path} is unusable: ${f.file} ${fileProblems[f.problem]}. Restore the complete file to keep its data. ${deletionAdvice(f, run)}; the next up then creates an empty disk`,
     next: (f) => {
       // `disk delete` would select a newer, intact disk first.
       if (f.deletable !== 'now') return [['disk', 'list']];
@@ -228,12 +228,15 @@ function persistenceAdvice(f: RetainedIncompatibleFields, run: CommandFormatter)
   return `To keep its data but end its persistence, ${first}run ${run(['unprotect', f.node, '--disk', f.path])}. `;
 }
 
-function deletionAdvice({ node, path, deletable }: RetainedIncompatibleFields | KeptDiskLostFields): string {
-  const command = `run disk delete ${node} ${path}`;
+function deletionAdvice(
+  { node, path, deletable }: RetainedIncompatibleFields | KeptDiskLostFields,
+  run: CommandFormatter,
+): string {
+  const command = `run ${run(['disk', 'delete', node, path])}`;
   const steps = {
     now: command,
     after_later_ones: `delete the disks retained after it, then ${command}`,
-    after_its_node: `run recreate --delete-persistent ${node}, which erases all disks of the node. To keep its other persistent disks, destroy the node, then ${command}`,
+    after_its_node: `run ${run(['recreate', '--delete-persistent', node])}, which erases all disks of the node. To keep its other persistent disks, destroy the node, then ${command}`,
   };
   return `To discard the disk, ${steps[deletable]}`;
 }

@@ -233,7 +233,7 @@ function describeAction(action: 'resize' | 'reload' | 'recreate', nodes: readonl
   if (action === 'reload') return `${reload}, which restarts the VM and ${disks}`;
   const blocked = nodes.filter(({ isBlocked }) => isBlocked).map(({ name }) => name);
   const advice = blocked.length === 0 ? shrinkAdvice(nodes) + rawDiskAdvice(nodes) : describeBlockedRecreate(blocked);
-  return `a recreate, which erases the root disk and non-persistent data disks${advice}`;
+  return `a recreate, which erases the root disk and non-persistent data disks${advice}${persistenceAdvice(nodes)}`;
 }
 
 function describeBlockedRecreate(blockedNodes: readonly string[]): string {
@@ -257,6 +257,13 @@ function unprotectAdvice({ command }: NodeProtectedFields): string {
 function rawDiskAdvice(nodes: readonly RefusalCause[]): string {
   if (!nodes.some((node) => hasChange(node, 'raw_disk_moved'))) return '';
   return '. A reload cannot change the device name of a raw disk. To keep the data, leave each remaining raw disk at its position among the raw disks';
+}
+
+function persistenceAdvice(nodes: readonly RefusalCause[]): string {
+  const isDropped = nodes.some((node) =>
+    changesFor(node, 'recreate').some(({ path }) => path.endsWith('].persistent')),
+  );
+  return isDropped ? '. unprotect --disk removes persistence without a recreate' : '';
 }
 
 /** A smaller disk size is usually a mistake, so show the settings that keep the disk. */

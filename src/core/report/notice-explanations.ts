@@ -10,7 +10,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
   duplicate_key: 'A key is repeated, and the last value wins. Remove one of the two.',
   image_override_dropped:
-    'recreate does not repeat the --image or PADDOCK_IMAGE that a node was created with. Repeat it, or the node gets the image of the manifest.',
+    'A recreate does not repeat the --image or PADDOCK_IMAGE that a node was created with. Repeat it, or the node gets the image of the manifest.',
   image_override_unused:
     'PADDOCK_IMAGE and --image replace only the default image, which no node uses. Move vm_image from the hosts or groups to all.vars.',
   foreign_host:

@@ -57,7 +57,8 @@ async function checkNode(
   let guest = await probeGuest(ports, record, query);
   const lockout = await findLockout(ports, record, query.signal);
   if (lockout !== null) return withLockout(node, guest, lockout);
-  if (guest.timedOut === true && node.observed === 'running' && node.faults === undefined) {
+  // A slow SSH server also resets connections, while it reloads.
+  if (!guest.answers && node.observed === 'running' && node.faults === undefined) {
     const patienceMs = Math.max(minPatienceMs, (record.bootTimeoutSeconds ?? 0) * 1000 * patienceFraction);
     ports.events.emit({ kind: 'waiting', node: node.name, what: 'ssh in the guest', timeoutMs: patienceMs });
     guest = await probeGuest(ports, record, { ...query, patienceMs });

@@ -20,7 +20,10 @@ test("a copy of a project runs only the original's steps in a remote lab", async
   const cwd = join(hosts.homes.client, 'copy');
   hosts.write(join(cwd, 'paddock.yml'), manifest('copy'));
   for (const line of ['up --yes', 'fault disk meta / --errors'])
-    expect(await json(line, { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+    expect(await json(line, { cwd, exit: 4 })).toMatchObject({
+      reason: 'lab_of_other_project',
+      next: [expect.stringContaining('--remote inner')],
+    });
   hosts.write(join(cwd, 'paddock.yml'), manifest('original'));
   await check('provision', { cwd });
   expect((await check('exec meta cat db')).stdout).toBe('original\noriginal\n');

@@ -72,7 +72,7 @@ describe('a retained disk that does not match the manifest', () => {
         /^node-1 \(vm_disks\[\/data\]\.(size|fs)\): the change needs a recreate, which erases the root disk and non-persistent data disks\. Recreate is blocked for node-1$/u,
       );
       expect(planned.blocked[1]?.message).toContain(
-        `${keeps}, or use another path to create a separate disk. To discard the disk, run recreate --delete-persistent node-1, which erases all disks of the node. To keep its other persistent disks, destroy the node, then run disk delete node-1 /data`,
+        `${keeps}, or use another path to create a separate disk. To discard the disk, run paddock recreate --delete-persistent node-1, which erases all disks of the node. To keep its other persistent disks, destroy the node, then run paddock disk delete node-1 /data`,
       );
       const before = effects(cli);
       for (const [line, expected] of [
@@ -114,7 +114,7 @@ describe('a retained disk that does not match the manifest', () => {
       const refused = await cli.run('recreate node-1 --yes');
       expect(refused.answer).toMatchObject({ next: [] });
       expect(refused.answer.failures?.map(({ message }) => message).join()).toMatch(
-        /set size: \S+ to keep it, .*\. To discard the disk, run recreate --delete-persistent node-1, .* destroy the node, then run disk delete node-1 \/data$/u,
+        /set size: \S+ to keep it, .*\. To discard the disk, run paddock recreate --delete-persistent node-1, .* destroy the node, then run paddock disk delete node-1 \/data$/u,
       );
       expect((await cli.run('up')).answer.next).toEqual(refused.answer.next);
       const peer = cli.state()?.nodes['node-2']?.uuid;
@@ -145,7 +145,7 @@ describe('a retained disk that does not match the manifest', () => {
     const refused = await cli.run('up');
     expect(refused.answer).toMatchObject({
       reason: 'retained_incompatible',
-      message: expect.stringMatching(/\. To discard the disk, run disk delete node-1 \/data$/u) as string,
+      message: expect.stringMatching(/\. To discard the disk, run paddock disk delete node-1 \/data$/u) as string,
       next: [],
     });
     await works(cli, 'disk delete node-1 /data --yes');

@@ -61,7 +61,9 @@ export async function unprotectDisk(
   if (!found.ok) return found;
   if (found.value === null) return ok({ unprotected: [] });
   const { node, diskUuid } = found.value;
-  const lines = [`disk ${path} of ${node} keeps its data now, but the next recreate or destroy will delete it`];
+  const lines = [
+    `disk ${path} of ${node} keeps its data now, but the next recreate or destroy will delete it, unless the manifest has persistent: true`,
+  ];
   const question = { command, lines, expected: node, nonInteractiveCommand: [command, '--yes', node, '--disk', path] };
   const confirmed = yes ? ok(undefined) : await requireConfirmation(ports, question);
   if (!confirmed.ok) return confirmed;

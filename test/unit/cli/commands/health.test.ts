@@ -63,6 +63,13 @@ test('a slow guest gets more time', async () => {
   expect(await check(cli)).toMatchObject({ exit: 10, guest: { timedOut: true } });
 });
 
+test('an SSH server that is reloading gets more time', async () => {
+  const cli = await runningLab();
+  const reset = failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'Connection reset by peer' });
+  vi.spyOn(cli.ports.guest, 'check').mockResolvedValue(fail(reset));
+  expect(await check(cli)).toMatchObject({ exit: 0, guest: { answers: true } });
+});
+
 test('a refusal by sudo is the only warning', async () => {
   const cli = await runningLab();
   vi.spyOn(cli.ports.guest, 'tryNewLogin').mockResolvedValue(sudoRefusal);

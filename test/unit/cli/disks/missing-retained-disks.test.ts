@@ -47,7 +47,7 @@ test('explains that newer retained disks must be deleted before an older lost di
   cli.manifests.set('paddock.yml', twoNodes.replace('size: 1GiB', 'size: 1GiB, fs: ext4'));
   expect(await cli.run('up meta')).toMatchObject({
     answer: {
-      message: expect.stringContaining('delete the disks retained after it, then run disk delete') as string,
+      message: expect.stringContaining('delete the disks retained after it, then run paddock disk delete') as string,
       next: ['paddock disk list'],
     },
   });
