@@ -108,17 +108,16 @@ grow_partition() {
 
 # while_writable DEVICE MOUNT COMMAND...: a read-only file system cannot grow. It is read-only again afterwards, even if
 # the session ends. A file system that the kernel has made read-only after errors keeps the flag `rw`, and is left alone.
-while_writable() (
-  local device="$1" mount_point="$2" flags
+while_writable() {
+  local device="$1" mount_point="$2" flags status=0
   shift 2
   flags=$(awk -v number="$(cat "/sys/class/block/$device/dev")" '$3 == number { print $6; exit }' /proc/self/mountinfo)
-  case $flags, in ro,*) ;; *) "$@"; exit ;; esac
+  case $flags, in ro,*) ;; *) "$@"; return ;; esac
   trap '' HUP PIPE TERM
-  run_grow_tool mount -o "remount,rw${flags#ro}" "/dev/$device" "$mount_point" || exit 1
-  "$@"
-  set -- $?
-  run_grow_tool mount -o "remount,$flags" "/dev/$device" "$mount_point" && exit "$1"
-)
+  run_grow_tool mount -o "remount,rw${flags#ro}" "/dev/$device" "$mount_point" || return 1
+  "$@" || status=1
+  run_grow_tool mount -o "remount,$flags" "/dev/$device" "$mount_point" && return "$status"
+}
 
 grow_filesystem() {
   local device="$1" type="$2" mount_point="$3" failure

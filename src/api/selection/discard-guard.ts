@@ -5,7 +5,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { Directories, LabRegistry } from '../../ports/labs.ts';
 import type { StateStore } from '../../ports/state.ts';
 import type { LabLocation } from '../environment.ts';
-import { separateLabCommand, unusedLabName } from './lab-name.ts';
+import { onSameServer, separateLabCommand, unusedLabName } from './lab-name.ts';
 import { currentDirectory, decideOwnership, isInPlace, readHistory } from './ownership.ts';
 
 export interface GuardPorts {
@@ -58,8 +58,7 @@ export async function findForeignCaller(
     return fail(failure('usage_error', { problem: 'the working directory no longer exists; select a lab with --lab' }));
   if (ownership.kind !== 'foreign') return ok(null);
   const { directory } = ownership;
-  const server = selected.remote && ownership.manifest !== null ? ['--remote', selected.remote.server] : [];
-  const separateLab = [...separateLabCommand(ownership, unusedLabName(directory, labs.value)), ...server];
+  const separateLab = onSameServer(separateLabCommand(ownership, unusedLabName(directory, labs.value)), selected);
   return ok({
     refusal: failure('lab_of_other_project', { name, owner: project, directory, isOwnerGone, separateLab }),
     ownerDirectory: currentDirectory(directories, owner),

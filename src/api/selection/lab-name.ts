@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { basename, join } from 'node:path';
 import type { NextCommand } from '../../core/errors/classes.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
+import type { SelectedLab } from '../environment.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
 
 export function unusedLabName(directory: string, labs: readonly Pick<RegisteredLab, 'name'>[]): string {
@@ -34,4 +35,9 @@ export function separateLabCommand(
   const convertFrom = conversionSourceIn(directory);
   const source = convertFrom === undefined ? [] : ['--from', join(directory, convertFrom)];
   return ['init', ...source, '-f', join(directory, 'paddock.yml'), '--lab', name];
+}
+
+/** The separate lab for a copy of a remote project belongs on the same server. */
+export function onSameServer(command: NextCommand, { remote }: Pick<SelectedLab, 'remote'>): NextCommand {
+  return remote === undefined ? command : [...command, '--remote', remote.server];
 }

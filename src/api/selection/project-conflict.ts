@@ -4,7 +4,7 @@ import type { NextCommand } from '../../core/errors/classes.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { askUser, directories, labRegistry } from '../compose.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
-import { separateLabCommand, unusedLabName } from './lab-name.ts';
+import { onSameServer, separateLabCommand, unusedLabName } from './lab-name.ts';
 import { type Caller, isInPlace } from './ownership.ts';
 import { isInDirectory, labOfProject, type LabQuery, ownershipOf, readLabs } from './select-lab.ts';
 
@@ -46,7 +46,8 @@ export async function findProjectConflict(
   const labs = read.ok ? read.value : [];
   const suggestedName = unusedLabName(manifest === null ? directory : directories.realPath(dirname(manifest)), labs);
   const findsManifest = query.file !== null || (await isDefaultManifest(ownership.manifest, query));
-  const separateLab = findsManifest ? ['up', '--lab', suggestedName] : separateLabCommand(ownership, suggestedName);
+  const command = findsManifest ? ['up', '--lab', suggestedName] : separateLabCommand(ownership, suggestedName);
+  const separateLab = onSameServer(command, lab);
   const conflict = { name, owner: project, directory, isForeign: kind === 'foreign', suggestedName, separateLab };
   const isRenamed = isOwnerGone && identity !== null && directories.renamedAtMs(project, identity) !== null;
   if (!isOwnerGone || isRenamed || ownership.manifest === null) return conflict;
