@@ -135,7 +135,7 @@ interface Running {
 /** The context in which an operation runs on the model. */
 export function contextOf(world: World) {
   const files = manifestsIn(world.manifests);
-  const ports = { ...world.ports, manifests: files, logs: null, console: null } as unknown as LabPorts;
+  const ports = { ...world.ports, manifests: files, console: null } as unknown as LabPorts;
   const { identifiers, layout, store, processes, hypervisor } = ports;
   const inspection = () => Promise.resolve(ports);
   const cachedAccelerator = () => hypervisor.cachedAccelerator('amd64');
