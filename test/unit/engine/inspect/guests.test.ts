@@ -54,7 +54,7 @@ test('the original offset is reported if the guest clock cannot be set', async (
 
 test('an unreachable guest is reported with a reason, and a stopped guest is skipped', async () => {
   const late = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'connection refused' }));
-  const { guests, fixture } = await ask(0, { check: () => Promise.resolve(late) });
+  const { guests, fixture } = await ask(0, { check: async () => late, awaitReady: async () => late });
   expect(guests[0]).toMatchObject({ answers: false, problem: expect.stringContaining('connection refused') as string });
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
   const report = valueOf(await status(fixture.ports, { scope: null, check: { signal } }));
