@@ -1,5 +1,5 @@
 // The types and helpers for defining a CLI command.
-import { type OperationContext } from '../api/context.ts';
+import type { OperationContext } from '../api/context.ts';
 import type { Environment } from '../api/environment.ts';
 import { suggestedManifest } from '../api/operations.ts';
 import { fail, type Failed, failure } from '../core/errors/result.ts';
@@ -110,4 +110,9 @@ export async function runCommand(command: Command, invocation: Invocation): Prom
 
 export function suggestionContext(invocation: Invocation): SuggestionContext {
   return { commandOptions: invocation.commandOptions, findManifest: () => suggestedManifest(invocation) };
+}
+
+/** True if the user can see a prompt and answer it. */
+export function hasTerminal({ global, environment: { streams } }: Invocation): boolean {
+  return global.format === 'text' && streams.stdin.isTTY === true && streams.stderr.isTTY === true;
 }

@@ -36,10 +36,6 @@ export function internetOption(invocation: Pick<Invocation, 'options'>): Result<
   return values.size === 1 ? ok(whole) : usageError(`--internet ${String(whole)} cannot be combined with other values`);
 }
 
-export function canAsk({ global, environment: { streams } }: Invocation): boolean {
-  return global.format === 'text' && streams.stdin.isTTY === true && streams.stderr.isTTY === true;
-}
-
 export async function offerList({ environment }: Invocation, list: readonly string[]): Promise<Result<boolean>> {
   const question = `With full internet access, ${risk}.\n  vm_internet: [${list.join(', ')}]\nLimit the nodes to these download hosts?`;
   const answer = await askUser(environment, question);

@@ -9,8 +9,8 @@ import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
-import { type Invocation, usageError } from './command.ts';
-import { canAsk, internetOption, offerList, openLabWarning } from './init-internet.ts';
+import { hasTerminal, type Invocation, usageError } from './command.ts';
+import { internetOption, offerList, openLabWarning } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
@@ -26,7 +26,8 @@ export async function manifestOfInventory(
     convert({ ...typed, options: { ...typed.options, internet: [value] } }, paths);
   const plain = await convert(typed, paths);
   if (!plain.ok || plain.value.internet !== null || !plain.value.isOpen) return plain;
-  if (plain.value.text === null || !canAsk(typed)) return ok({ ...plain.value, warnings: [openLabWarning(typed)] });
+  if (plain.value.text === null || !hasTerminal(typed))
+    return ok({ ...plain.value, warnings: [openLabWarning(typed)] });
   const listed = await convertWith(packagesEntry);
   if (!listed.ok) return listed;
   const accepted = await offerList(typed, [listed.value.internet].flat().map(String));

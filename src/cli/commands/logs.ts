@@ -22,7 +22,7 @@ interface LogRequest {
 
 export const logsCommand: Command = {
   name: 'logs',
-  summary: 'Show the console log, QEMU log, step output or lab events',
+  summary: 'Show the console, QEMU, step, network or event log',
   details:
     'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, network for the destinations that vm_internet refused, and events for the changes to the lab.',
   arguments: [

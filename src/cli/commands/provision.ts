@@ -5,7 +5,14 @@ import { ok } from '../../core/errors/result.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { provisionText } from '../../ui/status.ts';
-import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import {
+  type Command,
+  type CommandResult,
+  hasTerminal,
+  type Invocation,
+  suggestionContext,
+  usageError,
+} from '../command.ts';
 import {
   fileOption,
   flag,
@@ -74,12 +81,6 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   };
   const applied = await operations.provision(request, invocation);
   return applied.ok ? changeOutcome('provision', request, applied.value, suggestionContext(invocation)) : applied;
-}
-
-function hasTerminal({ global, environment }: Invocation): boolean {
-  return (
-    global.format === 'text' && environment.streams.stdin.isTTY === true && environment.streams.stderr.isTTY === true
-  );
 }
 
 async function runScript(invocation: Invocation, file: string, parallel: number | undefined): Promise<CommandResult> {

@@ -23,10 +23,10 @@ import type { GuestInfo, HostKeyEntry, ScriptRequest, ScriptResult } from '../..
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { awaitLogin, type BootPorts } from './boot.ts';
+import { maxParallelLogins } from './lockout.ts';
 import { findUnwritableAfterErrors } from './unwritable.ts';
 import { wakeShares } from './wake-shares.ts';
 
-const maxParallelLogins = 4;
 const correctionTimeoutMs = 30_000;
 const minuteMs = 60_000;
 /** A file system check may take 45 s, and the mount follows it. */

@@ -7,10 +7,9 @@ import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning, type WarningReason } from '../../core/warnings/catalog.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { probeGuest } from './guests.ts';
-import { findLockout } from './lockout.ts';
+import { findLockout, maxParallelLogins } from './lockout.ts';
 import { findUnwritable } from './unwritable.ts';
 
-const maxParallelChecks = 4;
 const minPatienceMs = 60_000;
 /** A long `vm_boot_timeout` extends the wait for a slow guest to this fraction of it. */
 const patienceFraction = 1 / 10;
@@ -37,7 +36,7 @@ export function checkHealth(
   nodes: readonly NodeStatus[],
   query: HealthQuery & { readonly running: readonly NodeRecord[] },
 ): Promise<readonly NodeStatus[]> {
-  const limit = pLimit(maxParallelChecks);
+  const limit = pLimit(maxParallelLogins);
   return Promise.all(
     nodes.map(async (node) => {
       const record = query.running.find(({ name }) => name === node.name);

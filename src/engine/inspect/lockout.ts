@@ -14,7 +14,7 @@ import { readConsole } from './unwritable.ts';
 
 export type LockoutPorts = Pick<EnginePorts, 'clock' | 'events' | 'guest' | 'hypervisor' | 'layout' | 'rootShell'>;
 
-const maxParallelLogins = 4;
+export const maxParallelLogins = 4;
 /** A port is also closed while its server restarts. */
 const closedPortRetryDelaysMs = [1000, 2000, 4000];
 

@@ -48,10 +48,10 @@ export async function withRefusals(
 ): Promise<StepRunResult> {
   const refused = refusedSince(await readRefusals(ports, nodesWithList(result.state)), startedAt);
   if (refused.length === 0) return result;
-  const failures = result.failures.map((each): Failure => {
-    const recent = refusedSince(refused, result.lastRoundAt ?? startedAt);
-    return each.reason === 'step_failed' && recent.length > 0 ? { ...each, refused: recent } : each;
-  });
+  const recent = refusedSince(refused, result.lastRoundAt ?? startedAt);
+  const failures = result.failures.map(
+    (each): Failure => (each.reason === 'step_failed' && recent.length > 0 ? { ...each, refused: recent } : each),
+  );
   if (!failures.some((each) => 'refused' in each)) {
     const hasFailed = failures.length > 0;
     ports.events.emit({
