@@ -2,8 +2,9 @@
 # shellcheck shell=dash
 # Usage: run-step.sh start|follow|cancel ID [AFTER]
 # Runs or follows one attempt of a provisioning step. The host passes this file to `sh -c` without its comments.
-# For `start`, stdin is the line `SECONDS BYTES KEY first|again public|secret`, one line of shell text that launches
-# the step, and BYTES bytes that the launch text finds in the file $1. $2 is a newline.
+# For `start`, stdin is the line `SECONDS BYTES BLOCKS REST KEY first|again public|secret`, one line of shell text that
+# launches the step, and BYTES bytes that the launch text finds in the file $1. $2 is a newline. BLOCKS and REST give the
+# same size in blocks of 64 KiB and remaining bytes.
 # The step's output goes to stdout. A line of stderr is `paddock-step: OUTCOME`:
 #   exit STATUS, late, cancelled   the step ended
 #   absent                         the attempt never started, and now never will
@@ -37,8 +38,9 @@ main() {
 }
 
 start() {
-  local id="$1" record="$STEPS_DIR/$1" output="$STEPS_DIR/$1.out" limit bytes key order privacy launch earlier
-  if ! read -r limit bytes key order privacy || ! IFS= read -r launch; then exit 1; fi
+  local id="$1" record="$STEPS_DIR/$1" output="$STEPS_DIR/$1.out"
+  local limit bytes blocks rest key order privacy launch earlier
+  if ! read -r limit bytes blocks rest key order privacy || ! IFS= read -r launch; then exit 1; fi
   if [ "$order" = first ] && [ -s "$STEPS_DIR/$key" ]; then
     read -r earlier <"$STEPS_DIR/$key"
     read_outcome "$STEPS_DIR/$earlier"
@@ -54,10 +56,13 @@ start() {
   flock 9 || exit 1
   if [ ! -s "$record" ] && [ ! -e "$MEMORY_DIR/$id.followed" ]; then
     # The start is durable before the step runs.
-    if receive "$record.in" "$bytes" && open_pipe &&
+    if receive "$record.in" "$bytes" "$blocks" "$rest" && open_pipe &&
       echo started >&9 && echo "$id" 1<>"$STEPS_DIR/$key" && sync -f "$record"; then
       run "$record" "$output" "$limit" "$launch"
     else
+      # A host that was killed leaves a part of the payload. The tables must show the disk before that is deleted.
+      print_free_space
+      rm -f "$record.in"
       echo absent >&9
     fi
   fi
@@ -83,7 +88,7 @@ follow() {
 
 # A write to a dead connection succeeds, so only the host's answer shows that the output has arrived.
 report() {
-  local record="$1" output="$2" answer=received disk="$STEPS_DIR"
+  local record="$1" output="$2" answer=received
   read_outcome "$record"
   exec 9>&-
   if [ -n "$PRINTER" ]; then
@@ -91,11 +96,16 @@ report() {
     wait "$PRINTER" 2>/dev/null
   fi
   ! has_output || cat <&3 || exit 1
-  [ -d "$disk" ] || disk=/var/lib
-  [ "$REPLY" = 'exit 0' ] || { df -Pk "$disk" && df -Pi "$disk"; } >&2
+  [ "$REPLY" = 'exit 0' ] || print_free_space
   echo "paddock-step: $REPLY" >&2
   ! has_output || read -r answer
   [ "$answer" != received ] || rm -f "$output" "$record.in" "$record.pipe"
+}
+
+print_free_space() {
+  local disk="$STEPS_DIR"
+  [ -d "$disk" ] || disk=/var/lib
+  { df -Pk "$disk" && df -Pi "$disk"; } >&2
 }
 
 # Tests the open file, because another session may have deleted its name.
@@ -131,11 +141,22 @@ pause() {
 
 # Stdin stays open, so the payload is read by its length. BusyBox head is too slow for more than the last block.
 receive() {
-  local file="$1" bytes="$2"
+  local file="$1" bytes="$2" blocks="$3" rest="$4"
   true >"$file" || return
-  [ "$bytes" -gt 0 ] || return 0
-  [ "$bytes" -lt 65536 ] || dd bs=65536 count=$((bytes / 65536)) iflag=fullblock >>"$file" || return
-  head -c $((bytes % 65536)) >>"$file" && [ "$(wc -c <"$file")" -eq "$bytes" ]
+  [ "$bytes" != 0 ] || return 0
+  [ "$blocks" -lt 256 ] || require_space "$bytes" $((blocks * 64)) || return
+  [ "$blocks" = 0 ] || dd bs=65536 count="$blocks" iflag=fullblock >>"$file" || return
+  head -c "$rest" >>"$file" && [ "$(stat -c %s "$file")" = "$bytes" ]
+}
+
+# require_space BYTES KIB: a large payload that cannot fit must not fill the disk under the guest's services.
+require_space() {
+  local free
+  free=$(df -Pk "$STEPS_DIR" | { read -r _ && read -r _ _ _ free _ && echo "$free"; })
+  if [ "${free:-$2}" -lt "$2" ]; then
+    echo "paddock-shortage: $1 $free" >&2
+    return 1
+  fi
 }
 
 # Opens a pipe for writing as descriptor 4, and for reading as 5. It is anonymous, because SELinux keeps confined programs

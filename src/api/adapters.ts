@@ -105,7 +105,7 @@ export function createAdapters(
     home: createLabDirectory(layout),
     frozen: createFrozenFiles(layout, processes),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
-    manifests: createManifestFiles(stdin),
+    manifests: createManifestFiles(stdin, { directory: layout.cache, isWritable: true }),
     archives: createArchives({ programs, processes }),
     logs: createLogFiles(),
     scripts: createScriptFiles(stdin),

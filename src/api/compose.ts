@@ -17,7 +17,7 @@ import { createPrograms, isInstalled, searchPath } from '../host/system/exec.ts'
 import { system } from '../host/system/platform.ts';
 import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
 import type { OtherLabs } from '../ports/labs.ts';
-import { type Layout, type StateStore } from '../ports/state.ts';
+import type { Layout, StateStore } from '../ports/state.ts';
 import type { HostInfo } from './adapters.ts';
 import {
   describeLab,
@@ -91,17 +91,19 @@ function otherLabs({ env, cwd }: LabLocation): OtherLabs {
   };
 }
 
-export function composeReadOnly(environment: Environment): Result<ReadOnlyPorts> {
+/** `storesDigests` is for the client of a remote lab, which reads the project for a command that changes the lab. */
+export function composeReadOnly(environment: Environment, { storesDigests = false } = {}): Result<ReadOnlyPorts> {
   const state = composeState(environment);
   if (!state.ok) return state;
   const { layout, processes } = state.value;
+  const digests = { directory: layout.cache, isWritable: storesDigests };
   const inspectNetwork = async () => {
     const { createHostNetwork } = await import('../host/network/devices.ts');
     return createHostNetwork({ ...hostInfo(environment), programs: createPrograms(), home: layout.home }).inspect();
   };
   return ok({
     ...state.value,
-    manifests: withProjectManifest(createManifestFiles(environment.streams.stdin), environment),
+    manifests: withProjectManifest(createManifestFiles(environment.streams.stdin, digests), environment),
     async inspection() {
       const { createLabDirectory } = await import('../host/state/lab-directory.ts');
       const { findMissingFiles, inspectShareAsCurrentUser } = await import('../host/state/node-files.ts');

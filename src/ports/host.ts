@@ -64,6 +64,8 @@ export interface RelayRequest extends Omit<ProgramRequest, 'maxStdoutBytes' | 'o
   readonly stdin?: string | Uint8Array;
   /** Sends no EOF after `stdin`. The pipe stays open until either process exits. */
   readonly keepsStdinOpen?: true;
+  /** With `keepsStdinOpen`: sent after `stdin`, as fast as the program reads it. The item `end` sends EOF. */
+  readonly stdinStream?: AsyncIterable<Uint8Array | 'end'>;
   /** With `keepsStdinOpen`: sent once it resolves, and followed by EOF. */
   readonly finalInput?: Promise<string | Uint8Array>;
   readonly inheritsStdin?: true;

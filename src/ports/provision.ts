@@ -2,7 +2,7 @@
 import type { Result } from '../core/errors/result.ts';
 import type { AnsibleHost } from '../core/guest/ansible.ts';
 import type { FactScope } from '../core/provision/facts.ts';
-import type { StepEnd } from '../core/provision/launch.ts';
+import type { Payload, StepEnd } from '../core/provision/launch.ts';
 import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
 import type { FileTree } from '../core/provision/trees.ts';
 import type { RelayRequest } from './host.ts';
@@ -10,8 +10,8 @@ import type { RelayRequest } from './host.ts';
 export interface StepHost {
   /** A file loses its byte order mark and its last line break. `directory` is the base of a relative path. */
   readSecret(source: SecretSource, directory: string): Promise<Secret>;
-  /** Returns a file's bytes, or a tar archive of a directory. Fails with `step_file_unusable`. */
-  pack(tree: FileTree): Promise<Result<Uint8Array>>;
+  /** Streams a file's bytes, or a tar archive of a directory. Fails with `step_file_unusable`. */
+  pack(tree: FileTree): Promise<Result<Payload>>;
   /** Fails like `pack` if the tree is too large or cannot be listed. Reads no data. */
   checkSize(tree: FileTree): Promise<Result<void>>;
   /** Fails with `tool_missing`. Starts no process. */

@@ -1,15 +1,18 @@
 // The context of an operation on a server. The ports that need the user or the project call the client.
 import { readFile } from 'node:fs/promises';
-import { isAbsolute } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { type PassThrough, Writable } from 'node:stream';
 import { userHome } from '../api/compose.ts';
-import { type OperationContext, type OutputSink } from '../api/context.ts';
+import type { OperationContext, OutputSink } from '../api/context.ts';
 import type { Environment, LabPorts, Streams } from '../api/environment.ts';
 import { openContext } from '../api/open-context.ts';
-import { type Channel } from '../api/remote/adapters.ts';
+import { type Channel, receivePayload, withTransferDirectory } from '../api/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
 import { isInDirectory } from '../api/selection/select-lab.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import type { DownloadProgress } from '../core/image/records.ts';
+import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';
+import type { FileTree } from '../core/provision/trees.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { StepHost } from '../ports/provision.ts';
 
@@ -52,7 +55,7 @@ export function openClientContext(call: ServerCall, home: string, session: Clien
     return ok({
       ...ports.value,
       client: project,
-      stepHost: { ...ports.value.stepHost, ...clientStepHost(call, session) },
+      stepHost: { ...ports.value.stepHost, ...clientStepHost(call, home, session) },
       scripts: { read: () => ask(client.call('readScript')) },
       discardGuard: (state, discarded) => ask(client.call('guardDiscard', state, discarded)),
       writeGuard: (state, write) => ask(client.call('guardWrite', state, write)),
@@ -101,12 +104,13 @@ function clientProject(
 /** The logs stay on the server. */
 function clientStepHost(
   { ansible }: ServerCall,
-  { client, playbooks }: ClientSession,
+  home: string,
+  { client, playbooks, signal: operation }: ClientSession,
 ): Omit<StepHost, 'appendLog' | 'readAnsibleScripts' | 'runAnsible'> {
   return {
     readSecret: async (source) =>
       (await client.call('readSecret', source))?.answer ?? { problem: 'the connection to the client was lost' },
-    pack: (tree) => ask(client.call('pack', tree)),
+    pack: (tree) => fetchPayload({ client, signal: operation }, home, tree),
     checkSize: (tree) => ask(client.call('checkSize', tree)),
     requireAnsible: () => ansible,
     async runPlaybook({ inventory: _, blockedHosts: _blocked, signal, onOutput, ...request }) {
@@ -124,6 +128,24 @@ function clientStepHost(
       return end;
     },
   };
+}
+
+/** The payload crosses the network once, however many nodes receive it. */
+async function fetchPayload(
+  { client, signal }: Pick<ClientSession, 'client' | 'signal'>,
+  home: string,
+  tree: FileTree,
+): Promise<Result<Payload>> {
+  const size = await ask(client.call('pack', tree));
+  if (!size.ok) return size;
+  const source = { sizeBytes: size.value, read: () => ask(client.call('readPayload', tree.subject)) };
+  const onProgress = (progress: DownloadProgress): void => {
+    if (size.value > payloadChunkBytes)
+      client.send('emit', { kind: 'download', progress: { ...progress, image: tree.subject } });
+  };
+  return withTransferDirectory(home, (directory) =>
+    receivePayload(join(directory, 'payload'), { source, signal, verb: 'uploaded', onProgress }),
+  );
 }
 
 /** Only `console` uses the streams. It switches to raw mode for as long as it reads the input. */

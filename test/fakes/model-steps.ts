@@ -36,7 +36,7 @@ export function modelStepHost(host: ModelHost): StepHost {
       const value = host.steps.secrets.get(source.fromEnv ?? source.fromFile);
       return value === undefined ? { problem: 'it is not set' } : { value };
     },
-    pack: async () => ok(new Uint8Array()),
+    pack: async () => ok({ sizeBytes: 0, read: () => [] }),
     checkSize: async () => ok(undefined),
     requireAnsible: () =>
       host.steps.hasAnsible ? ok(undefined) : fail(failure('tool_missing', { tool: 'ansible-playbook', packages: '' })),

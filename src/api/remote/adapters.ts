@@ -29,7 +29,13 @@ export { readBuild } from '../../host/remote/build.ts';
 export { type Channel, openChannel } from '../../host/remote/channel.ts';
 export { inheritedKeyPrefix, removeKeys, writeKeys } from '../../host/remote/lab-files.ts';
 export { retireConnection, type ServerAccess, startWorker } from '../../host/remote/ssh.ts';
-export { type ChunkSource, receiveFile, withChunkSource, withNewFile } from '../../host/remote/transfer.ts';
+export {
+  type ChunkSource,
+  receiveFile,
+  receivePayload,
+  withChunkSource,
+  withNewFile,
+} from '../../host/remote/transfer.ts';
 export { openTunnel, type Tunnel } from '../../host/remote/tunnel.ts';
 export { readBanner } from '../../host/ssh/banner.ts';
 export { hasRequestedLock } from '../../host/state/wait-queue.ts';

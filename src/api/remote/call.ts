@@ -70,7 +70,8 @@ async function send<Name extends OperationName>(
   file: FileTransfer | null,
 ): Promise<Result<ResultOf<Name>>> {
   const { environment, connection, record } = lab;
-  const [state, files] = [composeState(environment), composeReadOnly(environment)];
+  const state = composeState(environment);
+  const files = composeReadOnly(environment, { storesDigests: traits[operation].changes !== 'nothing' });
   if (!state.ok) return state;
   if (!files.ok) return files;
   // A login may prompt, so the progress view opens after it.
@@ -124,7 +125,7 @@ async function send<Name extends OperationName>(
     return fail(failure('remote_connection_lost', { server: record.server, command: reportedAs ?? operation }));
   } finally {
     terminal?.attachConsole(false);
-    await project.idle();
+    await project.finish();
   }
 }
 

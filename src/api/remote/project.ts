@@ -4,6 +4,7 @@
 import { Readable } from 'node:stream';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
+import type { Payload } from '../../core/provision/launch.ts';
 import type { InventorySource, Provisioning, ProvisionStep } from '../../core/provision/model.ts';
 import { playbookSettings } from '../../core/provision/playbook-arguments.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
@@ -28,8 +29,8 @@ interface ProjectCall {
   readonly request: object;
 }
 
-/** `idle` resolves when no playbook runs. */
-export function serveProject(call: ProjectCall): { functions: ProjectFunctions; idle: () => Promise<unknown> } {
+/** `finish` waits until no playbook runs, and closes the files that were being sent. */
+export function serveProject(call: ProjectCall): { functions: ProjectFunctions; finish: () => Promise<void> } {
   const { lab, worker, ports, operation } = call;
   const request: Partial<Readonly<Record<'file' | 'script' | 'args' | 'terminal', unknown>>> = call.request;
   const { cwd, signal } = lab.environment;
@@ -37,6 +38,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
   let applied: LoadedManifest | undefined;
   let provisioning: Provisioning | undefined;
   const playbooks = new Map<number, { readonly cancel: AbortController; readonly end: Promise<unknown> }>();
+  const uploads = new Map<string, Upload>();
   const findStep = (
     what: string,
     matches: (step: ProvisionStep) => boolean,
@@ -90,7 +92,14 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
           .some((each) => canonicalJson(each) === canonicalJson(source));
       return ports.stepHost.readSecret(source, findStep('a secret', usesSecret).inventory.directory);
     },
-    pack: (tree) => ports.stepHost.pack(ownTree(tree)),
+    async pack(tree) {
+      const payload = await ports.stepHost.pack(ownTree(tree));
+      if (!payload.ok) return payload;
+      await uploads.get(tree.subject)?.close();
+      uploads.set(tree.subject, openUpload(payload.value));
+      return ok(payload.value.sizeBytes);
+    },
+    readPayload: (subject) => granted(uploads.get(subject), `the files of ${subject}`).next(),
     checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
     runPlaybook(
       id,
@@ -159,7 +168,31 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     readScript: (): Promise<Result<Uint8Array>> =>
       ports.scripts.read(typeof request.script === 'string' ? request.script : refuse('a script'), signal),
   };
-  return { functions, idle: () => Promise.allSettled([...playbooks.values()].map(({ end }) => end)) };
+  const finish = async (): Promise<void> => {
+    await Promise.allSettled([...playbooks.values()].map(({ end }) => end));
+    for (const upload of uploads.values()) await upload.close();
+  };
+  return { functions, finish };
+}
+
+interface Upload {
+  next(): Promise<Result<Uint8Array>>;
+  close(): Promise<unknown>;
+}
+
+/** The server asks for several chunks at once. They are answered in order, and all fail after the first that fails. */
+function openUpload(payload: Payload): Upload {
+  const chunks = payload.read()[Symbol.asyncIterator]();
+  let failed: Result<never> | undefined;
+  return {
+    async next() {
+      const chunk = await chunks.next();
+      if (chunk.done === true) return granted(failed, 'more data');
+      if (!chunk.value.ok) failed = chunk.value;
+      return chunk.value;
+    },
+    close: async () => chunks.return?.(),
+  };
 }
 
 function granted<T>(value: T | undefined, what: string): T {

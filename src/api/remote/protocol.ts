@@ -86,7 +86,10 @@ export interface ProjectFunctions extends Pick<ClientProject, 'loadProvisioning'
   loadManifest(query: ManifestQuery): Promise<Result<LoadedManifest>>;
   locateManifest(file: string | null): Promise<string | null>;
   readSecret(source: SecretSource): Promise<Secret>;
-  pack(tree: FileTree): Promise<Result<Uint8Array>>;
+  /** Returns the size of the payload, and starts it from the beginning. */
+  pack(tree: FileTree): Promise<Result<number>>;
+  /** Returns the next chunk of the payload of the tree with this subject. */
+  readPayload(subject: string): Promise<Result<Uint8Array>>;
   checkSize(tree: FileTree): Promise<Result<void>>;
   runPlaybook(
     id: number,

@@ -71,7 +71,7 @@ export function readFolders(context: MachineContext, user: string, image: string
       const message = `became a copy step, because this host shares only with 9p, which the image lacks. Changes in the guest do not reach the host`;
       report.behavior('folder', setting, options.at, message);
     } else if (folder.isCopy) {
-      const message = 'became a copy step, which sends up to 256 MiB and never deletes files in the guest';
+      const message = 'became a copy step, which never deletes files in the guest';
       report.note('folder', setting, options.at, message);
     } else {
       report.note('folder', setting, options.at, shareCost);

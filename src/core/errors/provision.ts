@@ -56,7 +56,8 @@ export const provisionTexts = {
     explanation: 'A file that a step or vm_ca_certs names cannot be used. Relative paths start at the manifest.',
     details: [
       'A script can have up to 16 MiB, and may have CRLF line endings and a byte order mark.',
-      'A copy can have up to 256 MiB. Files that match exclude are not read, and count for neither this limit nor an edit.',
+      'A copy can have up to 32 GiB, and beyond 256 MiB up to 100,000 files. A copy of your whole home directory can have up to 256 MiB.',
+      'Files that match exclude are not read, and count for neither these limits nor an edit.',
       'With run_on: control, the project can have up to 256 MiB. .git, .hg, .venv and node_modules are left out.',
       'The files of a step without nodes need not exist. Those of a manual step are needed only when it runs.',
     ],

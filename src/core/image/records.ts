@@ -77,7 +77,7 @@ export interface DownloadProgress {
   /** True for the last sample of a transfer, whether or not it succeeded. */
   readonly ended: boolean;
   /** What was done with the bytes of a local file. Absent for the download of an image. */
-  readonly verb?: 'packed' | 'unpacked' | 'uploaded' | 'downloaded';
+  readonly verb?: 'packed' | 'unpacked' | 'uploaded' | 'downloaded' | 'sent';
 }
 
 /** A base image that the cache holds. */
@@ -119,6 +119,8 @@ export const cachePaths = {
   incoming: (token: string): string => `images/.incoming-${token}`,
   /** One directory per template. Each user of a shared cache has separate templates. */
   templates: (uid: number): string => `templates-${uid}`,
+  /** The digests of the large files that steps send or read. */
+  digests: (uid: number): string => `digests-${uid}`,
   /** Files that a recipe reuses between builds, such as packages. */
   recipe: (name: string): string => `recipes/${name}`,
 } as const;

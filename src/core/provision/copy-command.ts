@@ -9,7 +9,7 @@ type Copy = Extract<LoadedAction, { readonly kind: 'copy' }>;
  * The payload is the file itself, or an archive of the directory. `id` is a file name that identifies the step and its
  * destination. `$created` lists the directories that the step has created for its current owner, each followed by NUL.
  */
-export function copyCommand(copy: Copy, id: string): string {
+export function copyCommand(copy: Copy, id: string, payloadBytes = 0): string {
   const { source, to, owner } = copy;
   const start = `to=${quote(to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`)}`;
   return [
@@ -18,9 +18,12 @@ export function copyCommand(copy: Copy, id: string): string {
     // Root and the login user cannot write to each other's lists.
     `lists=\${1%/*}/directories-${id}; created=$lists.${quote(owner ?? '')}\${SUDO_UID:++root}`,
     ...(owner === undefined ? [] : [...resolveOwner(owner), transferDirectories]),
-    ...(source === 'file' ? writeFile(copy) : extractDirectory(copy)),
+    ...(source === 'file' ? writeFile(copy, payloadBytes >= minLargeFileBytes) : extractDirectory(copy)),
   ].join('; ');
 }
+
+/** From this size on, the time and space of a second copy in the guest outweigh those of a few more programs. */
+const minLargeFileBytes = 16 * 2 ** 20;
 
 /** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
 const selectTarOptions =
@@ -93,10 +96,12 @@ const reportOtherOwners = [
  * Replaces the regular file `$to` by a rename, so that a running program keeps its file and a failed write loses
  * nothing. Continues if that is impossible, as for a mount point, a kernel setting or a file of another user.
  */
-function replaceAndExit(owner: string): string {
+function replaceAndExit(owner: string, isLarge: boolean): string {
+  const write = 'cat "$1" >"$new"';
+  const isSameDisk = '[ "$(stat -c %d "$1")" = "$(stat -c %d "$new")" ]';
   return [
     `if [ -f "$to" ] && new=$(mktemp "\${to%/*}/.paddock.XXXXXX" 2>/dev/null); then trap 'rm -f "$new"' EXIT`,
-    'cat "$1" >"$new"',
+    isLarge ? `if ${isSameDisk}; then mv -f "$1" "$new"; set -- "$new"; else ${write}; fi` : write,
     // Only GNU cp can copy ACLs and the SELinux label.
     'cp -a --attributes-only --no-preserve=timestamps "$to" "$new" 2>/dev/null || :',
     `{ chown "${owner}" "$new" && chmod "$mode" "$new" && mv -f "$new" "$to"; } 2>/dev/null && exit`,
@@ -108,7 +113,7 @@ function replaceAndExit(owner: string): string {
  * Unless the step sets them, an existing file keeps its owner, and keeps its mode unless a copy gave it that mode. A
  * repeated copy therefore matches a fresh build. A list beside `$1` records those modes.
  */
-function writeFile(copy: Copy): readonly string[] {
+function writeFile(copy: Copy, isLarge: boolean): readonly string[] {
   const { path, mode, to, owner, fileMode } = copy;
   const name = path.slice(path.lastIndexOf('/') + 1);
   const freshMode = (fileMode ?? 0o600 | (mode & 0o755)).toString(8);
@@ -120,12 +125,12 @@ function writeFile(copy: Copy): readonly string[] {
     `key=${quote(JSON.stringify([to, name]))} list=\${1%/*}/modes\${SUDO_UID:+.root}`,
     makeDirectory('${to%/*}/', copy),
     `[ ! -d "$to" ] || to=$to/${quote(name)}`,
-    `[ -e "$to" ] || { ${create}; ${setsAttributes(copy) ? '' : 'exec cat "$1" >"$to"; '}}`,
+    `[ -e "$to" ] || { ${create}; ${setsAttributes(copy) || isLarge ? '' : 'exec cat "$1" >"$to"; '}}`,
     '[ ! -L "$to" ] || to=$(readlink -f "$to")',
     'old=$(stat -c "%a %u:%g" "$to"); mode=${old% *}',
     `if [ "$mode" != ${freshMode} ] && grep -qsxF "$mode $key" "$list"; then mode=${freshMode}; ${recordMode}; fi`,
     ...(fileMode === undefined ? addExecuteBit : [`mode=${freshMode}`]),
-    replaceAndExit(owner === undefined ? '${old#* }' : '$owner'),
+    replaceAndExit(owner === undefined ? '${old#* }' : '$owner', isLarge),
     'cat "$1" >"$to"',
     owner === undefined
       ? '[ "$mode" = "${old% *}" ] || chmod "$mode" "$to"'

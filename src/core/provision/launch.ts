@@ -1,5 +1,6 @@
 // The protocol of run-step.sh, and the variables that it gives to every step.
 import type { NodeName } from '../base/primitives.ts';
+import type { Failure, Result } from '../errors/result.ts';
 import { findFullMountPoint } from '../guest/commands.ts';
 import type { Provisioning, Variables } from './model.ts';
 import { newline, payloadFile, quote, sequence } from './quote.ts';
@@ -12,14 +13,33 @@ export type StepEnd = (
 ) & {
   /** After a failure: the file system that holds the step's files, if it is full. */
   readonly fullMountPoint?: string;
+  /** The free space, if the payload does not fit. */
+  readonly shortage?: { readonly neededBytes: number; readonly freeBytes: number };
+  /** Why the host could not send the whole payload. */
+  readonly unsent?: readonly Failure[];
 };
+
+/** Every chunk of a payload but the last has this size. */
+export const payloadChunkBytes = 512 * 1024;
+
+/** The files of a step, which need not fit in memory. */
+export interface Payload {
+  readonly sizeBytes: number;
+  /** Each call starts at the beginning. A failure is the last item, and comes before the last byte. */
+  read(): AsyncIterable<Result<Uint8Array>>;
+  /** Frees a temporary copy. */
+  close?(): Promise<void>;
+}
+
+/** run-step.sh receives the payload in blocks of this size. */
+const blockBytes = 65_536;
 
 export interface StepLaunch {
   /** Shell text on one line. It finds the payload in `payloadFile`. */
   readonly command: string;
   readonly variables: Variables;
   /** `settings` stands for the bundled script that applies guest settings. */
-  readonly payload: Uint8Array | 'settings';
+  readonly payload: Uint8Array | Payload | 'settings';
   readonly sudo: boolean;
   /** Runs `command` in a Bash login shell, in which `$0` is also the payload. */
   readonly login?: true;
@@ -37,7 +57,9 @@ export interface StepLaunch {
  */
 export function renderStepInput(launch: StepLaunch, payloadBytes: number): string {
   const { timeoutSeconds, key, isFirst, hasSecrets } = launch;
-  const header = [timeoutSeconds, payloadBytes, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
+  // mksh calculates with 32 bits.
+  const size = [payloadBytes, Math.floor(payloadBytes / blockBytes), payloadBytes % blockBytes];
+  const header = [timeoutSeconds, ...size, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
   const assignments = Object.entries(launch.variables).map(
     ([name, value]) => `${name === 'PATH' ? 'paddock_path' : `export ${name}`}=${quote(value)}; `,
   );
@@ -65,7 +87,11 @@ function inLoginShell(text: string): string {
 export function parseStepEnd(stderr: string): StepEnd | null {
   const [, kind, value = ''] = /paddock-step: (\w+)(?: ([\da-f-]+))?$/mu.exec(stderr) ?? [];
   const fullMountPoint = findFullMountPoint(stderr);
-  const disk = fullMountPoint === null ? {} : { fullMountPoint };
+  const [, needed, freeKiB] = /paddock-shortage: (\d+) (\d+)$/mu.exec(stderr) ?? [];
+  const disk = {
+    ...(fullMountPoint !== null && { fullMountPoint }),
+    ...(needed !== undefined && { shortage: { neededBytes: Number(needed), freeBytes: Number(freeKiB) * 1024 } }),
+  };
   if (kind === 'exit') return { kind, status: Number(value), ...disk };
   if (kind === 'earlier') return { kind, id: value };
   return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind, ...disk } : null;

@@ -1,4 +1,5 @@
 // Takes one attempt of a step to its outcome: starts or follows it, reconnects, cancels and reboots. Needs no lock.
+import { displaySize } from '../../core/base/text.ts';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { lockoutOf, readSudoRefusal } from '../../core/guest/lockout.ts';
@@ -91,7 +92,9 @@ async function runInGuest(
         onOutput: output.openSession(),
         signal: AbortSignal.timeout(cancelTimeoutMs),
       });
-      return { end: cancelled, mayHaveStarted: true };
+      const isUnsent = cancelled.ok && cancelled.value.kind === 'absent';
+      // The command reports the interruption, so a step that it kept from starting is no further failure.
+      return { end: isUnsent ? ok({ kind: 'absent', unsent: [] }) : cancelled, mayHaveStarted: true };
     }
     const isRefused = lockoutOf(end.failures) !== undefined;
     const mayHaveStarted = request.work === 'follow' || !(login.hasFailed || isRefused);
@@ -108,7 +111,7 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   const failedHosts = output.playbook()?.hosts.filter((host) => host.failure !== undefined) ?? [];
   const blamed = job.records.filter(({ name }) => failedHosts.some(({ node }) => node === name));
   const about = { step: job.attempt.step, nodes: (blamed.length > 0 ? blamed : job.records).map(({ name }) => name) };
-  const fullDisk = end.fullMountPoint === undefined ? null : `no space is left on ${end.fullMountPoint} in the guest`;
+  const fullDisk = describeFullDisk(end);
   const failed = (how: string): JobOutcome => {
     const problem = fullDisk === null ? how : `${how}; ${fullDisk}`;
     const exitStatus = end.kind === 'exit' ? end.status : null;
@@ -136,13 +139,20 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
       return {
         job,
         status: 'absent',
-        failures: job.step === null ? [] : [failure('step_blocked', { ...about, problem })],
+        failures: job.step === null ? [] : (end.unsent ?? [failure('step_blocked', { ...about, problem })]),
       };
     }
     case 'earlier':
     case 'unknown':
       return { job, status: 'unknown', failures: [] };
   }
+}
+
+function describeFullDisk({ shortage, fullMountPoint }: StepEnd): string | null {
+  if (shortage === undefined)
+    return fullMountPoint === undefined ? null : `no space is left on ${fullMountPoint} in the guest`;
+  const sizes = `${displaySize(shortage.neededBytes)} in the guest's /var/lib, which has ${displaySize(shortage.freeBytes)} free`;
+  return `its files need ${sizes}. Raise vm_disk and resize the node, or free some space`;
 }
 
 /** Returns the words that follow the exit status of a playbook. */

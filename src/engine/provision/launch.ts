@@ -4,7 +4,7 @@ import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { controlPlaybookCommand } from '../../core/provision/control-playbook.ts';
 import { copyCommand } from '../../core/provision/copy-command.ts';
 import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
-import { labVariables, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
+import { labVariables, type Payload, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { addsInventory, extractLimit, playbookSettings } from '../../core/provision/playbook-arguments.ts';
 import { renderControlLab, renderFactsPlaybook } from '../../core/provision/playbook-lab.ts';
@@ -17,6 +17,7 @@ import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
+import type { RoundPayloads } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
 import { guestTarget, sshEndpoint } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -31,8 +32,7 @@ export interface JobContext {
   readonly run: Selection & { readonly secrets: Secrets; readonly signal: AbortSignal };
   /** As of the commit that began the job. */
   readonly state: LabState;
-  /** The archives of this round by path, so that the nodes of a step share one. */
-  readonly payloads: Map<string, Promise<Result<Uint8Array>>>;
+  readonly payloads: RoundPayloads;
 }
 
 type NewJob = Job & { readonly step: ProvisionStep };
@@ -46,8 +46,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
   if (!content.ok) return content;
   const { sudo = step.sudo, variables, ...rest } = content.value;
   const nodeSecrets = secrets.inherited.get(step.name)?.get(site.name);
-  const isScript = step.action.kind !== 'copy' && step.action.kind !== 'playbook';
-  const script = isScript && rest.payload !== 'settings' ? new TextDecoder().decode(rest.payload) : '';
+  const script = rest.payload instanceof Uint8Array ? new TextDecoder().decode(rest.payload) : '';
   const readsInterface = [rest.command, script].join().includes('PADDOCK_INTERFACE');
   const hasNoResult = records.every(
     (record) => findResult(provisioning, step, record.name, record.provisioning) === undefined,
@@ -96,9 +95,10 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
       });
     }
     case 'copy': {
-      const payload = await packOnce(context, job.step);
+      const payload = await openPayload(context, job.step);
       const id = context.ports.identifiers.sha256(JSON.stringify([job.step.name, action.to])).slice(0, 16);
-      return payload.ok ? ok({ command: copyCommand(action, id), payload: payload.value }) : payload;
+      if (!payload.ok) return payload;
+      return ok({ command: copyCommand(action, id, payload.value.sizeBytes), payload: payload.value });
     }
     case 'playbook':
       return controlPlaybook(context, job, { playbook: action.path, site });
@@ -112,7 +112,7 @@ async function controlPlaybook(
 ): Promise<Result<Content>> {
   const { inventory, blockedHosts } = context.run.provisioning;
   const { directory, path, text } = inventory;
-  const payload = await packOnce(context, job.step);
+  const payload = await openPayload(context, job.step);
   if (!payload.ok) return payload;
   const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
   const peers = findPeers(context, job);
@@ -268,10 +268,8 @@ function literalVariables(env: StepEnvironment): Variables {
   );
 }
 
-function packOnce({ ports, run, payloads }: JobContext, step: ProvisionStep): Promise<Result<Uint8Array>> {
+function openPayload({ run, payloads }: JobContext, step: ProvisionStep): Promise<Result<Payload>> {
   const tree = sentTree(run.provisioning, step);
   if (tree === null) throw new Error(`step ${step.name} sends no files`);
-  const payload = payloads.get(tree.path) ?? ports.stepHost.pack(tree);
-  payloads.set(tree.path, payload);
-  return payload;
+  return payloads.open(tree);
 }

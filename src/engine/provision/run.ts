@@ -26,6 +26,7 @@ import { defaultParallel } from '../runtime/parallel.ts';
 import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { type BootedGuests, waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
+import { RoundPayloads } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
 import { findUnmountedShares } from './shares.ts';
 
@@ -92,9 +93,10 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     }
     if (round.jobs.some((job) => isRetry(job, tally))) await ports.clock.sleep(retryDelayMs, run.signal);
     lastRoundAt = ports.clock.now();
-    const context = { ports, run, state, payloads: new Map() };
+    const context = { ports, run, state, payloads: new RoundPayloads(ports) };
     const limit = pLimit(run.parallel ?? parallelJobs(ports, round.jobs));
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
+    await context.payloads.close();
     // The failure of an earlier command's attempt is history: this command runs the step again.
     for (const outcome of outcomes) if (outcome.job.step !== null || outcome.status === 'done') tally.add(outcome);
     const rebooted = outcomes.flatMap(({ job, status }) => (status === 'rebooted' ? job.records : []));

@@ -10,6 +10,7 @@ import { all, fail, failure, type Failure, ok, type Result } from '../../core/er
 import { checkUserData, type UserData, userDataKind } from '../../core/guest/cloud-init.ts';
 import type { VarsFile, VarsOwners } from '../../core/manifest/vars-files.ts';
 import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
+import type { DigestCache } from '../provision/digest-cache.ts';
 import { replacePrivateFile } from './atomic-write.ts';
 import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded } from './fs.ts';
 
@@ -34,14 +35,14 @@ const varsExtensions = ['', '.yml', '.yaml', '.json'];
 type FailedRead = Exclude<BoundedRead, { readonly kind: 'read' }>;
 
 /** Implements the ManifestFiles port. The file name `-` reads from `stdin`. */
-export function createManifestFiles(stdin: Readable): ManifestFiles {
+export function createManifestFiles(stdin: Readable, digests?: DigestCache): ManifestFiles {
   return {
     read: ({ file, cwd }) => readManifest(file, cwd, stdin),
     readVarsFiles,
     expandPath,
     readUserData,
     inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
-    inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree),
+    inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree, digests),
     listShare: async (directory) => (await import('../provision/share-listing.ts')).listShare(directory),
     readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
   };

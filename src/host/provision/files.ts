@@ -1,14 +1,19 @@
 // Reads the files that provisioning steps and guest settings name.
 import { createHash, X509Certificate } from 'node:crypto';
 import { realpath } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Payload } from '../../core/provision/launch.ts';
 import type { StepFile } from '../../core/provision/prepare.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { NamedFile } from '../../ports/host.ts';
 import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
-import { digestTree, listTree, packTree, UnusableFile } from './tree.ts';
+import { type DigestCache, loadDigests, storeDigests } from './digest-cache.ts';
+import { packTree } from './tree-archive.ts';
+import { digestTree, isLarge } from './tree-digest.ts';
+import { type Listing, listTree, maxSmallTreeBytes, UnusableFile } from './tree.ts';
 
 /** Reads a script or a playbook. Line endings do not count as an edit. */
 export function inspectStepFile(file: NamedFile): Promise<Result<StepFile>> {
@@ -20,10 +25,10 @@ export function inspectStepFile(file: NamedFile): Promise<Result<StepFile>> {
   });
 }
 
-export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
+export function inspectTree(tree: FileTree, cache?: DigestCache): Promise<Result<StepFile>> {
   return reportingProblems(tree, async () => {
     const listing = await listTree(tree);
-    const { whole, contents, part, secretDigest } = await digestTree(listing);
+    const { whole, contents, part, secretDigest } = await digestWithCache(listing, cache);
     const { kind, mode } = listing.root;
     const facts = {
       path: tree.path,
@@ -33,13 +38,24 @@ export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
       part,
       ...(secretDigest !== null && { secretDigest }),
     };
-    if (tree.source === 'project' || tree.source === 'input') return { ...facts, digest: whole };
+    if (tree.source === 'project' || tree.source === 'input' || listing.totalBytes > maxSmallTreeBytes)
+      return { ...facts, digest: whole };
     // Paddock 0.3 also digested the files that it did not send.
+    const listAll = (): Promise<Listing> =>
+      listTree({ ...tree, excluded: [] }, { maxBytes: maxSmallTreeBytes, remedy: '' });
     const legacy = listing.hasOmissions
-      ? await reportingProblems(tree, async () => digestTree(await listTree({ ...tree, excluded: [] })))
+      ? await reportingProblems(tree, async () => digestWithCache(await listAll(), cache))
       : ok({ contents });
     return { ...facts, digest: whole, ...(legacy.ok && { legacyDigest: legacy.value.contents }) };
   });
+}
+
+async function digestWithCache(listing: Listing, cache: DigestCache | undefined): ReturnType<typeof digestTree> {
+  if (cache === undefined || !listing.entries.some(isLarge)) return digestTree(listing, new Map());
+  const earlier = await loadDigests(cache, listing.tree);
+  const digests = await digestTree(listing, earlier);
+  if (!isDeepStrictEqual(digests.known, earlier)) await storeDigests(cache, listing.tree, digests.known);
+  return digests;
 }
 
 export function checkSize(tree: FileTree): Promise<Result<void>> {
@@ -48,8 +64,20 @@ export function checkSize(tree: FileTree): Promise<Result<void>> {
   });
 }
 
-export function pack(tree: FileTree): Promise<Result<Uint8Array>> {
-  return reportingProblems(tree, async () => packTree(await listTree(tree)));
+export function pack(tree: FileTree): Promise<Result<Payload>> {
+  return reportingProblems(tree, async () => {
+    const { sizeBytes, read } = await packTree(await listTree(tree));
+    return {
+      sizeBytes,
+      async *read() {
+        try {
+          for await (const chunk of read()) yield ok(chunk);
+        } catch (error) {
+          yield toFailure(tree, error);
+        }
+      },
+    };
+  });
 }
 
 /** Returns the certificates of a PEM or DER file as PEM. Anything else in the file, such as a key, is dropped. */
@@ -79,14 +107,18 @@ export async function readRegularFile(path: string, maxBytes: number): Promise<U
   return read.kind === 'unreadable' ? describePathError(read.code) : 'is not a regular file';
 }
 
-async function reportingProblems<T>({ subject, path }: NamedFile, read: () => Promise<T>): Promise<Result<T>> {
+async function reportingProblems<T>(file: NamedFile, read: () => Promise<T>): Promise<Result<T>> {
   try {
     return ok(await read());
   } catch (error) {
-    if (error instanceof UnusableFile)
-      return fail(failure('step_file_unusable', { subject, path, problem: error.message }));
-    if (!(error instanceof Error && 'code' in error)) throw error;
-    const failed = 'path' in error && typeof error.path === 'string' ? error.path : path;
-    return fail(failure('step_file_unusable', { subject, path: failed, problem: describePathError(errorCode(error)) }));
+    return toFailure(file, error);
   }
+}
+
+function toFailure({ subject, path }: NamedFile, error: unknown): Result<never> {
+  if (error instanceof UnusableFile)
+    return fail(failure('step_file_unusable', { subject, path, problem: error.message }));
+  if (!(error instanceof Error && 'code' in error)) throw error;
+  const failed = 'path' in error && typeof error.path === 'string' ? error.path : path;
+  return fail(failure('step_file_unusable', { subject, path: failed, problem: describePathError(errorCode(error)) }));
 }

@@ -1,28 +1,25 @@
-// Lists a file or a directory. The size check, the digest and the archive all use that list, so they cover the same data.
-import { createHash } from 'node:crypto';
-import { type BigIntStats, createReadStream, type Dirent } from 'node:fs';
-import { lstat, readdir, readlink, realpath, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import { compareText } from '../../core/base/text.ts';
-import { type Part, partDigestLength } from '../../core/provision/parts.ts';
-import { type FileTree, setsAttributes } from '../../core/provision/trees.ts';
-import { type TarEntry, tarBlocks } from '../archive/tar-stream.ts';
-import { errorCode, realPath } from '../files/fs.ts';
+import { type BigIntStats, constants, type Dirent, fstatSync } from 'node:fs';
+import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { compareText, displaySize } from '../../core/base/text.ts';
+import type { FileTree } from '../../core/provision/trees.ts';
+import { ancestorsOf, errorCode, realPath } from '../files/fs.ts';
+import { userHome } from '../state/layout.ts';
 
-/** An archive is held in memory while it is sent to the nodes. */
-const maxArchiveBytes = 256 * 2 ** 20;
+/** Paddock 0.6 and earlier copied no larger tree. */
+export const maxSmallTreeBytes = 256 * 2 ** 20;
+const maxCopyBytes = 32 * 2 ** 30;
 const headerBytes = 512;
-const maxEntries = maxArchiveBytes / headerBytes;
-
-/** A template stores the names of at most this many entries of a tree. */
-const maxNamedEntries = 1000;
+const maxEntries = maxSmallTreeBytes / headerBytes;
+const maxLargeTreeEntries = 100_000;
+const readBytes = 2 ** 20;
 
 const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
 
 /** The message follows the path in an error. */
 export class UnusableFile extends Error {}
 
-interface Entry {
+export interface Entry {
   /** Relative to the root, whose own name is empty. */
   readonly name: string;
   readonly path: string;
@@ -34,6 +31,9 @@ interface Entry {
   /** The name of an earlier entry that is the same file or directory. */
   readonly sameAs: string | null;
   readonly inode: string;
+  /** The ctime, which every edit moves and no program can set back. */
+  readonly changedNs: bigint;
+  readonly modifiedNs: bigint;
 }
 
 export interface Listing {
@@ -42,6 +42,12 @@ export interface Listing {
   /** Everything below the root, or the root itself if that is a file. */
   readonly entries: readonly Entry[];
   readonly hasOmissions: boolean;
+  readonly totalBytes: number;
+}
+
+interface SizeLimit {
+  readonly maxBytes: number;
+  readonly remedy: string;
 }
 
 interface Walk {
@@ -51,7 +57,7 @@ interface Walk {
 }
 
 /** Walks breadth first, in a fixed order. Skips sockets and devices. Throws UnusableFile and file system errors. */
-export async function listTree(tree: FileTree): Promise<Listing> {
+export async function listTree(tree: FileTree, ownLimit?: SizeLimit): Promise<Listing> {
   const walk: Walk = { tree, names: new Map() };
   const root = await readEntry(walk, '', await realpath(tree.path));
   if (root === null) throw new UnusableFile('is not a regular file or a directory');
@@ -64,7 +70,8 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   const directories = root.kind === 'file' ? [] : [root];
   let hasOmissions = false;
   let totalBytes = root.sizeBytes;
-  requireSize(tree, entries, totalBytes);
+  const limit = ownLimit ?? sizeLimit(tree, root);
+  requireSize(limit, entries, totalBytes);
   for (const directory of directories) {
     for (const child of await listChildren(tree, directory)) {
       const [name, path] = [join(directory.name, child.name), join(directory.path, child.name)];
@@ -77,10 +84,10 @@ export async function listTree(tree: FileTree): Promise<Listing> {
       if (entry.kind === 'directory' && entry.sameAs === null) directories.push(entry);
       entries.push(entry);
       totalBytes += entry.sizeBytes + headerBytes;
-      requireSize(tree, entries, totalBytes);
+      requireSize(limit, entries, totalBytes);
     }
   }
-  return { tree, root, entries, hasOmissions };
+  return { tree, root, entries, hasOmissions, totalBytes };
 }
 
 /** The test takes a name relative to the root. That of a directory ends in a slash. */
@@ -106,8 +113,9 @@ async function readEntry({ tree, names }: Walk, name: string, location: string):
   const path = target !== null && isInput ? await resolveLink(location) : location;
   const stats = path === location ? own : await stat(path, { bigint: true });
   const inode = inodeOf(stats);
+  const { ctimeNs: changedNs, mtimeNs: modifiedNs } = stats;
   if (stats.isSymbolicLink())
-    return { name, path, kind: 'link', mode: 0o755, sizeBytes: 0, target, sameAs: null, inode };
+    return { name, path, kind: 'link', mode: 0o755, sizeBytes: 0, target, sameAs: null, inode, changedNs, modifiedNs };
   if (!stats.isFile() && !stats.isDirectory()) return null;
 
   const hardLink = stats.nlink > 1n && !isInput ? inode : null;
@@ -116,14 +124,15 @@ async function readEntry({ tree, names }: Walk, name: string, location: string):
   if (identity !== null && sameAs === null) names.set(identity, name);
   const mode = isInput ? Number(stats.mode) & 0o7777 : guestMode(stats, tree);
   const sizeBytes = stats.isFile() ? Number(stats.size) : 0;
-  return { name, path, kind: stats.isFile() ? 'file' : 'directory', mode, sizeBytes, target, sameAs, inode };
+  const kind = stats.isFile() ? 'file' : 'directory';
+  return { name, path, kind, mode, sizeBytes, target, sameAs, inode, changedNs, modifiedNs };
 }
 
 function inodeOf({ dev, ino }: BigIntStats): string {
   return `${String(dev)}:${String(ino)}`;
 }
 
-function inodesOf(paths: readonly string[]): Promise<readonly (string | null)[]> {
+export function inodesOf(paths: readonly string[]): Promise<readonly (string | null)[]> {
   return Promise.all(paths.map((path) => stat(path, { bigint: true }).then(inodeOf, () => null)));
 }
 
@@ -144,135 +153,53 @@ function guestMode(stats: BigIntStats, { fileMode }: FileTree): number {
   return stats.isDirectory() ? mode | ((mode & 0o444) >> 2) : mode;
 }
 
-function requireSize({ source }: FileTree, entries: readonly Entry[], totalBytes: number): void {
+/** The limits catch a wrong path. They are lower where the user did not choose the files one by one. */
+function sizeLimit({ source }: FileTree, root: Entry): SizeLimit | null {
+  if (source === 'input') return null;
+  if (source === 'project') return { maxBytes: maxSmallTreeBytes, remedy: 'move large files out of the project' };
+  if (ancestorsOf(realPath(userHome(process.env))).includes(root.path))
+    return {
+      maxBytes: maxSmallTreeBytes,
+      remedy: 'it contains your whole home directory, so copy a directory below it',
+    };
+  return { maxBytes: maxCopyBytes, remedy: 'leave files out with exclude, or use vm_shares for large data' };
+}
+
+function requireSize(limit: SizeLimit | null, entries: readonly Entry[], totalBytes: number): void {
   if (entries.length > maxEntries) throw new UnusableFile(`holds more than ${maxEntries} files`);
-  if (source === 'input' || totalBytes <= maxArchiveBytes) return;
-  const { name, sizeBytes } = entries.reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
-  const largest = name === '' ? '' : `, including ${name} with ${Math.ceil(sizeBytes / 2 ** 20)} MiB`;
-  const remedy =
-    source === 'project'
-      ? 'move large files out of the project'
-      : 'leave files out with exclude, or use vm_shares for large data';
-  throw new UnusableFile(`holds more than 256 MiB${largest}; ${remedy}`);
-}
-
-interface TreeDigests {
-  /** Covers the listing and its data. */
-  readonly whole: string;
-  /** Omits modes and hard links, and is the digest of Paddock 0.3. */
-  readonly contents: string;
-  readonly part: Omit<Part, 'name'>;
-  /** Covers only the data of the secret files. Null without such files. */
-  readonly secretDigest: string | null;
-}
-
-export async function digestTree(listing: Listing): Promise<TreeDigests> {
-  const { tree, root, entries } = listing;
-  const secretInodes = await inodesOf(tree.secretFiles ?? []);
-  const isSecret = ({ kind, inode }: Entry): boolean => kind === 'file' && secretInodes.includes(inode);
-  const [contents, whole, secrets] = [createHash('sha256'), createHash('sha256'), createHash('sha256')];
-  const ownDigests = new Map<Entry, string>();
-  for (const entry of entries) {
-    const { name, kind, mode, sizeBytes, target, sameAs } = entry;
-    const isProgram = kind === 'file' && (mode & 0o100) !== 0;
-    const own = createHash('sha256').update(JSON.stringify([kind, mode, target, sameAs]));
-    contents.update(JSON.stringify([name, isProgram ? 'program' : kind, kind === 'link' ? target : sizeBytes]));
-    if (isSecret(entry)) secrets.update(JSON.stringify([name, sizeBytes]));
-    for await (const chunk of readData(entry)) {
-      contents.update(chunk);
-      (isSecret(entry) ? secrets : own).update(chunk);
-    }
-    whole.update(JSON.stringify([mode, target, sameAs]));
-    ownDigests.set(entry, own.digest('hex'));
+  if (limit === null) return;
+  if (totalBytes > limit.maxBytes) {
+    const { name, sizeBytes } = entries.reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
+    const largest = name === '' ? '' : `, including ${name} with ${displaySize(sizeBytes)}`;
+    throw new UnusableFile(`holds more than ${displaySize(limit.maxBytes)}${largest}; ${limit.remedy}`);
   }
-  const digest = contents.digest('hex');
-  const rootMode = tree.source === 'directory' ? root.mode : null;
-  whole.update(JSON.stringify([rootMode, digest]));
-  if (root.kind !== 'file') ownDigests.set(root, String(rootMode));
-  const part = nestParts(listing, ownDigests);
-  const secretDigest = entries.some(isSecret) ? secrets.digest('hex') : null;
-  return { whole: whole.digest('hex'), contents: digest, part, secretDigest };
+  if (totalBytes > maxSmallTreeBytes && entries.length > maxLargeTreeEntries)
+    throw new UnusableFile(`holds more than ${maxLargeTreeEntries} files; ${limit.remedy}`);
 }
 
-/** The digest of a directory covers all that is below it, whether or not the limit leaves room for the names. */
-function nestParts({ root, entries }: Listing, ownDigests: ReadonlyMap<Entry, string>): Omit<Part, 'name'> {
-  const children = new Map<string, Entry[]>([['', []]]);
-  for (const entry of root.kind === 'file' ? [] : entries) {
-    const parent = dirname(entry.name);
-    children.get(parent === '.' ? '' : parent)?.push(entry);
-    if (entry.kind === 'directory') children.set(entry.name, []);
-  }
-  const listed = new Set<string>();
-  let room = maxNamedEntries;
-  for (const [name, { length }] of children) {
-    const parent = dirname(name);
-    if (length > room || (name !== '' && !listed.has(parent === '.' ? '' : parent))) continue;
-    listed.add(name);
-    room -= length;
-  }
-  const nest = (entry: Entry): Omit<Part, 'name'> => {
-    const below = (children.get(entry.name) ?? []).map((child) => ({ name: basename(child.name), ...nest(child) }));
-    const covered = JSON.stringify([ownDigests.get(entry), below.map(({ name, digest }) => [name, digest])]);
-    const digest = createHash('sha256').update(covered).digest('hex').slice(0, partDigestLength);
-    return { digest, ...(entry.kind === 'directory' && listed.has(entry.name) && { entries: below }) };
-  };
-  return nest(root);
-}
-
-/** Returns the bytes of a file, or a tar archive of a directory. */
-export async function packTree(listing: Listing): Promise<Uint8Array> {
-  const { tree, root } = listing;
-  if ((root.kind === 'file') !== (tree.source === 'file')) throw new UnusableFile(`has become a ${root.kind}`);
-  if (root.kind === 'file') return Buffer.concat(await collect(readData(root)));
-  const archive = await collect(tarBlocks(tarEntries(listing)));
-  return Buffer.concat(setsAttributes(tree) ? await collect(tarBlocks(withEntryLists(listing, archive))) : archive);
-}
-
-async function collect(source: AsyncIterable<Buffer>): Promise<readonly Buffer[]> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of source) chunks.push(chunk);
-  return chunks;
-}
-
-/** The members that `setsAttributes` describes. The output of `tar -t` is ambiguous for names with line breaks. */
-function withEntryLists(listing: Listing, archive: readonly Buffer[]): readonly TarEntry[] {
-  const entries = [...tarEntries(listing)];
-  const list = (...types: readonly TarEntry['type'][]): readonly Buffer[] =>
-    entries.filter(({ type = 'File' }) => types.includes(type)).map(({ name }) => Buffer.from(`${name}\0`));
-  const members = {
-    directories: list('Directory'),
-    files: list('File', 'Link'),
-    links: list('SymbolicLink'),
-    tree: archive,
-  };
-  return Object.entries(members).map(([name, chunks]) => ({
-    name,
-    chunks,
-    sizeBytes: chunks.reduce((sum, { length }) => sum + length, 0),
-  }));
-}
-
-function* tarEntries({ tree, root, entries }: Listing): Generator<TarEntry> {
-  const prefix = tree.source === 'directory' ? basename(tree.path) : '.';
-  const noData = { sizeBytes: 0, chunks: [] };
-  if (tree.source === 'directory') yield { ...noData, name: `${prefix}/`, type: 'Directory', mode: root.mode };
-  // An archive without entries is not valid everywhere.
-  else if (entries.length === 0) yield { ...noData, name: './', type: 'Directory', mode: 0o755 };
-  for (const entry of entries) {
-    const { kind, mode, sizeBytes, target, sameAs } = entry;
-    const name = `${prefix}/${entry.name}`;
-    if (kind === 'directory') yield { ...noData, name: `${name}/`, mode, type: 'Directory' };
-    else if (target !== null) yield { ...noData, name, mode, type: 'SymbolicLink', linkpath: target };
-    else if (sameAs !== null) yield { ...noData, name, mode, type: 'Link', linkpath: `${prefix}/${sameAs}` };
-    else yield { name, mode, sizeBytes, chunks: readData(entry) };
-  }
-}
-
-/** Yields exactly the listed size, also of a log that has grown since the walk. */
-async function* readData({ name, path, sizeBytes }: Entry): AsyncGenerator<Buffer> {
+/**
+ * Yields exactly the listed size, also of a log that has grown since the walk. Throws at the end if the data may be cut
+ * off, or may mix two versions of the file. A chunk is valid only until the next one is requested.
+ */
+export async function* readData({ name, path, sizeBytes, inode }: Entry): AsyncGenerator<Buffer> {
   if (sizeBytes === 0) return;
-  const stream = createReadStream(path, { end: sizeBytes - 1 });
-  yield* stream as AsyncIterable<Buffer>;
-  if (stream.bytesRead < sizeBytes)
-    throw new UnusableFile(`changed while ${name === '' ? 'it' : name} was read; run the command again`);
+  const changed = (): Error =>
+    new UnusableFile(`changed while ${name === '' ? 'it' : name} was read; run the command again`);
+  const buffer = Buffer.allocUnsafe(Math.min(sizeBytes, readBytes));
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const before = fstatSync(file.fd, { bigint: true });
+    if (inodeOf(before) !== inode && Number(before.size) !== sizeBytes) throw changed();
+    for (let offset = 0; offset < sizeBytes; ) {
+      const { bytesRead } = await file.read(buffer, 0, Math.min(buffer.length, sizeBytes - offset), offset);
+      if (bytesRead === 0) throw changed();
+      offset += bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+    if (sizeBytes <= readBytes) return;
+    const after = fstatSync(file.fd, { bigint: true });
+    if (after.mtimeNs !== before.mtimeNs && after.size <= before.size) throw changed();
+  } finally {
+    await file.close();
+  }
 }

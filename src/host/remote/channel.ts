@@ -29,7 +29,7 @@ interface ChannelOptions {
 }
 
 const headerBytes = 4;
-/** The largest message is the archive of a `copy` step, of up to 256 MiB. */
+/** The largest message holds all scripts of a manifest, of up to 16 MiB each. */
 const maxFrameBytes = 320 * 2 ** 20;
 
 /** The input stream decides whether the channel keeps the process alive. */

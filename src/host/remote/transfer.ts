@@ -4,6 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { DownloadProgress } from '../../core/image/records.ts';
+import { type Payload, payloadChunkBytes } from '../../core/provision/launch.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import { createMeter } from '../archive/progress.ts';
@@ -24,7 +25,8 @@ interface Copy {
   readonly onProgress: (progress: DownloadProgress) => void;
 }
 
-const chunkBytes = 512 * 1024;
+/** A payload's chunks travel as they are. */
+const chunkBytes = payloadChunkBytes;
 /** Keeps a link with a long round trip busy. */
 const chunksInFlight = 8;
 
@@ -98,6 +100,28 @@ export async function receiveFile(file: string, { source, signal, verb, onProgre
     meter.end();
     await handle?.close();
   }
+}
+
+/** The payload stays readable after `file` has been deleted, so that a killed process leaves nothing behind. */
+export async function receivePayload(file: string, copy: Copy): Promise<Result<Payload>> {
+  const received = await receiveFile(file, copy);
+  if (!received.ok) return received;
+  const { sizeBytes } = copy.source;
+  const handle = await open(file);
+  return ok({
+    sizeBytes,
+    async *read() {
+      try {
+        for (let offset = 0; offset < sizeBytes; offset += chunkBytes) {
+          const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(chunkBytes), 0, chunkBytes, offset);
+          yield ok(buffer.subarray(0, bytesRead));
+        }
+      } catch (error) {
+        yield fail(fileFailure(error, { path: file, doing: 'read it' }));
+      }
+    },
+    close: () => handle.close(),
+  });
 }
 
 async function writeChunk(

@@ -1,5 +1,5 @@
 // Starts, follows and cancels provisioning steps in a guest, through run-step.sh.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import { readSudoRefusal } from '../../core/guest/lockout.ts';
 import { listLoginFiles, splitLoginFiles } from '../../core/guest/login-files.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
@@ -25,7 +25,7 @@ export async function runStepInGuest(
   // Root can follow and stop a step of any user.
   const sudo = launch?.sudo === false ? [] : ['sudo', '-n'];
   const command = [...sudo, ...fastShell(runner, [typeof work === 'string' ? work : 'start', id, listLoginFiles])];
-  const input = launch === null ? {} : { stdin: await buildInput(deps, launch) };
+  const unsent: Failure[] = [];
   let stderr = '';
   let confirm: (answer: string) => void;
   const finalInput = new Promise<string>((resolve) => {
@@ -46,7 +46,7 @@ export async function runStepInGuest(
     run: (connected) =>
       relaySsh(deps, {
         ...sshRequest(deps, connected, command),
-        ...input,
+        ...(launch !== null && { stdinStream: streamInput(deps, launch, unsent) }),
         keepsStdinOpen: true,
         finalInput,
         timeoutMs: sessionTimeoutMs + graceMs,
@@ -57,6 +57,7 @@ export async function runStepInGuest(
         },
       }),
   });
+  if (unsent.length > 0) return ok({ kind: 'absent', unsent });
   const end = parseStepEnd(stderr);
   if (end !== null) return ok(end);
   if (!exit.ok && exit.failures.some(({ reason }) => reason !== 'command_failed')) return exit;
@@ -74,8 +75,21 @@ export async function runStepInGuest(
     : fail(failure('guest_not_ready', { node, waitedMs: null, lastError: detail }));
 }
 
-async function buildInput(deps: ConnectionDependencies, launch: StepLaunch): Promise<Uint8Array> {
+/** Adds the reasons to `unsent` if the payload breaks off. The guest starts no step with a part of its payload. */
+async function* streamInput(
+  deps: ConnectionDependencies,
+  launch: StepLaunch,
+  unsent: Failure[],
+): AsyncGenerator<Uint8Array | 'end'> {
   const payload =
     launch.payload === 'settings' ? Buffer.from(await readGuestScript(deps, 'apply-settings')) : launch.payload;
-  return Buffer.concat([Buffer.from(renderStepInput(launch, payload.length)), payload]);
+  if (payload instanceof Uint8Array) {
+    yield Buffer.concat([Buffer.from(renderStepInput(launch, payload.length)), payload]);
+    return;
+  }
+  yield Buffer.from(renderStepInput(launch, payload.sizeBytes));
+  for await (const chunk of payload.read()) {
+    if (!chunk.ok) unsent.push(...chunk.failures);
+    yield chunk.ok ? chunk.value : 'end';
+  }
 }

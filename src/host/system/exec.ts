@@ -58,7 +58,7 @@ async function relayProgram(request: RelayRequest): Promise<Result<number>> {
   if (request.finalInput !== undefined) void writeWhenReady(child.stdin, request.finalInput);
   const guard = guardGroup(child.pid, request);
   const output = relayOutput(child, request);
-  const exit = await waitForExit(child);
+  const [exit] = await Promise.all([waitForExit(child), writeStream(child.stdin, request.stdinStream)]);
   if (exit.code !== 'ENOENT') await output.ended;
   guard.release();
   const problem = classifyExit(request, exit, guard.killReason(), output.stderrTail());
@@ -166,6 +166,15 @@ function cleanEnvironment(): { readonly [name: string]: string } {
 function writeAndKeepOpen(stdin: Writable | null, bytes: string | Uint8Array): void {
   // The child may exit without reading everything. Its exit status explains why.
   stdin?.on('error', () => undefined).write(bytes);
+}
+
+/** Stops reading the stream once the pipe has closed. */
+async function writeStream(stdin: Writable | null, stream: RelayRequest['stdinStream']): Promise<void> {
+  for await (const chunk of stream ?? []) {
+    if (stdin?.writable !== true) return;
+    if (chunk === 'end') stdin.end();
+    else await new Promise((resolve) => stdin.write(chunk, resolve));
+  }
 }
 
 /** If `bytes` rejects, the child keeps waiting and the caller must abort it. */

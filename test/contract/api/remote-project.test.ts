@@ -54,7 +54,7 @@ test('the answers for up hold the named files and secrets, but no foreign variab
   expect(inspect(answers, { depth: null, maxStringLength: null })).not.toContain('foreign-4711');
   expect(await client.readSecret({ fromEnv: 'TOKEN' })).toMatchObject({ value: 'token' });
   const packed = await client.pack({ subject: 'step copy', path: join(cwd, 'app.conf'), source: 'file', excluded: [] });
-  expect(String(packed.value)).toBe('conf');
+  expect([packed.value, String((await client.readPayload('step copy')).value)]).toEqual([4, 'conf']);
 });
 
 const playbook = { hosts: [], peers: [], arguments: [join(cwd, 'site.yml')], variables: {}, timeoutSeconds: 1 };
@@ -66,6 +66,7 @@ test.each([
     'another file',
     (client) => client.pack({ subject: 'step copy', path: join(cwd, 'private'), source: 'file', excluded: [] }),
   ],
+  ['the data of another step', (client) => client.readPayload('step play')],
   ['the project', (client) => client.pack({ subject: 'step copy', path: cwd, source: 'project', excluded: [] })],
   [
     'the size of the project',

@@ -147,3 +147,24 @@ test('a copy over a file of the guest follows a link, and keeps the mode', () =>
 test('a step writes to an anonymous pipe that any user may reopen', () => {
   expect(start(step('readlink /proc/self/fd/1; stat -Lc %a /proc/self/fd/1')).stdout).toMatch(/^pipe:\[\d+\]\n622\n$/u);
 });
+
+test.each([
+  ['breaks off', 100_000, { kind: 'absent' }],
+  ['cannot fit', 2 ** 50, { kind: 'absent', shortage: { neededBytes: 2 ** 50, freeBytes: expect.any(Number) } }],
+])('a payload that %s starts nothing and is deleted', (_, bytes, end) => {
+  const header = renderStepInput({ variables: {}, timeoutSeconds: 20, key: 'key', command: 'echo ran' }, bytes);
+  expect(session('start', 'a', `${header}part`)).toEqual({ stdout: '', end });
+  expect(readdirSync(at('disk'))).toEqual(['a']);
+});
+
+test('a large file is moved to its place, and keeps the mode of the file that it replaces', () => {
+  const command = copyCommand({ source: 'file', path: '/f', mode: 0o644, to: 'd/f' }, 'id', 2 ** 30);
+  for (const [payload, mode] of [
+    ['first', 644],
+    ['second', 640],
+  ]) {
+    const { stdout: inode, end } = start({ command: `stat -c %i "$1"; ${command}`, payload });
+    expect([end, shell('ls -A d; stat -c "%a %i" d/f; cat d/f')]).toEqual([success, `f\n${mode} ${inode}${payload}`]);
+    shell('chmod 640 d/f');
+  }
+});

@@ -13,10 +13,10 @@ import { planNodeSteps } from '../../../src/core/provision/status.ts';
 import { sentTree } from '../../../src/core/provision/trees.ts';
 import { checkSteps } from '../../../src/engine/provision/preflight.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
-import { pack } from '../../../src/host/provision/files.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../unit/engine/lab.ts';
+import { packed } from '../host/provision/packed.ts';
 
 let cwd = '';
 const sh = (script: string) => execFileSync('sh', ['-ec', `umask 022; ${script}`], { cwd, encoding: 'utf8' });
@@ -42,7 +42,7 @@ async function contentOf(provisioning, step) {
   const { action } = step;
   if (action.kind === 'script') return { command: executeCommand(action.bytes, step), payload: action.bytes };
   if (action.kind !== 'copy') return shellStep(action, step);
-  return { command: copyCommand(action, 'id'), payload: valueOf(await pack(sentTree(provisioning, step))) };
+  return { command: copyCommand(action, 'id'), payload: await packed(sentTree(provisioning, step)) };
 }
 
 /** Evaluates the launch text as run-step.sh does. */

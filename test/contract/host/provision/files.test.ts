@@ -16,10 +16,11 @@ import { rootCertificates } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { copyCommand } from '../../../../src/core/provision/copy-command.ts';
 import { renderStepInput } from '../../../../src/core/provision/launch.ts';
-import { inspectStepFile, inspectTree, pack, readCertificates } from '../../../../src/host/provision/files.ts';
+import { inspectStepFile, inspectTree, readCertificates } from '../../../../src/host/provision/files.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
+import { packed } from './packed.ts';
 
 const odd = `@-a 'b' "$(c)" é\n${'x'.repeat(120)}`;
 let root: string;
@@ -53,7 +54,7 @@ function launch(command, variables = {}) {
 
 async function copy(name, source, to) {
   const path = at(name);
-  writeFileSync(at('payload'), valueOf(await pack({ subject: 'step a', path, source, excluded: [at('conf/secret')] })));
+  writeFileSync(at('payload'), await packed({ subject: 'step a', path, source, excluded: [at('conf/secret')] }));
   launch(copyCommand({ source, path, mode: 0o640, to }, 'id'));
 }
 

@@ -6,12 +6,13 @@ import { loadManifest } from '../../../../src/api/manifest.ts';
 import { readProvisioning } from '../../../../src/api/provisioning.ts';
 import { sentTree } from '../../../../src/core/provision/trees.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
-import { checkSize, pack } from '../../../../src/host/provision/files.ts';
+import { checkSize } from '../../../../src/host/provision/files.ts';
 import { readBuild } from '../../../../src/host/remote/build.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { lab, reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 import { apply, statuses, withSteps } from '../../../unit/engine/provision/steps-lab.ts';
+import { packed } from './packed.ts';
 
 let cwd = '';
 const sh = (script, input = '') =>
@@ -30,7 +31,7 @@ async function read(...steps) {
 async function send(...steps) {
   const provisioning = await read(...steps);
   const [, step] = provisioning.steps;
-  sh('rm -rf out; mkdir out; tar -xpf - -C out', valueOf(await pack(sentTree(provisioning, step))));
+  sh('rm -rf out; mkdir out; tar -xpf - -C out', await packed(sentTree(provisioning, step)));
   const files = sh("find out -printf '%p %m %n %l\\n' -type f -exec cksum {} + | sort");
   return { digest: step.digests.get('meta'), files };
 }
