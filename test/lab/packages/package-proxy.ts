@@ -50,16 +50,17 @@ export async function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'
 }
 
 /** The download is cached per image, because a newer image can conflict with older packages. */
-export function downloadPackages(packages: readonly string[]): string {
+export function downloadPackages(packages: readonly string[], suite = ''): string {
   const record = readFileSync(join(imageCache, 'images', 'local-debian.amd64.json'), 'utf8');
   const { digest } = JSON.parse(record) as { digest: string };
   const key = createHash('sha256')
-    .update([digest, ...packages].join(' '))
+    .update([digest + suite, ...packages].join(' '))
     .digest('hex');
   const repository = join(dirname(imageCache), 'packages', key.slice(0, 16));
   mkdirSync(dirname(repository), { recursive: true });
   const script = join(here, 'download.sh');
   execFileSync('flock', [`${repository}.lock`, 'sh', script, repository, ...packages], {
+    env: { ...process.env, SUITE: suite },
     stdio: 'inherit',
     timeout: 15 * 60_000,
   });

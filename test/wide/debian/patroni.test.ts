@@ -1,12 +1,9 @@
 /** @module-tag root */
 // Runs the drills of examples/patroni as its README does, in a project that has this checkout as its paddock package.
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { checkout } from '../../lab/checkout.ts';
 import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openExampleLab } from '../../lab/packages/example-lab.ts';
-import { spawnCommand } from '../../lab/run-command.ts';
+import { installPackages, openExampleLab } from '../../lab/packages/example-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 90 * 60_000;
@@ -17,14 +14,7 @@ withRealQemu(() => {
     test('the six drills pass, report no lost commit and leave no lab', async () => {
       const { lab } = await openExampleLab('patroni', packages);
       onTestFinished(() => lab.close());
-      const modules = join(lab.folder, 'node_modules');
-      mkdirSync(modules);
-      symlinkSync(checkout, join(modules, 'paddock'));
-      symlinkSync(join(checkout, 'node_modules', 'vitest'), join(modules, 'vitest'));
-
-      const vitest = [process.execPath, join(modules, 'vitest', 'vitest.mjs'), 'run', '--reporter=verbose'];
-      const env = { ...lab.env, TMPDIR: lab.folder, NO_COLOR: '1' };
-      const drills = spawnCommand([...lab.enterNetwork, ...vitest], { cwd: lab.folder, env, timeoutMs });
+      const drills = installPackages(lab)(['vitest', 'run', '--reporter=verbose'], timeoutMs);
       drills.child.stdout.pipe(process.stdout, { end: false });
       const { exit, stdout, stderr } = await drills.finished;
 
