@@ -47,9 +47,9 @@ export async function storeDigests(cache: DigestCache, tree: FileTree, digests: 
   }
 }
 
-/** The excluded paths name the lab directory, and the labs of a project share a file. */
-function fileOf({ directory }: DigestCache, { path, source, exclude, fileMode, only, excluded }: FileTree): string {
-  const identity = JSON.stringify([path, source, exclude, fileMode, only, excluded.length > 0]);
+/** Leaves out the excluded paths, which name the lab directory, so that the labs of a project share a file. */
+function fileOf({ directory }: DigestCache, { path, source, exclude, fileMode, only }: FileTree): string {
+  const identity = JSON.stringify([path, source, exclude, fileMode, only]);
   return join(directory, cachePaths.digests(uid), `${createHash('sha256').update(identity).digest('hex')}.json`);
 }
 

@@ -12,7 +12,7 @@ import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
 import { type DigestCache, loadDigests, storeDigests } from './digest-cache.ts';
 import { packTree } from './tree-archive.ts';
-import { digestTree, isLarge } from './tree-digest.ts';
+import { digestTree, isLarge, isSmallCopy } from './tree-digest.ts';
 import { type Listing, listTree, maxSmallTreeBytes, UnusableFile } from './tree.ts';
 
 /** Reads a script or a playbook. Line endings do not count as an edit. */
@@ -38,13 +38,12 @@ export function inspectTree(tree: FileTree, cache?: DigestCache): Promise<Result
       part,
       ...(secretDigest !== null && { secretDigest }),
     };
-    if (tree.source === 'project' || tree.source === 'input' || listing.totalBytes > maxSmallTreeBytes)
-      return { ...facts, digest: whole };
-    // Paddock 0.3 also digested the files that it did not send.
+    if (!isSmallCopy(listing)) return { ...facts, digest: whole };
+    // Paddock 0.3 also digested the files that it did not send. They include secrets, so this digest is never stored.
     const listAll = (): Promise<Listing> =>
       listTree({ ...tree, excluded: [] }, { maxBytes: maxSmallTreeBytes, remedy: '' });
     const legacy = listing.hasOmissions
-      ? await reportingProblems(tree, async () => digestWithCache(await listAll(), cache))
+      ? await reportingProblems(tree, async () => digestTree(await listAll(), new Map()))
       : ok({ contents });
     return { ...facts, digest: whole, ...(legacy.ok && { legacyDigest: legacy.value.contents }) };
   });

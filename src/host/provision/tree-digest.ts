@@ -15,7 +15,7 @@ export type KnownDigests = ReadonlyMap<string, string>;
 interface TreeDigests {
   /** Covers the listing and its data. */
   readonly whole: string;
-  /** Omits modes and hard links, and is the digest of Paddock 0.3. */
+  /** Of a small copy: omits modes and hard links, and is the digest of Paddock 0.3. */
   readonly contents: string;
   readonly part: Omit<Part, 'name'>;
   /** Covers only the data of the secret files. Null without such files. */
@@ -28,19 +28,24 @@ export function isLarge({ sizeBytes }: Entry): boolean {
   return sizeBytes >= minCachedBytes;
 }
 
+export function isSmallCopy({ tree: { source }, totalBytes }: Listing): boolean {
+  return source !== 'project' && source !== 'input' && totalBytes <= maxSmallTreeBytes;
+}
+
 /**
- * The contents of a small tree are one hash over all of its data, as labs have recorded it, so an edit of any file means
- * reading them all. Those of a larger tree are the hash of its entries' digests.
+ * The contents of a small copy are one hash over all of its data, as labs have recorded it, so an edit of any file means
+ * reading them all. Those of another tree are the hash of its entries' digests. That hash is not stored, because the
+ * small files of a playbook may hold passwords.
  */
 export async function digestTree(listing: Listing, earlier: KnownDigests): Promise<TreeDigests> {
-  const { tree, root, entries, totalBytes } = listing;
-  const isSmall = totalBytes <= maxSmallTreeBytes;
+  const { tree, root, entries } = listing;
+  const isSmall = isSmallCopy(listing);
   const readsAll = !entries.some((entry) => isLarge(entry) && earlier.has(keyOf(entry)));
   const allData = isSmall && readsAll ? createHash('sha256') : null;
   const { ownDigests, known, summary, secretDigest } = await digestEntries(listing, earlier, allData);
   const contents = isSmall ? (allData?.digest('hex') ?? earlier.get(summary)) : summary;
   if (contents === undefined) return digestTree(listing, new Map());
-  if (isSmall && known.size > 0 && secretDigest === null) known.set(summary, contents);
+  if (isSmall && known.size > 0) known.set(summary, contents);
 
   const rootMode = tree.source === 'directory' ? root.mode : null;
   const whole = createHash('sha256');

@@ -66,11 +66,18 @@ describe.each(['3M', '257M'])('with a file of %s', (size) => {
   });
 });
 
-test('a tree that omits a secret is not read again either', async () => {
-  const excluded = [join(cwd, 'd/z')];
-  await inspect({ excluded });
-  expect(await inspect({ excluded })).toEqual({ file: await withoutCache({ excluded }), readsLarge: false });
-});
+test.each(['contents', 'input', 'project'])(
+  'no stored digest of a tree as %s depends on a password',
+  async (source) => {
+    const stored = [];
+    for (const password of ['one', 'two']) {
+      sh(`echo ${password} >d/z`);
+      await inspect({ source, excluded: source === 'contents' ? [join(cwd, 'd/z')] : [] });
+      stored.push(String(sh('cat cache/*/*')));
+    }
+    expect(stored[1]).toBe(stored[0]);
+  },
+);
 
 test('a read-only command stores nothing', async () => {
   await inspect({ isWritable: false });
