@@ -164,7 +164,9 @@ export function operationText(command: string, report: OperationReport, options:
     ),
     ...nodes.flatMap(({ name, repairs }) => repairs.map((repair) => `repaired: ${name}: ${repair}`)),
     ...retained.map(retainedDiskLine),
-    ...(report.provisioning === undefined ? [] : stepReportLines(report.provisioning, options)),
+    ...(report.provisioning === undefined
+      ? []
+      : stepReportLines(report.provisioning, options, report.status === 'complete')),
     operationSummary(command, report),
   ].join('\n');
 }

@@ -51,8 +51,12 @@ export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): 
   return [...lines, ...skippedStepNotes(skipped, ['changed', 'unknown'], options)];
 }
 
-/** Empty if every step was already done. */
-export function stepReportLines({ steps }: StepsReport, options: InvocationOptions): readonly string[] {
+/** Empty if every step was already done. After an incomplete command, a changed step may still be due. */
+export function stepReportLines(
+  { steps }: StepsReport,
+  options: InvocationOptions,
+  isComplete = true,
+): readonly string[] {
   const shown = steps.filter(({ nodes }) => nodes.some(({ status, ran }) => ran || status !== 'done'));
   if (shown.length === 0) return [];
   const rows = shown.map(({ name, nodes, recorded }) => [
@@ -63,7 +67,7 @@ export function stepReportLines({ steps }: StepsReport, options: InvocationOptio
     '',
     ...formatTable(['STEP', 'STATUS'], rows),
     ...playbookLines(shown),
-    ...skippedStepNotes(steps, ['changed'], options),
+    ...skippedStepNotes(steps, isComplete ? ['changed'] : [], options),
   ];
 }
 

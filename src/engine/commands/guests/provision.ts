@@ -250,10 +250,11 @@ function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal)
 
 function withSteps(
   report: OperationReport,
-  { provisioning, nodes, forced, addedArguments }: Selection,
+  selection: Selection,
   { state, tally, failures, refused }: StepRunResult,
   { signal }: RunOptions,
 ): OperationReport {
+  const { provisioning, nodes, forced, addedArguments } = selection;
   const steps: StepsReport['steps'][number][] = [];
   for (const step of provisioning.steps) {
     const { name } = step;
@@ -269,11 +270,15 @@ function withSteps(
   }
   if (steps.length === 0 && failures.length === 0) return report;
   const isOpen = steps.some((step) => step.nodes.some(({ status }) => status !== 'done' && status !== 'changed'));
+  // A rerun that never started leaves the status of its earlier run.
+  const missesRerun = findDue(state, selection).some(
+    ({ step, node }) => tally.of(step, node).at(-1)?.status !== 'done',
+  );
   const stepStatus = failures.length > 0 ? 'error' : report.status;
   return {
     ...report,
     nodes: report.nodes.map((node) => withCurrentPower(node, state)),
-    status: signal.aborted && (isOpen || addedArguments) ? 'cancelled' : stepStatus,
+    status: signal.aborted && (isOpen || missesRerun || addedArguments) ? 'cancelled' : stepStatus,
     failures: [
       ...report.failures,
       ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),

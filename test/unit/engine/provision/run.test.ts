@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { withProvisioning } from '../../../../src/core/state/provisioning.ts';
 import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
@@ -299,4 +300,23 @@ test.each([
 ])('provision refuses %j', async (request, text, reason) => {
   const it = await provisioned();
   expect(reasonsOf(await provision(it.ports, text, request))).toEqual([reason]);
+});
+
+test.each([
+  ['an edit', 'run: two, rerun: changed', apply, {}],
+  ['rerun: always', 'run: one, rerun: always', apply, {}],
+  ['--step', 'run: one', provision, { step: 'a' }],
+])('a command is cancelled if Ctrl-C keeps the rerun for %s from starting', async (_, step, command, options) => {
+  const { ports, runs } = await provisioned(withSteps(['name: a, run: one']));
+  const interrupt = new AbortController();
+  const runStep = async (target, request) => {
+    if (request.work === 'cancel') return ports.guest.runStep(target, request);
+    interrupt.abort();
+    return fail(failure('interrupted', { command: 'ssh' }));
+  };
+  const interrupted = { ...ports, guest: { ...ports.guest, runStep } };
+  const report = valueOf(
+    await command(interrupted, withSteps([`name: a, ${step}`]), { ...options, signal: interrupt.signal }),
+  );
+  expect([report.status, reasons(report), runs]).toEqual(['cancelled', [], []]);
 });
