@@ -14,6 +14,8 @@ export const weights = {
   'test/contract/': { seconds: 10 },
   'test/smoke/': { hasLoadPeaks: true },
   'test/real/': { hasLoadPeaks: true, seconds: 120 },
+  'test/real/commands/large-copy.': { seconds: 1500 },
+  'test/real/remote/large-copy.': { seconds: 1200 },
   'test/real/guest/connections.': { debianGuests: 2 },
   'test/wide/': { hasLoadPeaks: true, cores: 2, seconds: 600 },
   'test/wide/commands/archive.': { cores: 1 },

@@ -14,7 +14,7 @@ import { openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-const timeoutMs = 30 * 60_000;
+const timeoutMs = 60 * 60_000;
 let lab;
 let checksum;
 

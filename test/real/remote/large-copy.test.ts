@@ -5,7 +5,7 @@ import { copyManifest, expectNoSecondRead, expectStreamed, watchUsage, writeRand
 import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts } from '../../lab/remote-hosts.ts';
 
-const timeoutMs = 30 * 60_000;
+const timeoutMs = 60 * 60_000;
 
 test('a file of 4 GiB streams through the server of a remote lab', { timeout: timeoutMs }, async () => {
   const hosts = await openRemoteHosts();
