@@ -1,17 +1,16 @@
 // Large files in `copy` steps: stored digests, limits, and edits during a transfer.
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import fs from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { checkSize, inspectTree, pack } from '../../../../src/host/provision/files.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original();
-  return { ...real, open: vi.fn(real.open) };
-});
+const open = vi.fn(fs.open);
+replaceBuiltin([fs, { open }]);
 
 let cwd = '';
 const sh = (script) => execFileSync('sh', ['-ec', `umask 022; ${script}`], { cwd });
