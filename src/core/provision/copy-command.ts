@@ -1,4 +1,5 @@
 // The shell text that puts the payload of a `copy` in its place in a guest.
+import { displaySize } from '../base/text.ts';
 import type { LoadedAction } from './model.ts';
 import { quote } from './quote.ts';
 import { setsAttributes } from './trees.ts';
@@ -18,12 +19,12 @@ export function copyCommand(copy: Copy, id: string, payloadBytes = 0): string {
     // Root and the login user cannot write to each other's lists.
     `lists=\${1%/*}/directories-${id}; created=$lists.${quote(owner ?? '')}\${SUDO_UID:++root}`,
     ...(owner === undefined ? [] : [...resolveOwner(owner), transferDirectories]),
-    ...(source === 'file' ? writeFile(copy, payloadBytes >= minLargeFileBytes) : extractDirectory(copy)),
+    ...(source === 'file' ? writeFile(copy, payloadBytes >= minLargeBytes) : extractDirectory(copy, payloadBytes)),
   ].join('; ');
 }
 
-/** From this size on, the time and space of a second copy in the guest outweigh those of a few more programs. */
-const minLargeFileBytes = 16 * 2 ** 20;
+/** From this size on, the guest's disk space matters more than the time that a few more programs take. */
+const minLargeBytes = 16 * 2 ** 20;
 
 /** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
 const selectTarOptions =
@@ -58,16 +59,18 @@ function makeDirectory(path: string, { owner }: Copy): string {
 }
 
 /** Changes only the entries of the archive, and no directory that existed. `setsAttributes` describes the payload. */
-function extractDirectory(copy: Copy): readonly string[] {
+function extractDirectory(copy: Copy, payloadBytes: number): readonly string[] {
   const { source, owner, fileMode } = copy;
   const member = (name: string): string => `tar -xOf "$1" ${name}`;
   // This listing splits a name with a line break, so such a directory cannot get another owner later.
   const listDirectories = String.raw`tar $literal -tf "$1" | grep '/$' | tr '\n' '\0'`;
+  const listFiles = String.raw`tar $literal -tf "$1" | grep -v '/$' | tr '\n' '\0'`;
   const isNested = setsAttributes(copy);
   const commands = [
     selectTarOptions,
     'literal=${keep:+--quoting-style=literal}',
     makeDirectory('$to', copy),
+    ...(payloadBytes >= minLargeBytes ? [requireSpace(payloadBytes, isNested ? member('files') : listFiles)] : []),
     `new=$1.new; trap 'rm -f "$new"' EXIT`,
     `${isNested ? member('directories') : listDirectories} | ${filterPaths('[ ! -e "$path" ]', '"$to/"')} >"$new"`,
     'cat "$new" >>"$created"',
@@ -82,6 +85,18 @@ function extractDirectory(copy: Copy): readonly string[] {
   // A change of owner clears the set-user-ID bit, so the mode comes last.
   if (fileMode !== undefined) commands.push(`${member('files')} | xargs -0r chmod ${fileMode.toString(8)} --`);
   return commands;
+}
+
+/** On a full disk, tar leaves a fragment in place of an existing file. The files that it replaces count as free space. */
+function requireSpace(payloadBytes: number, listFiles: string): string {
+  const isShort = `[ "$free" -lt ${Math.floor(payloadBytes / 1024)} ]`;
+  const addSizes = '{ while read -r size _; do free=$((free + size)); done; echo "$free"; }';
+  const problem = `the files need ${displaySize(payloadBytes)} in %s, which has room for %sMiB; no file was changed`;
+  return [
+    'free=$(df -Pk "$to" | { read -r _; read -r _ _ _ size _; echo "$size"; })',
+    `if ${isShort}; then free=$(${listFiles} | (cd "$to"; xargs -0r du -sk -- 2>/dev/null) | ${addSizes}); fi`,
+    String.raw`if ${isShort}; then printf '${problem}\n' "$to" $((free / 1024)); exit 1; fi`,
+  ].join('; ');
 }
 
 const maxReportedDirectories = 10;

@@ -3,7 +3,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Part, partDigestLength } from '../../core/provision/parts.ts';
-import { type Entry, inodesOf, type Listing, maxSmallTreeBytes, readData } from './tree.ts';
+import { type TreeEntry, inodesOf, type Listing, maxSmallTreeBytes, readData } from './tree.ts';
 
 /** A template stores the names of at most this many entries of a tree. */
 const maxNamedEntries = 1000;
@@ -24,7 +24,7 @@ interface TreeDigests {
   readonly known: KnownDigests;
 }
 
-export function isLarge({ sizeBytes }: Entry): boolean {
+export function isLarge({ sizeBytes }: TreeEntry): boolean {
   return sizeBytes >= minCachedBytes;
 }
 
@@ -56,7 +56,7 @@ export async function digestTree(listing: Listing, earlier: KnownDigests): Promi
 }
 
 interface EntryDigests {
-  readonly ownDigests: Map<Entry, string>;
+  readonly ownDigests: Map<TreeEntry, string>;
   readonly known: Map<string, string>;
   /** Covers the names, the digests and the secrets. */
   readonly summary: string;
@@ -69,9 +69,9 @@ async function digestEntries(
   allData: Hash | null,
 ): Promise<EntryDigests> {
   const secretInodes = await inodesOf(tree.secretFiles ?? []);
-  const isSecret = ({ kind, inode }: Entry): boolean => kind === 'file' && secretInodes.includes(inode);
+  const isSecret = ({ kind, inode }: TreeEntry): boolean => kind === 'file' && secretInodes.includes(inode);
   const [summary, secrets] = [createHash('sha256'), createHash('sha256')];
-  const read = async (entry: Entry): Promise<string> => {
+  const read = async (entry: TreeEntry): Promise<string> => {
     const { name, kind, mode, sizeBytes, target, sameAs } = entry;
     const isProgram = kind === 'file' && (mode & 0o100) !== 0;
     const own = createHash('sha256').update(JSON.stringify([kind, mode, target, sameAs]));
@@ -85,7 +85,7 @@ async function digestEntries(
     return own.digest('hex');
   };
 
-  const ownDigests = new Map<Entry, string>();
+  const ownDigests = new Map<TreeEntry, string>();
   const known = new Map<string, string>();
   for (const entry of entries) {
     const key = isLarge(entry) && !isSecret(entry) ? keyOf(entry) : null;
@@ -98,20 +98,20 @@ async function digestEntries(
   return { ownDigests, known, summary: summary.update(secretDigest ?? '').digest('hex'), secretDigest };
 }
 
-function keyOf({ name, inode, sizeBytes, changedNs, modifiedNs, mode, target, sameAs }: Entry): string {
+function keyOf({ name, inode, sizeBytes, changedNs, modifiedNs, mode, target, sameAs }: TreeEntry): string {
   return JSON.stringify([name, inode, sizeBytes, String(changedNs), String(modifiedNs), mode, target, sameAs]);
 }
 
 /** Edits within one tick of the file system's clock have the same ctime, so the read must start after that tick. */
-async function waitForNextTimestamp({ changedNs }: Entry): Promise<void> {
+async function waitForNextTimestamp({ changedNs }: TreeEntry): Promise<void> {
   const tickMs = changedNs % 1_000_000_000n === 0n ? 2000 : 20;
   const ageMs = Date.now() - Number(changedNs / 1_000_000n);
   if (Math.abs(ageMs) < tickMs) await sleep(tickMs - ageMs);
 }
 
 /** The digest of a directory covers all that is below it, whether or not the limit leaves room for the names. */
-function nestParts({ root, entries }: Listing, ownDigests: ReadonlyMap<Entry, string>): Omit<Part, 'name'> {
-  const children = new Map<string, Entry[]>([['', []]]);
+function nestParts({ root, entries }: Listing, ownDigests: ReadonlyMap<TreeEntry, string>): Omit<Part, 'name'> {
+  const children = new Map<string, TreeEntry[]>([['', []]]);
   for (const entry of root.kind === 'file' ? [] : entries) {
     const parent = dirname(entry.name);
     children.get(parent === '.' ? '' : parent)?.push(entry);
@@ -125,7 +125,7 @@ function nestParts({ root, entries }: Listing, ownDigests: ReadonlyMap<Entry, st
     listed.add(name);
     room -= length;
   }
-  const nest = (entry: Entry): Omit<Part, 'name'> => {
+  const nest = (entry: TreeEntry): Omit<Part, 'name'> => {
     const below = (children.get(entry.name) ?? []).map((child) => ({ name: basename(child.name), ...nest(child) }));
     const covered = JSON.stringify([ownDigests.get(entry), below.map(({ name, digest }) => [name, digest])]);
     const digest = createHash('sha256').update(covered).digest('hex').slice(0, partDigestLength);

@@ -19,7 +19,7 @@ const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 
 /** The message follows the path in an error. */
 export class UnusableFile extends Error {}
 
-export interface Entry {
+export interface TreeEntry {
   /** Relative to the root, whose own name is empty. */
   readonly name: string;
   readonly path: string;
@@ -38,9 +38,9 @@ export interface Entry {
 
 export interface Listing {
   readonly tree: FileTree;
-  readonly root: Entry;
+  readonly root: TreeEntry;
   /** Everything below the root, or the root itself if that is a file. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly TreeEntry[];
   readonly hasOmissions: boolean;
   readonly totalBytes: number;
 }
@@ -100,13 +100,13 @@ async function compilePatterns({ exclude }: FileTree): Promise<(name: string) =>
   return (name) => matcher.ignores(name);
 }
 
-async function listChildren({ source, only }: FileTree, directory: Entry): Promise<readonly Dirent[]> {
+async function listChildren({ source, only }: FileTree, directory: TreeEntry): Promise<readonly Dirent[]> {
   const children = (await readdir(directory.path, { withFileTypes: true })).sort((a, b) => compareText(a.name, b.name));
   if (only !== undefined && directory.name === '') return children.filter(({ name }) => only.includes(name));
   return source === 'project' ? children.filter(({ name }) => !projectExclusions.has(name)) : children;
 }
 
-async function readEntry({ tree, names }: Walk, name: string, location: string): Promise<Entry | null> {
+async function readEntry({ tree, names }: Walk, name: string, location: string): Promise<TreeEntry | null> {
   const isInput = tree.source === 'input';
   const own = await lstat(location, { bigint: true });
   const target = own.isSymbolicLink() ? await readlink(location) : null;
@@ -154,7 +154,7 @@ function guestMode(stats: BigIntStats, { fileMode }: FileTree): number {
 }
 
 /** The limits catch a wrong path. They are lower where the user did not choose the files one by one. */
-function sizeLimit({ source }: FileTree, root: Entry): SizeLimit | null {
+function sizeLimit({ source }: FileTree, root: TreeEntry): SizeLimit | null {
   if (source === 'input') return null;
   if (source === 'project') return { maxBytes: maxSmallTreeBytes, remedy: 'move large files out of the project' };
   if (ancestorsOf(realPath(userHome(process.env))).includes(root.path))
@@ -165,7 +165,7 @@ function sizeLimit({ source }: FileTree, root: Entry): SizeLimit | null {
   return { maxBytes: maxCopyBytes, remedy: 'leave files out with exclude, or use vm_shares for large data' };
 }
 
-function requireSize(limit: SizeLimit | null, entries: readonly Entry[], totalBytes: number): void {
+function requireSize(limit: SizeLimit | null, entries: readonly TreeEntry[], totalBytes: number): void {
   if (entries.length > maxEntries) throw new UnusableFile(`holds more than ${maxEntries} files`);
   if (limit === null) return;
   if (totalBytes > limit.maxBytes) {
@@ -181,7 +181,7 @@ function requireSize(limit: SizeLimit | null, entries: readonly Entry[], totalBy
  * Yields exactly the listed size, also of a log that has grown since the walk. Throws at the end if the data may be cut
  * off, or may mix two versions of the file. A chunk is valid only until the next one is requested.
  */
-export async function* readData({ name, path, sizeBytes, inode }: Entry): AsyncGenerator<Buffer> {
+export async function* readData({ name, path, sizeBytes, inode }: TreeEntry): AsyncGenerator<Buffer> {
   if (sizeBytes === 0) return;
   const changed = (): Error =>
     new UnusableFile(`changed while ${name === '' ? 'it' : name} was read; run the command again`);
