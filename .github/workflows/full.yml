@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         job: [main, platforms]
-        shard: [1, 2, 3, 4, 5]
+        shard: [1, 2, 3, 4, 5, 6]
     # The tests need Debian's packages, and root to create namespaces and mount file systems.
     container:
       image: node:20-bookworm
@@ -35,7 +35,7 @@ jobs:
       - run: .ci/run --job "$JOB" --shard "$SHARD"
         env:
           JOB: ${{ matrix.job }}
-          SHARD: ${{ matrix.shard }}/5
+          SHARD: ${{ matrix.shard }}/6
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:
