@@ -55,7 +55,7 @@ export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): 
 export function stepReportLines(
   { steps }: StepsReport,
   options: InvocationOptions,
-  isComplete = true,
+  isComplete: boolean,
 ): readonly string[] {
   const shown = steps.filter(({ nodes }) => nodes.some(({ status, ran }) => ran || status !== 'done'));
   if (shown.length === 0) return [];

@@ -75,7 +75,7 @@ export async function runStepInGuest(
     : fail(failure('guest_not_ready', { node, waitedMs: null, lastError: detail }));
 }
 
-/** Adds the reasons to `unsent` if the payload breaks off. The guest starts no step with a part of its payload. */
+/** A read error is added to `unsent` and ends the input. The guest runs a step only if its payload is complete. */
 async function* streamInput(
   deps: ConnectionDependencies,
   launch: StepLaunch,

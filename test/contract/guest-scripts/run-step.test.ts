@@ -149,7 +149,7 @@ test('a step writes to an anonymous pipe that any user may reopen', () => {
 });
 
 test.each([
-  ['breaks off', 100_000, { kind: 'absent' }],
+  ['is incomplete', 100_000, { kind: 'absent' }],
   ['cannot fit', 2 ** 50, { kind: 'absent', shortage: { neededBytes: 2 ** 50, freeBytes: expect.any(Number) } }],
 ])('a payload that %s starts nothing and is deleted', (_, bytes, end) => {
   const header = renderStepInput({ variables: {}, timeoutSeconds: 20, key: 'key', command: 'echo ran' }, bytes);

@@ -271,14 +271,13 @@ function withSteps(
   if (steps.length === 0 && failures.length === 0) return report;
   const isOpen = steps.some((step) => step.nodes.some(({ status }) => status !== 'done' && status !== 'changed'));
   // A rerun that never started leaves the status of its earlier run.
-  const missesRerun = findDue(state, selection).some(
-    ({ step, node }) => tally.of(step, node).at(-1)?.status !== 'done',
-  );
+  const missesRerun = (): boolean =>
+    findDue(state, selection).some(({ step, node }) => tally.of(step, node).at(-1)?.status !== 'done');
   const stepStatus = failures.length > 0 ? 'error' : report.status;
   return {
     ...report,
     nodes: report.nodes.map((node) => withCurrentPower(node, state)),
-    status: signal.aborted && (isOpen || missesRerun || addedArguments) ? 'cancelled' : stepStatus,
+    status: signal.aborted && (isOpen || missesRerun() || addedArguments) ? 'cancelled' : stepStatus,
     failures: [
       ...report.failures,
       ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),
