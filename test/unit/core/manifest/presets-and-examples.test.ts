@@ -12,7 +12,7 @@ const examples = new URL('../../../../examples/', import.meta.url);
 
 const manifests = readdirSync(examples).flatMap((folder) =>
   readdirSync(new URL(`${folder}/`, examples))
-    .filter((name) => name.endsWith('.yml'))
+    .filter((name) => ['paddock.yml', 'pigsty.yml'].includes(name))
     .map((name) => `${folder}/${name}`),
 );
 

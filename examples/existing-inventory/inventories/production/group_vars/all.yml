@@ -1,0 +1,2 @@
+journal_max_use: 200M
+chat_webhook: https://chat.example.com/hooks/operations

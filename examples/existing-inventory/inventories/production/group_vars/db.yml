@@ -1,0 +1,1 @@
+journal_max_use: 1G
