@@ -6,20 +6,21 @@ import { checkout } from '../../lab/checkout.ts';
 const read = (file) => readFileSync(join(checkout, file), 'utf8');
 const { files: shipped, scripts } = JSON.parse(read('package.json'));
 const topics = pagesIn('docs');
-const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...topics, ...pagesIn('schemas')];
+const guides = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'test/README.md'];
+const pages = [...guides, ...topics, ...pagesIn('schemas')];
 
 test.each(pages)('the links in %s work in the installed package', (page) => {
   for (const link of relativeLinks(page)) {
     const [path, anchor] = link.split('#');
     const target = path === '' ? page : join(dirname(page), path);
     expect(existsSync(join(checkout, target)), link).toBe(true);
-    expect(shipped, link).toContain(target.split('/')[0]);
+    expect(shipped.includes(target) || shipped.includes(target.split('/')[0]), `${link} is shipped`).toBe(true);
     if (anchor !== undefined) expect(anchors(target), link).toContain(anchor);
   }
 });
 
-test('the README links to every page', () => {
-  expect(relativeLinks('README.md')).toEqual(expect.arrayContaining(topics));
+test('the README or the contributing guide links to every page', () => {
+  expect(['README.md', 'CONTRIBUTING.md'].flatMap(relativeLinks)).toEqual(expect.arrayContaining(topics));
 });
 
 test('the manual names only npm scripts and source paths that exist', () => {
@@ -52,8 +53,8 @@ function captures(text, pattern) {
   return [...text.matchAll(pattern)].map((match) => match[1]);
 }
 
-test('the contributing guide names existing tests for each directory of the source', () => {
-  const [table] = /^\| Changed directory.*?\n\n/msu.exec(read('CONTRIBUTING.md'));
+test('the test guide names existing tests for each directory of the source', () => {
+  const [table] = /^\| Changed directory.*?\n\n/msu.exec(read('test/README.md'));
   const pathsIn = (column) =>
     table.split('\n').flatMap((row) => row.split('|')[column]?.match(/(?<=`)[\w./-]+(?=`)/gu) ?? []);
   const directories = ['src', 'qemu'].flatMap((parent) =>
