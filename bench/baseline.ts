@@ -52,12 +52,6 @@ export function baselineVm(lab: Lab, vm: VmProcess): BaselineVm {
   };
 }
 
-export async function timed(work: () => Promise<unknown>): Promise<number> {
-  const started = performance.now();
-  await work();
-  return performance.now() - started;
-}
-
 /**
  * Watches the console instead of retrying ssh, so the baseline loses no time. QEMU holds an early connection for
  * seconds, and later delivers it to the guest, which slows the boot.

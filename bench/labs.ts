@@ -1,5 +1,10 @@
 import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { prepareDebianImage } from '../test/lab/debian-image.ts';
+import { copyImages, prepareMiniImage } from '../test/lab/mini-image.ts';
+import { type Lab, type LabOptions, openLab } from '../test/lab/open-lab.ts';
 import type { Finished } from '../test/lab/run-command.ts';
+import type { Subject } from './subject.ts';
 
 /** A Paddock lab or a Vagrant project. */
 export interface Runner {
@@ -7,6 +12,7 @@ export interface Runner {
 }
 
 export const miniMemoryMiB = 256;
+export const debianWarmMiB = 1536;
 export const commandTimeoutMs = 1_800_000;
 
 export const debianManifest = `all:
@@ -14,6 +20,11 @@ export const debianManifest = `all:
   hosts:
     10.10.10.10: { nodename: meta }
 `;
+
+export const debianManifestWithStep = debianManifest.replace(
+  'vars: {',
+  'vars: { vm_provision: [{ name: trivial, run: touch built }],',
+);
 
 /** A manifest of mini nodes that are named n0, n1 and so on. */
 export function miniManifest(count: number, network: 'user' | 'bridge' = 'user'): string {
@@ -23,6 +34,55 @@ export function miniManifest(count: number, network: 'user' | 'bridge' = 'user')
   hosts:
 ${hosts.join('\n')}
 `;
+}
+
+export async function openMiniLab(subject: Subject, options: LabOptions): Promise<Lab> {
+  return openSubjectLab(subject, { ...options, cache: await subject.once(miniCache) });
+}
+
+export async function openDebianLab(subject: Subject, manifest = debianManifest): Promise<Lab> {
+  return openSubjectLab(subject, { manifest, cache: await subject.once(debianCache), isolateNetwork: true });
+}
+
+/** The lab closes with the subject, unless the caller closes it earlier. */
+function openSubjectLab(subject: Subject, options: LabOptions): Lab {
+  const lab = openLab({ ...options, script: subject.build.program });
+  subject.defer(() => lab.close());
+  return lab;
+}
+
+function miniCache(subject: Subject): Promise<string> {
+  return openCache(subject, prepareMiniImage(), 'local-mini', { manifest: miniManifest(1) });
+}
+
+function debianCache(subject: Subject): Promise<string> {
+  return openCache(subject, prepareDebianImage(), 'local-debian', { manifest: debianManifest, isolateNetwork: true });
+}
+
+/** Copies an image of this checkout to a new cache, so that the builds share no templates. */
+async function openCache(subject: Subject, source: string, image: string, trial: LabOptions): Promise<string> {
+  const cache = mkdtempSync('/tmp/paddock-cache-');
+  subject.defer(() => rmSync(cache, { recursive: true, force: true }));
+  copyImages(source, cache, image);
+  // The first use of a cache verifies the image and probes QEMU, which must not count towards the first sample.
+  const lab = openSubjectLab(subject, { ...trial, cache });
+  await run(lab, ['up', '--no-wait']);
+  await lab.close();
+  return cache;
+}
+
+/** Idle guests still use the CPU. This continues the lab's VMs for `work`, and stops their processes afterwards. */
+export async function whileRunning(lab: Lab, work: () => Promise<unknown>): Promise<void> {
+  for (const { pid } of lab.vms()) process.kill(pid, 'SIGCONT');
+  try {
+    await work();
+  } finally {
+    for (const { pid } of lab.vms()) process.kill(pid, 'SIGSTOP');
+  }
+}
+
+export function rootSkipReason(): string | null {
+  return process.platform === 'linux' && process.getuid?.() === 0 ? null : 'it needs root on Linux';
 }
 
 /** Returns the command's output, and throws if the command fails. */

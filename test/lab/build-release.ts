@@ -9,15 +9,20 @@ const timeoutMs = 10 * 60_000;
 
 /** Builds a release from Git history, with its own dependencies and its own mini image. Later runs reuse the result. */
 export function buildRelease(version: Version = '0.1.0') {
-  const { commit } = releases[version];
+  const root = buildCommit(releases[version].commit, { withMiniImage: true });
+  return { program: join(root, 'dist', 'paddock.cjs'), images: join(root, '.cache', 'paddock', 'images') };
+}
+
+/** Builds the commit with this full hash, once, and returns the root of its files. */
+export function buildCommit(commit: string, { withMiniImage = false } = {}): string {
   const root = join(checkout, '.cache', `release-${commit}`);
-  const script = join(import.meta.dirname, 'build-release.sh');
-  const packages = join(imageCache, 'recipes', 'mini', 'packages');
+  const script = join(checkout, 'test', 'lab', 'build-release.sh');
+  const packages = withMiniImage ? [join(imageCache, 'recipes', 'mini', 'packages')] : [];
   mkdirSync(root, { recursive: true });
-  execFileSync('flock', [root, 'sh', script, process.execPath, commit, root, packages], {
+  execFileSync('flock', [root, 'sh', script, process.execPath, commit, root, ...packages], {
     cwd: checkout,
     stdio: 'pipe',
     timeout: timeoutMs,
   });
-  return { program: join(root, 'dist', 'paddock.cjs'), images: join(root, '.cache', 'paddock', 'images') };
+  return root;
 }

@@ -1,15 +1,15 @@
 // Runs `up`, `snapshot save` and `destroy` on simulated VMs with the real state store. Prints what each one cost.
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { converge } from '../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../src/engine/commands/nodes/destroy.ts';
-import { saveSnapshot } from '../src/engine/commands/snapshots/save.ts';
-import { createStateStore } from '../src/host/state/store.ts';
-import { createIdentifiers } from '../src/host/system/clock-ids.ts';
-import { createProcesses } from '../src/host/system/linux.ts';
-import { modelHost } from '../test/fakes/model-host.ts';
-import { modelPorts } from '../test/fakes/model-ports.ts';
-import { plainNodes, stateRequest, upRequest, valueOf } from '../test/unit/engine/lab.ts';
+import { converge } from '../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../src/engine/commands/nodes/destroy.ts';
+import { saveSnapshot } from '../../src/engine/commands/snapshots/save.ts';
+import { createStateStore } from '../../src/host/state/store.ts';
+import { createIdentifiers } from '../../src/host/system/clock-ids.ts';
+import { createProcesses } from '../../src/host/system/linux.ts';
+import { modelHost } from '../../test/fakes/model-host.ts';
+import { modelPorts } from '../../test/fakes/model-ports.ts';
+import { plainNodes, stateRequest, upRequest, valueOf } from '../../test/unit/engine/lab.ts';
 
 const [home, count, cpus] = process.argv.slice(2);
 if (home === undefined || cpus === undefined) throw new Error('usage: scale.program FOLDER NODES CPUS');

@@ -1,13 +1,13 @@
 import { open, readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import type { Instant, NodeName } from '../src/core/base/primitives.ts';
-import { emptyState, type NodeRecord, type LabState } from '../src/core/state/model.ts';
-import { newNodeRecord } from '../src/core/state/nodes.ts';
-import { createIdentifiers } from '../src/host/system/clock-ids.ts';
-import { ensureDirectory } from '../src/host/files/atomic-write.ts';
-import { createProcesses } from '../src/host/system/linux.ts';
-import { createStateStore } from '../src/host/state/store.ts';
+import type { Instant, NodeName } from '../../src/core/base/primitives.ts';
+import { emptyState, type NodeRecord, type LabState } from '../../src/core/state/model.ts';
+import { newNodeRecord } from '../../src/core/state/nodes.ts';
+import { createIdentifiers } from '../../src/host/system/clock-ids.ts';
+import { ensureDirectory } from '../../src/host/files/atomic-write.ts';
+import { createProcesses } from '../../src/host/system/linux.ts';
+import { createStateStore } from '../../src/host/state/store.ts';
 
 /** Times commits of a 20-node document against plain synced writes of the same bytes, interleaved; prints the times as JSON. */
 const rounds = 60;

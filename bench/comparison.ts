@@ -1,0 +1,85 @@
+// Judges a row against its goal and against the other build.
+
+export interface Row {
+  readonly name: string;
+  /** The name under which the subject records the samples. */
+  readonly series: string;
+  /** The series to divide by. If only this build records it, both builds use those samples. */
+  readonly baseline?: string;
+  readonly target?: { readonly goal: number; readonly limit?: number };
+  /** Defaults to `ms`. Higher is better only for `MiB/s`. */
+  readonly unit?: 'ms' | 'MiB' | 'MiB/s' | 'count';
+  /** The goal applies to the largest sample instead of the median. */
+  readonly usesMaximum?: boolean;
+  /** A phase or a count, which explains the row above it and is not compared. */
+  readonly isDetail?: boolean;
+  /** Omits the row if neither build has a sample. */
+  readonly isOptional?: boolean;
+}
+
+/** One build's samples of a row. */
+export interface Samples {
+  readonly values: readonly number[];
+  readonly baseline?: readonly number[];
+}
+
+/** With fewer samples, the range is too often small by chance. */
+export const minimumSamples = 4;
+/** Two labs of the same build can differ by this share in every round. */
+const minimumSpread = 0.05;
+
+export type Verdict = 'same' | 'faster' | 'slower' | 'too few samples' | 'not compared' | 'over the limit' | 'invalid';
+
+export function judge(row: Row, current: Samples, other?: Samples): Verdict {
+  if (!isValid(current) || (other !== undefined && !isValid(other))) return 'invalid';
+  if (resultOf(row, current) > (row.target?.limit ?? Infinity)) return 'over the limit';
+  if (other === undefined || row.isDetail) return 'not compared';
+  if (Math.min(current.values.length, other.values.length) < minimumSamples) return 'too few samples';
+  const difference = median(current.values) - median(other.values);
+  if (Math.abs(difference) <= spread(current.values, other.values)) return 'same';
+  return difference > 0 === isHigherBetter(row) ? 'faster' : 'slower';
+}
+
+export function isFailure(verdict: Verdict): boolean {
+  return ['slower', 'over the limit', 'invalid'].includes(verdict);
+}
+
+/** The largest difference between the medians that counts as noise: the sum of both builds' ranges. */
+export function spread(current: readonly number[], other: readonly number[]): number {
+  return Math.max(trimmedRange(current) + trimmedRange(other), minimumSpread * median(other));
+}
+
+/**
+ * The figure to which the goal applies. Each sample is divided by the baseline of its round, which cancels out changes
+ * in machine load, or by the median of a baseline that did not run in every round.
+ */
+export function resultOf(row: Row, { values, baseline }: Samples): number {
+  if (baseline === undefined) return row.usesMaximum ? Math.max(...values) : median(values);
+  if (baseline.length !== values.length) return median(values) / median(baseline);
+  return median(values.map((value, round) => value / baseline[round]));
+}
+
+export function meetsGoal(row: Row, result: number): boolean {
+  if (row.target === undefined) return true;
+  return isHigherBetter(row) ? result >= row.target.goal : result <= row.target.goal;
+}
+
+export function isHigherBetter(row: Row): boolean {
+  return row.unit === 'MiB/s';
+}
+
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
+}
+
+/** Leaves out the highest and the lowest tenth, so that more rounds do not widen the range. */
+function trimmedRange(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const trimmed = Math.floor(sorted.length / 10);
+  return sorted[sorted.length - 1 - trimmed] - sorted[trimmed];
+}
+
+function isValid({ values, baseline = values }: Samples): boolean {
+  return [values, baseline].every((series) => series.length > 0 && series.every(Number.isFinite));
+}

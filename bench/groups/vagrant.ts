@@ -1,0 +1,130 @@
+// Vagrant as the baseline. It runs in the turns of this build, and both builds are divided by those times.
+// Paddock's guests are idle while Vagrant boots, and the other commands run after cloud-init has finished.
+import type { Lab } from '../../test/lab/open-lab.ts';
+import type { Row } from '../comparison.ts';
+import { bootedNode, createMarker, deleteMarker, saveWithMarker, waitUntilIdle } from '../debian-labs.ts';
+import { debianWarmMiB, run, type Runner, warmMemory } from '../labs.ts';
+import type { Options } from '../options.ts';
+import type { Measurement } from '../runner.ts';
+import type { Subject } from '../subject.ts';
+import { targets } from '../targets.mjs';
+import { openVagrant, type VagrantPeer, vagrantSkipReason } from '../vagrant/peer.ts';
+
+const common = { groups: ['vagrant'], skipReason: vagrantSkipReason };
+const bootRow = { series: 'firstUp', baseline: 'vagrant.firstUp', target: targets.upAgainstVagrant };
+const paddockTrue = ['exec', 'meta', '--', 'true'];
+const vagrantSsh = (command: string) => ['ssh', '--no-tty', '-c', command];
+
+export function vagrantMeasurements({ debianRounds }: Options): Measurement[] {
+  return [singleBoot(), shortCommands(debianRounds), restores(debianRounds)];
+}
+
+export function repeatedBoots({ debianRounds }: Options): Measurement {
+  return {
+    ...common,
+    groups: ['vagrant-up'],
+    rounds: debianRounds,
+    rows: [{ name: 'Vagrant: First up, repeated', ...bootRow }],
+    open: (subject) => async () => {
+      const lab = await bootedNode(subject);
+      if (subject.build.isCurrent) await (await bootVagrant(subject, lab)).close();
+      await lab.close();
+    },
+  };
+}
+
+function singleBoot(): Measurement {
+  return {
+    ...common,
+    rounds: 1,
+    rows: [{ name: 'Vagrant: First up', ...bootRow }],
+    open: (subject) => () => subject.once(bothTools),
+  };
+}
+
+function shortCommands(rounds: number): Measurement {
+  const commands = [
+    { name: 'up of a running node', paddockArgs: ['up'], vagrantArgs: ['up'] },
+    { name: 'status', paddockArgs: ['status'], vagrantArgs: ['status'] },
+    { name: 'Running true in the guest', paddockArgs: paddockTrue, vagrantArgs: vagrantSsh('true') },
+  ];
+  return {
+    ...common,
+    rounds,
+    rows: commands.map(({ name }) => row(name, name)),
+    async open(subject) {
+      const { lab, vagrant } = await subject.once(bothTools);
+      // The shared connection may have expired during the other boots.
+      await run(lab, paddockTrue);
+      return async () => {
+        for (const { name, paddockArgs, vagrantArgs } of commands) {
+          await subject.time(`paddock.${name}`, () => run(lab, paddockArgs));
+          if (vagrant) await subject.time(`vagrant.${name}`, () => run(vagrant, vagrantArgs));
+        }
+      };
+    },
+  };
+}
+
+function restores(rounds: number): Measurement {
+  const restore = ['snapshot', 'restore', 'bench'];
+  return {
+    ...common,
+    rounds,
+    rows: [
+      { ...row('snapshot restore, until a command answers', 'restore'), target: targets.restoreAgainstVagrant },
+      row('snapshot restore --no-wait, until a command answers', 'noWait', 'restore'),
+      {
+        ...row('snapshot restore --no-wait, until it exits', 'noWait.exit', 'restore.exit'),
+        target: targets.noWaitAgainstVagrant,
+      },
+    ],
+    async open(subject) {
+      const { lab, vagrant } = await subject.once(bothTools);
+      await saveWithMarker(lab, 'bench');
+      if (vagrant) {
+        await run(vagrant, vagrantSsh(createMarker));
+        await run(vagrant, ['snapshot', 'save', 'bench']);
+        await run(vagrant, vagrantSsh(deleteMarker));
+      }
+      const timeRestore = (series: string, tool: Runner, flags: string[], answer: string[]) =>
+        subject.time(series, async () => {
+          await subject.time(`${series}.exit`, () => run(tool, [...restore, ...flags]));
+          await run(tool, answer);
+        });
+      return async (round) => {
+        await timeRestore('paddock.restore', lab, ['--yes'], paddockTrue);
+        await lab.guest('meta', deleteMarker);
+        await timeRestore('paddock.noWait', lab, ['--yes', '--no-wait'], paddockTrue);
+        await lab.guest('meta', deleteMarker);
+        if (!vagrant) return;
+        await timeRestore('vagrant.restore', vagrant, ['--no-provision'], vagrantSsh('true'));
+        if (round < rounds - 1) return;
+        await run(vagrant, vagrantSsh(deleteMarker));
+        await vagrant.close();
+      };
+    },
+  };
+}
+
+function row(name: string, series: string, baseline = series): Row {
+  return { name: `Vagrant: ${name}`, series: `paddock.${series}`, baseline: `vagrant.${baseline}` };
+}
+
+async function bothTools(subject: Subject): Promise<{ lab: Lab; vagrant?: VagrantPeer }> {
+  const lab = await subject.once(bootedNode);
+  if (!subject.build.isCurrent) return { lab };
+  const vagrant = await bootVagrant(subject, lab);
+  await run(vagrant, vagrantSsh(waitUntilIdle));
+  return { lab, vagrant };
+}
+
+async function bootVagrant(subject: Subject, lab: Lab): Promise<VagrantPeer> {
+  const vagrant = await openVagrant(lab);
+  subject.defer(vagrant.close);
+  // Vagrant's first command sets up its home directory.
+  await run(vagrant, ['status']);
+  warmMemory(debianWarmMiB);
+  await subject.time('vagrant.firstUp', () => run(vagrant, ['up']));
+  return vagrant;
+}

@@ -1,0 +1,38 @@
+import { cacheSuites } from './groups/cache.ts';
+import { debianSuites } from './groups/debian.ts';
+import { engineSuites } from './groups/engine.ts';
+import { clientSuites } from './groups/clients.ts';
+import { networkSuites } from './groups/network.ts';
+import { provisionSuites } from './groups/provision.ts';
+import { restoreScaleSuites } from './groups/restore-scale.ts';
+import { shareSuites } from './groups/share.ts';
+import { startupSuites } from './groups/startup.ts';
+import { upSuites } from './groups/up.ts';
+import { type Options, parseOptions } from './options.ts';
+import type { Suite } from './runner.ts';
+
+const withoutGuests = [startupSuites, engineSuites];
+const withGuests = [
+  upSuites,
+  provisionSuites,
+  clientSuites,
+  shareSuites,
+  networkSuites,
+  restoreScaleSuites,
+  debianSuites,
+  cacheSuites,
+];
+
+const measurements = allSuites(parseOptions([], {}, [])).flat();
+export const allGroups = [...new Set(['default', ...measurements.flatMap(({ groups }) => groups)])];
+
+/** The measurements of the selected groups, in the order in which they run. */
+export function selectSuites(options: Options): Suite[] {
+  return allSuites(options)
+    .map((suite) => suite.filter(({ groups }) => groups.some((group) => options.groups.includes(group))))
+    .filter((suite) => suite.length > 0);
+}
+
+function allSuites(options: Options): Suite[] {
+  return [...withoutGuests, ...(options.guestRounds > 0 ? withGuests : [])].flatMap((define) => define(options));
+}
