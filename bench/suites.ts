@@ -23,7 +23,8 @@ const withGuests = [
   cacheSuites,
 ];
 
-const measurements = allSuites(parseOptions([], {}, [])).flat();
+// With no group selected, the suites are arranged so that they hold every measurement.
+const measurements = allSuites({ ...parseOptions([], {}, []), groups: [] }).flat();
 export const allGroups = [...new Set(['default', ...measurements.flatMap(({ groups }) => groups)])];
 
 /** The measurements of the selected groups, in the order in which they run. */

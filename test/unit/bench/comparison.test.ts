@@ -1,0 +1,88 @@
+import { expect, test } from 'vitest';
+import { judge, meetsGoal, resultOf } from '../../../bench/comparison.ts';
+import { countGuestWork } from '../../../bench/copy.ts';
+
+const time = { name: 'row', series: 'row', target: { goal: 2 } };
+const throughput = { ...time, unit: 'MiB/s' };
+const memory = { ...time, unit: 'MiB', target: { goal: 100, limit: 150 } };
+const around = (middle) => [middle - 5, middle, middle, middle + 5];
+const steady = (value) => Array(10).fill(value);
+const seed = 1;
+
+test.each([
+  ['a time at the spread', time, around(120), around(100), 'same'],
+  ['a time beyond the spread', time, around(121), around(100), 'slower'],
+  ['a shorter time', time, around(79), around(100), 'faster'],
+  ['a lower throughput', throughput, around(79), around(100), 'slower'],
+  ['a higher throughput', throughput, around(121), around(100), 'faster'],
+  ['a steady difference of 4%', time, steady(104), steady(100), 'same'],
+  ['a slowdown with one outlier in many rounds', time, [...steady(110), 900], steady(100), 'slower'],
+  ['three samples', time, [900, 900, 900], around(100), 'too few samples'],
+  ['a phase', { ...time, isDetail: true }, around(900), around(100), 'not compared'],
+  ['a single build', time, around(900), undefined, 'not compared'],
+  ['no samples', time, [], undefined, 'invalid'],
+  ['no samples of the other build', time, around(100), [], 'invalid'],
+  ['a sample that is not a number', time, [...around(100), Number.NaN], around(100), 'invalid'],
+  ['an infinite throughput', throughput, [Infinity], undefined, 'invalid'],
+  ['memory at its limit', memory, [150], undefined, 'not compared'],
+  ['memory above its limit', memory, [151], [151], 'over the limit'],
+])('the benchmark judges %s', (_name, row, values, other, verdict) => {
+  expect(judge(row, { values }, other && { values: other })).toBe(verdict);
+});
+
+test('a row whose baseline has no samples is invalid', () => {
+  expect(judge(time, { values: [1], baseline: [] })).toBe('invalid');
+});
+
+test.each([0.01, 0.03, 0.1])(`equal builds pass 99 of 100 runs of 15 rows, with noise %f (seed ${seed})`, (noise) => {
+  const rounds = noisyRounds(noise);
+  const run = () => Array.from({ length: 15 }, () => judge(time, rounds(8000), rounds(8000)));
+  expect(shareOf(() => run().includes('slower'))).toBeLessThan(0.01);
+});
+
+test.each([
+  [2000, 8000, 0.03],
+  [1000, 8000, 0.015],
+  [1000, 700, 0.1],
+])(`a delay of %i ms in an up of %i ms fails, with noise %f (seed ${seed})`, (delayMs, upMs, noise) => {
+  const rounds = noisyRounds(noise);
+  expect(shareOf(() => judge(time, rounds(upMs, delayMs), rounds(upMs)) === 'slower')).toBeGreaterThan(0.98);
+});
+
+test.each([
+  ['the median ratio within each round', time, [10, 60, 90], [10, 30, 10], 2],
+  ['the ratio to a baseline that ran once', time, [10, 30], [100], 0.2],
+  ['the median without a baseline', time, [1, 9, 2], undefined, 2],
+  ['the maximum on request', { ...time, usesMaximum: true }, [1, 9, 2], undefined, 9],
+])('a result is %s', (_name, row, values, baseline, result) => {
+  expect(resultOf(row, { values, baseline })).toBe(result);
+});
+
+test('a goal is a maximum for a time, and a minimum for a throughput', () => {
+  const results = [1.9, 2, 2.1, Number.NaN];
+  expect(results.map((result) => meetsGoal(time, result))).toEqual([true, true, false, false]);
+  expect(results.map((result) => meetsGoal(throughput, result))).toEqual([false, true, true, false]);
+});
+
+test('the counts of a copy cover only the logins between the load and the answer', () => {
+  const login = (seconds, pid) => `[  ${seconds}.000000] meta sshd[${pid}]: Accepted publickey for dba from 10.0.2.2\n`;
+  const before = login(100, 400) + login(151, 500);
+  const closed = '[  150.000000] meta sshd[400]: pam_unix(sshd:session): session closed for user dba\n';
+  const after = login(100, 400) + closed + login(152, 500) + login(155, 530) + login(160, 560);
+  expect(countGuestWork(before, after, 549)).toEqual({ logins: 2, processes: 50 });
+  expect(countGuestWork(before, before, 549).processes).toBeNaN();
+});
+
+/** Draws five rounds with log-normal noise, whose standard deviation is about `noise` times the median. */
+function noisyRounds(noise) {
+  let state = seed;
+  const uniform = () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647;
+  const normal = () => Math.sqrt(-2 * Math.log(uniform())) * Math.cos(2 * Math.PI * uniform());
+  return (medianMs, delayMs = 0) => ({
+    values: Array.from({ length: 5 }, () => medianMs * Math.exp(noise * normal()) + delayMs),
+  });
+}
+
+function shareOf(trial) {
+  return Array.from({ length: 2000 }, trial).filter(Boolean).length / 2000;
+}
