@@ -17,6 +17,8 @@ const phases = [
   { name: 'saving the lab', end: /^saved the lab as template /u },
 ];
 const exitPhase = 'last checks and exit';
+const acceptedLine = /\[(\d+)\]: Accepted publickey /u;
+const closedLine = /\[(\d+)\]: Connection (?:closed|reset) by /u;
 
 /** The first command in a copy. Its process ID ends the count of processes. */
 export const answerScript = 'echo $$';
@@ -43,6 +45,7 @@ export function copyRows(series: string): Row[] {
     ...phaseRows(series),
     { name: 'the first command', series: `${series}.answer`, isDetail: true },
     { name: 'SSH logins', series: `${series}.logins`, unit: 'count', isDetail: true },
+    { name: 'SSH connections without a login', series: `${series}.abandoned`, unit: 'count', isDetail: true },
     { name: 'guest processes', series: `${series}.processes`, unit: 'count', isDetail: true },
   ];
 }
@@ -56,9 +59,8 @@ export async function measureCopy(subject: Subject, series: string, copy: Copy) 
     answer: await subject.time(`${series}.answer`, () => target.guest(node, answerScript)),
   }));
   if (countsWork) {
-    const { logins, processes } = countGuestWork(before, await readSshJournal(target, node), Number(answer));
-    subject.record(`${series}.logins`, logins);
-    subject.record(`${series}.processes`, processes);
+    const counts = countGuestWork(before, await readSshJournal(target, node), Number(answer));
+    for (const [name, count] of Object.entries(counts)) subject.record(`${series}.${name}`, count);
   }
   return result;
 }
@@ -94,12 +96,14 @@ export function requireCheckpoint({ cache }): void {
  */
 export function countGuestWork(before: string, after: string, answerPid: number) {
   const earlier = new Set(before.split('\n'));
-  const pids = after
-    .split('\n')
-    .filter((line) => !earlier.has(line))
-    .map((line) => Number(/\[(\d+)\]: Accepted publickey /u.exec(line)?.[1]))
-    .filter((pid) => pid < answerPid);
-  return { logins: pids.length, processes: pids.length === 0 ? Number.NaN : answerPid - Math.min(...pids) + 1 };
+  const added = after.split('\n').filter((line) => !earlier.has(line));
+  const pidsOf = (lines: string[], pattern: RegExp) =>
+    lines.map((line) => Number(pattern.exec(line)?.[1])).filter((pid) => pid < answerPid);
+  const logins = pidsOf(added, acceptedLine);
+  const sessions = pidsOf(after.split('\n'), acceptedLine);
+  const abandoned = new Set(pidsOf(added, closedLine).filter((pid) => !sessions.includes(pid)));
+  const processes = logins.length === 0 ? Number.NaN : answerPid - Math.min(...logins) + 1;
+  return { logins: logins.length, abandoned: abandoned.size, processes };
 }
 
 function readSshJournal(lab: Lab, node: string): Promise<string> {

@@ -37,7 +37,7 @@ function singleBoot(): Measurement {
   return {
     ...common,
     rounds: 1,
-    rows: [{ name: 'Vagrant: First up', ...bootRow }],
+    rows: [{ name: 'Vagrant: First up of a tuned Debian node', ...bootRow }],
     open: (subject) => () => subject.once(bothTools),
   };
 }

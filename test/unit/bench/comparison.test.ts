@@ -67,9 +67,10 @@ test('a goal is a maximum for a time, and a minimum for a throughput', () => {
 test('the counts of a copy cover only the logins between the load and the answer', () => {
   const login = (seconds, pid) => `[  ${seconds}.000000] meta sshd[${pid}]: Accepted publickey for dba from 10.0.2.2\n`;
   const before = login(100, 400) + login(151, 500);
-  const closed = '[  150.000000] meta sshd[400]: pam_unix(sshd:session): session closed for user dba\n';
-  const after = login(100, 400) + closed + login(152, 500) + login(155, 530) + login(160, 560);
-  expect(countGuestWork(before, after, 549)).toEqual({ logins: 2, processes: 50 });
+  const closed = '[  150.000000] meta sshd[400]: Connection reset by 10.0.2.2 port 50046\n';
+  const after =
+    login(100, 400) + closed + closed.replace('[400]', '[498]') + login(152, 500) + login(155, 530) + login(160, 560);
+  expect(countGuestWork(before, after, 549)).toEqual({ logins: 2, abandoned: 1, processes: 50 });
   expect(countGuestWork(before, before, 549).processes).toBeNaN();
 });
 
