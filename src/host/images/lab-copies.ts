@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { copyFile, link, open, realpath, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import pLimit from 'p-limit';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Layout } from '../../ports/state.ts';
@@ -33,6 +34,8 @@ export async function linkImmutable(cache: string, source: string, file: string)
     const store = async (): Promise<void> => {
       await link(real, tempFile).catch(() => copyDurably(real, tempFile));
       await rename(tempFile, file);
+      // A rename between two links to one file keeps both.
+      await rm(tempFile, { force: true });
     };
     await changeLinks(cache, file, store);
     await syncDirectory(dirname(file));
@@ -68,9 +71,12 @@ export function unlinkImmutable(cache: string, file: string): Promise<void> {
   return changeLinks(cache, file, () => rm(file, { force: true }));
 }
 
+/** The nodes of a lab link their common image at the same time, and each would take another's link for an edit. */
+const oneAtATime = pLimit(1);
+
 /** A changed link count would otherwise make the cache hash its image again. */
 function changeLinks(cache: string, file: string, change: () => Promise<void>): Promise<void> {
-  return isBaseImageName(basename(file)) ? keepVerified(cache, digestOf(file), change) : change();
+  return isBaseImageName(basename(file)) ? oneAtATime(keepVerified, cache, digestOf(file), change) : change();
 }
 
 function digestOf(baseImage: string): string {

@@ -37,6 +37,14 @@ describe("an image's verification record", () => {
     expect(statSync(file, { bigint: true })).toMatchObject({ nlink: 1n, ctimeNs: recorded() });
   });
 
+  it('stays current when the nodes of a copy link the image at the same time', async () => {
+    const { file, layout } = await verifiedImage();
+    const stored = await Promise.all(Array.from({ length: 20 }, () => storeBase(layout, digest, file)));
+    expect(stored.filter(({ ok }) => !ok)).toEqual([]);
+    const { ctimeNs } = JSON.parse(readFileSync(join(layout.cache, cachePaths.verified(digest))));
+    expect(statSync(file, { bigint: true })).toMatchObject({ nlink: 2n, ctimeNs: BigInt(ctimeNs) });
+  });
+
   it('does not hide an earlier change that kept the size and mtime', async () => {
     const { file, layout, verify } = await verifiedImage();
     writeFileSync(file, 'other');
