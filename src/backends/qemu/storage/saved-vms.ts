@@ -2,12 +2,13 @@
 // Memory moves as a migration through a Unix socket. Unlike `snapshot-save`, a migration keeps the monitors responsive,
 // ends when Paddock dies, and leaves nothing in the disks when it fails.
 import { once } from 'node:events';
-import { createReadStream, createWriteStream } from 'node:fs';
-import { lstat, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { createWriteStream } from 'node:fs';
+import { lstat, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
@@ -258,6 +259,7 @@ async function fileSize(path: string): Promise<number | null> {
 const idleTimeoutMs = 120_000;
 const pollMs = 10;
 const bufferBytes = 4 * 2 ** 20;
+const sendBufferBytes = 2 ** 20;
 /** QEMU's default is 128 MiB/s. */
 const unlimitedBytesPerSecond = 2 ** 40;
 
@@ -327,9 +329,7 @@ async function migrateIn(monitor: Monitor, target: VmTarget, file: string): Prom
   await rm(path, { force: true });
   if (!socket.ok) return refused(monitor, command, socket.error.detail);
   // QEMU disconnects after a success and after a failure, so only its run state tells them apart.
-  await pipeline(createReadStream(file, { highWaterMark: bufferBytes }), withIdleTimeout(socket.value)).catch(
-    () => undefined,
-  );
+  await sendFile(file, withIdleTimeout(socket.value)).catch(() => undefined);
   socket.value.destroy();
   const deadline = performance.now() + idleTimeoutMs;
   while (performance.now() < deadline) {
@@ -338,7 +338,25 @@ async function migrateIn(monitor: Monitor, target: VmTarget, file: string): Prom
     if (state.value !== awaitingMemory) return ok(undefined);
     await sleep(pollMs);
   }
-  return refused(monitor, command, "the VM's memory was not completely saved");
+  return refused(monitor, command, "the VM's memory was not completely loaded");
+}
+
+/** Reuses one buffer. With the new buffers of a stream, page faults and garbage collection cost more than the copy. */
+async function sendFile(file: string, socket: Socket): Promise<void> {
+  // The failed write reports the error.
+  socket.on('error', () => undefined);
+  const write = promisify<Buffer>(socket.write.bind(socket));
+  const buffer = Buffer.allocUnsafe(sendBufferBytes);
+  const handle = await open(file);
+  try {
+    for (;;) {
+      const { bytesRead } = await handle.read(buffer);
+      if (bytesRead === 0) return;
+      await write(buffer.subarray(0, bytesRead));
+    }
+  } finally {
+    await handle.close();
+  }
 }
 
 const blockersReply = z.object({ 'blocked-reasons': z.array(z.string()) });
