@@ -161,12 +161,22 @@ require_space() {
 
 # Opens a pipe for writing as descriptor 4, and for reading as 5. It is anonymous, because SELinux keeps confined programs
 # from writing to a named pipe. Any user that the step becomes may reopen it for writing.
+# Most shells make a here-document a pipe, which needs no process. The others take the pipe of a pipeline.
 open_pipe() {
   local holder
-  holder=$(: | { read -r holder _ </proc/self/stat && echo "$holder" && exec sleep 600 >/dev/null 2>&1 3<&- 9>&-; } &)
-  # shellcheck disable=SC2094  # the two ends of one pipe
-  exec 4>"/proc/$holder/fd/0" 5<"/proc/$holder/fd/0"
-  kill "$holder"
+  { command exec 5<<END
+-
+END
+  } 2>/dev/null
+  if [ -p "/proc/$$/fd/5" ]; then
+    read -r _ <&5
+    exec 4>"/proc/$$/fd/5"
+  else
+    holder=$(: | { read -r holder _ </proc/self/stat && echo "$holder" && exec sleep 600 >/dev/null 2>&1 3<&- 9>&-; } &)
+    # shellcheck disable=SC2094  # the two ends of one pipe
+    exec 4>"/proc/$holder/fd/0" 5<"/proc/$holder/fd/0"
+    kill "$holder"
+  fi
   chmod 622 "/proc/$$/fd/4"
 }
 

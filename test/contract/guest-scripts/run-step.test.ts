@@ -50,6 +50,15 @@ test('output through /dev/stderr and /dev/stdout arrives in order', () => {
   });
 });
 
+test.each([
+  ['a pipe', '52'],
+  ['a file', '44'],
+])('the output goes through a pipe under a Bash whose here-documents are %s', (_kind, level) => {
+  writeFileSync(at('sh'), `#!/bin/sh\nBASH_COMPAT=${level} exec bash --posix "$@"\n`, { mode: 0o755 });
+  const { stdout, end } = start(step('echo 1; readlink /proc/self/fd/1 >/dev/stderr'));
+  expect([stdout, end]).toEqual([expect.stringMatching(/^1\npipe:\S+\n$/u), success]);
+});
+
 const printPersonalities = step('cat /proc/$PPID/personality /proc/self/personality');
 
 test('the runner has fixed addresses where the host allows that, and the step has random addresses', () => {
