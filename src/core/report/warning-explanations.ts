@@ -33,7 +33,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   rolling_back:
     'The command did not succeed, and Paddock is undoing its unfinished changes. Wait for the result, which gives the cause.',
   destroy_incomplete: 'An earlier destroy did not finish. Run paddock destroy NODE again.',
-  recreate_incomplete: 'An earlier recreate did not finish. Run it again to finish it.',
+  recreate_incomplete: 'An earlier recreate did not finish. To finish it, run paddock recreate NODE.',
   superseded_instance_left:
     'A recreate has replaced the node, but the files of the old instance remain. To delete them, run paddock up NODE.',
   variables_not_applied:
