@@ -37,7 +37,7 @@ test("a lab runs a playbook, which sees the user's own Node.js", async () => {
   expect(await paddock.guest('node-1', 'cat played')).toMatch(/^v18\./u);
   await paddock.guest('meta', 'sudo ping -c 1 -w 30 10.10.10.11');
 
-  // The link to a link that docs/ansible.md recommends.
+  // A project may hold a link to the installed link.
   await shell.check(['ln -s "$(command -v paddock-inventory)" .']);
   const output = await shell.output(['ansible -i paddock.yml -i paddock-inventory 10.10.10.11 -m raw -a hostname']);
   expect(output).toContain('node-1');
