@@ -14,11 +14,7 @@ export interface Guest {
    * and immediately with `guest_identity` on a mismatch. `work` runs in the same SSH session; its result is reported as
    * by `runScript` and does not affect readiness. That login stays open for the next command.
    */
-  awaitReady(
-    target: GuestTarget,
-    wait: { readonly timeoutMs: number; readonly signal: AbortSignal },
-    work?: OnReadyScript,
-  ): Promise<Result<ReadyGuest>>;
+  awaitReady(target: GuestTarget, wait: ReadyWait, work?: OnReadyScript): Promise<Result<ReadyGuest>>;
   /**
    * Makes one attempt of up to 10 s. Fails like `awaitReady`, or with `interrupted` on abort. Only `awaitReady` is sure
    * to report the CPU limit, memory driver, kernel, login IDs and interfaces.
@@ -48,7 +44,7 @@ export interface Guest {
    * Runs a built-in script as root. The guest verifies the script and its input first, and runs one script at a time. A
    * nonzero exit status is not a failure. Fails like `check`, or with `guest_script_refused` (nothing ran),
    * `guest_script_late` (timed out) or `guest_script_cut_off` (progress unknown, so scripts must be idempotent). If the
-   * caller dies, the script continues until its timeout.
+   * caller dies, the script continues until its timeout. Directly after `check`, it needs no new login.
    */
   runScript(target: GuestTarget, run: ScriptRequest): Promise<Result<ScriptResult>>;
   /**
@@ -85,6 +81,13 @@ export interface Guest {
   loginKey(): Promise<Result<string>>;
   /** Returns the named control key, generating it on first use. Deletes earlier control keys, which are obsolete. */
   controlKey(name: Uuid): Promise<Result<GuestKey>>;
+}
+
+export interface ReadyWait {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** The guest is expected to be up, so the first login does not wait for a sign of its SSH server. */
+  readonly isUp?: boolean;
 }
 
 export interface ScriptRequest {

@@ -255,6 +255,8 @@ interface RuntimeInputs {
   readonly rootKey?: string | undefined;
   /** Makes the guest report which managed files the stages have changed. */
   readonly listsFiles?: boolean;
+  /** The marker is correct, and the work changes nothing that it describes. */
+  readonly keepsMarker?: boolean;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
   /** The guest of a closed node runs from saved memory, which may have the routes of an open node. */
@@ -285,6 +287,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     ...(inputs.loginKey === undefined ? [] : [`inherited ${inputs.loginKey}`]),
     `sum ${filesChecksumCommand}`,
     ...(inputs.listsFiles === true ? [`list ${filesListCommand}`] : []),
+    ...(inputs.keepsMarker === true ? ['recorded'] : []),
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
     ...(inputs.forgetsGateway === true ? ['closed'] : []),
     ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),

@@ -10,20 +10,20 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { NodeRun } from '../runtime/effects.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { announceFailures } from '../runtime/report.ts';
-import type { Phase } from '../runtime/scheduler.ts';
+import type { Task } from '../runtime/scheduler.ts';
 import type { Assessment } from './host.ts';
 import type { NodeNeed } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
 
 /**
- * Returns no phase if the step is not needed. It runs even if other steps failed. A stopped control node causes a
+ * Returns no task if the step is not needed. A stopped control node causes a
  * warning and receives the keys at its next start.
  */
-export function peerKeyPhases(
+export function peerKeyTasks(
   ports: EnginePorts,
   { state, plan, needs, grants }: Assessment,
   instances: NewInstances,
-): readonly Phase[] {
+): readonly Task[] {
   if (plan === null || state === null || state.lab === null) return [];
   const name = effectiveControlNode(plan, state.lab);
   if (name === null || state.lab.control !== name) return [];
@@ -46,9 +46,7 @@ export function peerKeyPhases(
     // Without other work, no result has been reported for the node yet.
     else if (controlNeed === undefined) announceKeys(ports, after, name);
   };
-  return [
-    { tasks: [{ node: name, steps, onEnd }], when: (progress) => isSetUp(progress.state, control), despite: 'failure' },
-  ];
+  return [{ node: name, steps, onEnd, when: (current) => isSetUp(current, control) }];
 }
 
 /** A replaced node gets a new key, and a partly created node may not have a key yet. */

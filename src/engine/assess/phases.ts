@@ -23,7 +23,7 @@ import { allocateAddedDisks } from './added-disks.ts';
 import type { Assessment } from './host.ts';
 import { editedDestinations, type NodeNeed, recordWithPendingResize } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
-import { peerKeyPhases } from './peer-keys.ts';
+import { peerKeyTasks } from './peer-keys.ts';
 
 export interface PhaseOptions {
   /** With `running`, the steps that log in to a guest are left out. */
@@ -53,7 +53,9 @@ interface NodeSteps {
  *    only if the files of all of them are complete.
  * 4. The parked VMs whose replacements run are ended, even after an interrupt.
  * 5. The main phase, with each node's reformats and rollback.
- * 6. The control node receives the host keys that changed. Lab-wide deletions run if every node succeeded.
+ * 6. The control node receives the host keys that changed, even after a failure. If all nodes come from a template, their
+ *    keys are final after phase 3, so a control node without other work does this in the main phase.
+ * 7. Lab-wide deletions run if every node succeeded.
  */
 export function planPhases(
   ports: EnginePorts,
@@ -72,20 +74,20 @@ export function planPhases(
   const tasks = (phase: 'early' | 'takeAddress' | 'together'): readonly Task[] =>
     tasksOf(nodes.flatMap((node) => node[phase]));
   const takeAddress = tasks('takeAddress');
-  const closing = [
-    ...(options.wait === 'running' ? [] : peerKeyPhases(ports, assessment, instances)),
-    ...labCleanupPhases(ports, assessment),
-  ];
+  const peerKeys = options.wait === 'running' ? [] : peerKeyTasks(ports, assessment, instances);
+  const sendsKeysEarly = nodes.every((each) => isCopy(each) && peerKeys.every(({ node }) => node !== each.node.name));
+  const cleanup = labCleanupPhases(ports, assessment);
   return {
     phases: [
       { tasks: tasks('early') },
       { tasks: takeAddress, needs: takeAddress.map(({ node }) => node) },
       { tasks: tasks('together'), together: true, needs: nodes.filter(isCopy).map(({ node }) => node.name) },
       { tasks: nodes.flatMap(stopParkedTasks), despite: 'interrupt' },
-      { tasks: nodes.map((node) => mainTask(ports, node, options)) },
-      ...closing,
+      { tasks: [...nodes.map((node) => mainTask(ports, node, options)), ...(sendsKeysEarly ? peerKeys : [])] },
+      { tasks: sendsKeysEarly ? [] : peerKeys, despite: 'failure' },
+      ...cleanup,
     ],
-    steps: [...nodes.flatMap(allSteps), ...closing.flatMap(stepsOf)],
+    steps: [...nodes.flatMap(allSteps), ...stepsOf({ tasks: peerKeys }), ...cleanup.flatMap(stepsOf)],
   };
 }
 

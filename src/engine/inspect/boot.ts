@@ -1,12 +1,12 @@
 // Watches the console of a guest while a command waits for its login.
-import { fail, type Failure, failure, type Result } from '../../core/errors/result.ts';
+import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type BootProgress, type BootStage, type DeadEnd, readBootProgress } from '../../core/guest/boot-console.ts';
 import type { Lockout } from '../../core/guest/lockout.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { GuestTarget, ReadyGuest } from '../../ports/guest.ts';
+import type { GuestInfo, GuestTarget, ReadyGuest } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { examineLockout } from './lockout.ts';
@@ -81,6 +81,19 @@ export async function watchBoot<T>(
 export function awaitLogin(ports: BootPorts, wait: LoginWait): Promise<Result<ReadyGuest>> {
   const { target, timeoutMs } = wait;
   return watchBoot(ports, wait, ({ signal }) => ports.guest.awaitReady(target, { timeoutMs, signal }));
+}
+
+/** Checks a guest, normally over an open connection. If it does not answer, calls `onNoAnswer` and waits for a login. */
+export async function checkOrAwaitLogin(
+  ports: BootPorts,
+  wait: LoginWait,
+  onNoAnswer?: () => void,
+): Promise<Result<GuestInfo>> {
+  const checked = await ports.guest.check(wait.target, wait.signal);
+  if (checked.ok || checked.failures.some(({ reason }) => reason !== 'guest_not_ready')) return checked;
+  onNoAnswer?.();
+  const ready = await awaitLogin(ports, wait);
+  return ready.ok ? ok(ready.value.info) : ready;
 }
 
 /**

@@ -8,7 +8,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestTarget } from '../../ports/guest.ts';
-import { awaitLogin } from '../inspect/boot.ts';
+import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -95,8 +95,10 @@ async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<Guest
   const node = record.name;
   const timeoutMs = Math.max(minTimeoutMs, readyTimeoutMs(record));
   const startMs = clock.monotonicMs();
-  let info = await inspectGuest(ports, wait, () => {
-    events.emit({ kind: 'waiting', node, what: 'ssh in the guest', timeoutMs: readyTimeoutMs(record) });
+  // User data can reboot the guest or restart its SSH server.
+  const login = { ...wait, timeoutMs: readyTimeoutMs(record) };
+  let info = await checkOrAwaitLogin(ports, login, () => {
+    events.emit({ kind: 'waiting', node, what: 'ssh in the guest', timeoutMs: login.timeoutMs });
   });
   if (!info.ok || !info.value.isCloudInitRunning) return info;
   events.emit({ kind: 'waiting', node, what: 'cloud-init', timeoutMs });
@@ -105,23 +107,10 @@ async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<Guest
     if (waitedMs >= timeoutMs) return fail(failure('cloud_init_unfinished', { node, timeoutMs }));
     await clock.sleep(Math.min(maxPollMs, Math.max(minPollMs, waitedMs * pollFraction)), signal);
     if (signal.aborted) return info;
-    info = await inspectGuest(ports, wait);
+    info = await checkOrAwaitLogin(ports, login);
   }
   if (info.ok && record.guest?.stages.user_data === 'limited') await warnAboutErrors(ports, wait);
   return info;
-}
-
-/** Waits for a guest that does not answer, because user data can reboot it or restart its SSH server. */
-async function inspectGuest(
-  ports: EnginePorts,
-  { record, target, signal }: Wait,
-  onNoAnswer?: () => void,
-): Promise<Result<GuestInfo>> {
-  const checked = await ports.guest.check(target, signal);
-  if (checked.ok || checked.failures.some(({ reason }) => reason !== 'guest_not_ready')) return checked;
-  onNoAnswer?.();
-  const ready = await awaitLogin(ports, { record, target, timeoutMs: readyTimeoutMs(record), signal });
-  return ready.ok ? ok(ready.value.info) : ready;
 }
 
 /** Guest setup ended too early to report these errors. The next setup records them. */

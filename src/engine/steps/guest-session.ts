@@ -2,6 +2,7 @@
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { GuestScript } from '../../core/guest/commands.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
@@ -46,14 +47,17 @@ export async function waitForGuestWithWatchdog(
   { timeoutMs, work }: { readonly timeoutMs: number; readonly work: OnReadyScript },
 ): Promise<Result<ReadyGuest>> {
   const { ports } = context;
-  return watchBoot(ports, { record: getNodeRecord(context), signal: context.signal }, (boot) =>
+  const record = getNodeRecord(context);
+  // Only a guest that continues from memory needs a reseed.
+  const isUp = isReseedDue(record);
+  return watchBoot(ports, { record, signal: context.signal }, (boot) =>
     withVmWatchdog({ ...context, signal: boot.signal }, ({ signal, stopWatching }) => {
       const input: OnReadyScript['input'] = (observed) => {
         boot.stopWatching();
         stopWatching();
         return work.input(observed);
       };
-      return ports.guest.awaitReady(target, { timeoutMs, signal }, { ...work, input });
+      return ports.guest.awaitReady(target, { timeoutMs, signal, isUp }, { ...work, input });
     }),
   );
 }

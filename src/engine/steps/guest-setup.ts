@@ -13,13 +13,14 @@ import {
 } from '../../core/guest/results.ts';
 import {
   appliedLab,
-  desiredSetup,
   type DesiredSetup,
+  desiredSetup,
   hasEditedFiles,
+  isSetupComplete,
+  type OwnKeys,
   renderSetupInput,
   setupOutputs,
   unfinishedStages,
-  type OwnKeys,
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isRemountDue, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
@@ -35,7 +36,7 @@ import {
 import { updateNode } from '../../core/state/nodes.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
-import { awaitLogin } from '../inspect/boot.ts';
+import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { reportedGuestWarnings, shareServerWarnings } from '../inspect/shares.ts';
 import { findUnwritableAfterErrors } from '../inspect/unwritable.ts';
@@ -261,6 +262,7 @@ async function prepareSetup(
       forgetsGateway: seed !== undefined && !hasInternet(getNodeRecord(context).spec),
       keys,
       loginKey: loginKey.value,
+      keepsMarker: keys === undefined && !remounts && isSetupComplete(desired, { ...observed, clockAheadSeconds: 0 }),
       listsFiles: hasEditedFiles(desired, guestInfo),
       clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
@@ -416,10 +418,12 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   const target = pinned.ok ? guestTarget(record) : pinned;
   if (!target.ok) return target;
   const timeoutMs = target.value.bootTimeoutMs ?? controlLoginTimeoutMs;
-  context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
-  const ready = await awaitLogin(context.ports, { record, target: target.value, timeoutMs, signal: context.signal });
-  if (!ready.ok) return ready;
-  const { info: observed } = ready.value;
+  const wait = { record, target: target.value, timeoutMs, signal: context.signal };
+  const checked = await checkOrAwaitLogin(context.ports, wait, () => {
+    context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
+  });
+  if (!checked.ok) return checked;
+  const observed = checked.value;
   const { state } = context.session;
   const wanted = desiredSetup(record, { state, lab: appliedLab(state), sha256: identifiers.sha256 });
   const specHash = observed.marker?.uuid === wanted.uuid ? observed.marker.specHash : null;

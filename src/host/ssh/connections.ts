@@ -1,7 +1,7 @@
 // Reuses SSH connections across commands. A connection serves one command at a time, so the server's session limit is
 // never reached and closing a connection disturbs no other command. A read-only probe precedes each use, and replaces a
 // connection that is dead or out of date. A user's command is therefore never retried. A check or a step ends with
-// the probe's listing, which then stands in for the probe of the step that follows at once.
+// the probe's listing, which then stands in for the probe of the step or script that follows at once.
 // A connection that is out of date stays open as a spare until a new login works, because it may be the only way in.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -13,18 +13,28 @@ import { routineCheckScript } from '../../core/guest/commands.ts';
 import { readLoginRefusal } from '../../core/guest/lockout.ts';
 import { splitListings, splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
 import { classifySshFailure, type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
-import type { ConnectionFailure, GuestInfo, GuestRunOptions, GuestTarget } from '../../ports/guest.ts';
+import type {
+  ConnectionFailure,
+  GuestInfo,
+  GuestRunOptions,
+  GuestTarget,
+  ScriptRequest,
+  ScriptResult,
+} from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { addAbortListener, exitStatusAfterAbort } from '../system/exec.ts';
 import {
   checkGuest,
   checkTimeoutMs,
   type GuestDependencies,
+  runGuestScript,
   runSsh,
+  scriptSession,
   sessionTimeoutMs,
   sshFiles,
   sshRequest,
   toCheckFailure,
+  toScriptResult,
   verifyCheckOutput,
 } from './exec.ts';
 import type { GatedRun } from './gated-session.ts';
@@ -239,6 +249,26 @@ export async function checkPooled(
   return info;
 }
 
+/** Like `runGuestScript`, but uses a connection that a check has just proven, if there is one. */
+export async function runScriptAfterCheck(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  run: ScriptRequest,
+): Promise<Result<ScriptResult>> {
+  const prefix = poolPrefix(deps, target.uuid);
+  const connection = prefix === null ? null : takeIdle(prefix);
+  if (prefix === null || connection === null) return runGuestScript(deps, target, run);
+  const { socket } = connection;
+  if (!takeRecentListing(deps, socket)) {
+    await release(deps, prefix, connection);
+    return runGuestScript(deps, target, run);
+  }
+  const connected = { ...target, control: { socket, mode: 'reuse' } } as const;
+  const session = await runSession(deps, socket, await scriptSession(deps, connected, run));
+  await releaseAfter(deps, prefix, connection, session.ok ? ok(session.value.exitStatus) : session);
+  return toScriptResult(target, run, session);
+}
+
 /** Runs a read-only shell script as the probe of a pooled connection, so that it normally needs no login. */
 export async function queryPooled(
   deps: ConnectionDependencies,
@@ -388,14 +418,19 @@ async function logIn(deps: GuestDependencies, probe: Probe): Promise<ProbeResult
 async function reuseIdle(deps: GuestDependencies, probe: Probe): Promise<ProbeResult | null> {
   const idle = takeIdle(probe.prefix);
   if (idle === null) return null;
-  const ageMs = deps.clock.monotonicMs() - (listedAtMs.get(idle.socket) ?? -Infinity);
-  listedAtMs.delete(idle.socket);
-  if (probe.acceptsListing === true && ageMs < listingLifetimeMs)
+  if (takeRecentListing(deps, idle.socket) && probe.acceptsListing === true)
     return { result: ok({ exitStatus: 0, stdout: '', stderr: '' }), connection: idle };
   const probed = await runProbe(deps, { ...probe, timeoutMs: reuseTimeoutMs }, { socket: idle.socket, mode: 'reuse' });
   if (probed.connection?.stamp === idle.stamp) return probed;
   if (probed.connection !== null) putSpare(idle.socket);
   return null;
+}
+
+/** True if a listing can stand in for the connection's probe. It does so only once. */
+function takeRecentListing({ clock }: GuestDependencies, socket: string): boolean {
+  const ageMs = clock.monotonicMs() - (listedAtMs.get(socket) ?? -Infinity);
+  listedAtMs.delete(socket);
+  return ageMs < listingLifetimeMs;
 }
 
 async function runProbe(

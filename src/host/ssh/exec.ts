@@ -181,15 +181,22 @@ export async function runGuestScript(
   target: GuestTarget,
   run: ScriptRequest,
 ): Promise<Result<ScriptResult>> {
+  return toScriptResult(target, run, await runSsh(deps, await scriptSession(deps, target, run)));
+}
+
+export async function scriptSession(
+  deps: GuestDependencies,
+  target: GuestTarget,
+  run: ScriptRequest,
+): Promise<ProgramRequest & { readonly signal: AbortSignal }> {
   const [runner, stdin] = await Promise.all([readGuestScript(deps, 'run-script'), buildScriptPayload(deps, run)]);
-  const result = await runSsh(deps, {
+  return {
     ...sshRequest(deps, target, scriptCommand(runner, run.arguments)),
     stdin,
     timeoutMs: scriptSessionTimeoutMs(run),
     maxStdoutBytes: maxScriptOutputBytes,
     signal: run.signal,
-  });
-  return toScriptResult(target, run, result);
+  };
 }
 
 /** Builds the standard input of run-script.sh: a header, the script and the script's input. */

@@ -10,9 +10,10 @@ import {
   keepOldConnection,
   queryOldConnection,
   runPooled,
+  runScriptAfterCheck,
 } from './connections.ts';
 import { copyFiles } from './copy.ts';
-import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
+import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runInGuest } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
 import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
 import { tryNewLogin } from './new-login.ts';
@@ -55,7 +56,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
         runGated: gatedCapture(deps, run),
       }),
     disconnect: (uuid) => disconnect(deps, uuid),
-    runScript: (target, run) => runGuestScript(deps, target, run),
+    runScript: (target, run) => runScriptAfterCheck(deps, target, run),
     provision: (target, run) => provisionGuest(deps, target, run),
     runStep: async (target, request) => (await import('./steps.ts')).runStepInGuest(deps, target, request),
     proxy: (target, request) => proxyThroughGuest(deps, target, request),

@@ -4,7 +4,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/commands.ts';
 import type { Lockout } from '../../core/guest/lockout.ts';
 import { withoutStartupOutput } from '../../core/guest/startup-files.ts';
-import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
+import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest, ReadyWait } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { waitForBanner, probeFailureMessages } from './banner.ts';
 import { type ConnectionDependencies, runAndKeepLogin } from './connections.ts';
@@ -50,9 +50,7 @@ const skipTimeoutMs = 3000;
 /** The script's output plus that of the identity check. */
 const maxStdoutBytes = (1024 + 64) * 1024;
 
-interface WaitOptions {
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal;
+interface WaitOptions extends ReadyWait {
   readonly work?: OnReadyScript | undefined;
 }
 
@@ -72,11 +70,13 @@ export async function waitForGuest(
   let lastError = 'no login was attempted';
   let lockout: Lockout | undefined;
   let firstRefusalMs: number | undefined;
-  let loginTimeoutMs = checkTimeoutMs;
+  // Without a probe, the first login includes the wait for the banner.
+  let loginTimeoutMs = options.isUp === true ? 2 * checkTimeoutMs : checkTimeoutMs;
   const remainingMs = (): number => Math.max(0, options.timeoutMs - (clock.monotonicMs() - start));
+  const firstProbe = options.isUp === true ? 1 : 0;
   for (let attempt = 0, leftMs = options.timeoutMs; leftMs > 0; attempt += 1, leftMs = remainingMs()) {
-    if (attempt === 0 || (attempt >= loginsWithoutProbe && !noServerPattern.test(lastError))) {
-      const until = attempt === 0 ? 'answer' : 'greeting';
+    if (attempt === firstProbe || (attempt >= loginsWithoutProbe && !noServerPattern.test(lastError))) {
+      const until = attempt === firstProbe ? 'answer' : 'greeting';
       const banner = await waitForBanner(target.port, { clock, timeoutMs: leftMs, signal: options.signal, until });
       if (options.signal.aborted)
         return fail(failure('interrupted', { command: 'waiting for the guest', leaves: 'machines' }));

@@ -1,8 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { isReseedDue } from '../../../src/core/guest/wake.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { recordSsh } from '../../lab/record-ssh.ts';
 import { skippingClock, slowWork } from '../../lab/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -69,6 +71,30 @@ withRealQemu(() => {
       expect(await bootId('peer')).toBe(first.boots[1]);
       expect(await sh('peer', `cat ${token}`)).not.toBe(first.tokens[1]);
       expect(await sh('meta', 'cat /dev/shm/alive; ssh peer cat last')).toBe('alive\nfixed\n');
+    });
+
+    test('logs in only to the rebuilt node: for its setup, and to look for a lock-out', async () => {
+      const ssh = recordSsh(lab);
+      await ssh.lab.check('recreate peer --cache --yes');
+      const { sshPort } = lab.state().nodes.peer;
+      expect(ssh.loginPorts()).toEqual([sshPort, sshPort]);
+      expect(await sh('meta', 'ssh peer cat last')).toBe('fixed\n');
+    });
+
+    test('a restore sets the clock and reseeds in one login to each node, and leaves the marker alone', async () => {
+      const marker = () => sh('peer', 'ls -i --full-time /var/lib/paddock/ready');
+      await sh('peer', 'sudo date -s @$(($(date +%s) - 3600))');
+      const saved = await marker();
+      await lab.check('snapshot save behind');
+      const ssh = recordSsh(lab);
+      const { stdout, stderr } = await ssh.lab.check('snapshot restore behind --yes');
+      const nodes = Object.values(lab.state().nodes);
+      expect(ssh.loginPorts().sort()).toEqual(nodes.map(({ sshPort }) => sshPort).sort());
+      expect(nodes.filter(isReseedDue)).toEqual([]);
+      expect(stdout + stderr).not.toContain('warning');
+      expect(Math.abs(Number(await sh('peer', 'date +%s')) - Date.now() / 1000)).toBeLessThan(60);
+      expect(await marker()).toBe(saved);
+      await lab.check('snapshot delete behind --yes');
     });
 
     test('boots a node that keeps its disk, and says why', async () => {

@@ -105,6 +105,15 @@ describe('awaitReady', () => {
     expect(probes).toBe(1);
   });
 
+  it.each([0, 1])('probes a guest that should be up only after a failed login: %i', async (failedLogins) => {
+    const reset = output(255, '', 'Connection reset by 127.0.0.1 port 2222');
+    const { programs } = fakeSsh(...Array(failedLogins).fill(reset), output(0, `${uuid}\n`));
+    let isProbed = false;
+    server.on('connection', () => (isProbed = true));
+    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 600_000, signal, isUp: true });
+    expect([ready.ok, isProbed]).toEqual([true, failedLogins > 0]);
+  });
+
   it('reports the last error on timeout', async () => {
     const { programs } = fakeSsh(output(255, '', 'dba@127.0.0.1: Permission denied (publickey).'));
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 800, signal });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { archiveVersionFor } from '../../../../src/core/archive/description.ts';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
+import { knowsPeer } from '../../../../src/core/guest/pending.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { modelTemplateRoot } from '../../../fakes/model-templates.ts';
@@ -61,6 +62,18 @@ test('a node with a kept disk boots, the others start from the boot checkpoint, 
   expect(it.host.steps.runs).toEqual(['meta slow', 'db-1 slow', 'meta last', 'db-1 last']);
   expect(Object.values(stateOf(it).nodes).map(({ origin }) => origin !== undefined)).toEqual([false, true]);
   expect([dataDisk(it).diskUuid, templateFiles(it)]).toEqual([disk.diskUuid, templates]);
+});
+
+test('the control node receives the key of a rebuilt node while that node is set up', async () => {
+  const it = await builtLab();
+  const awaitReady = async (...args) => {
+    await expect.poll(() => knowsPeer(stateOf(it).nodes.meta, stateOf(it).nodes['db-1'])).toBe(true);
+    return it.ports.guest.awaitReady(...args);
+  };
+  const oldKey = stateOf(it).nodes['db-1'].hostKey.outputs.publicKey;
+  const ports = { ...it.ports, guest: { ...it.ports.guest, awaitReady } };
+  expect(valueOf(await cachedRecreate(ports, manifest, { scope: ['db-1'] })).status).toBe('complete');
+  expect(stateOf(it).nodes['db-1'].hostKey.outputs.publicKey).not.toBe(oldKey);
 });
 
 test('a selected node that keeps a disk skips the cache', async () => {

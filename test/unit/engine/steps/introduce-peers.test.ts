@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { failure } from '../../../../src/core/errors/result.ts';
+import { fail, failure } from '../../../../src/core/errors/result.ts';
 import type { Event } from '../../../../src/core/events.ts';
 import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
@@ -157,7 +157,12 @@ describe('an incomplete peer introduction', () => {
   test.each(['ready meta', 'script set-up meta'])('warns if %s fails, and up completes it', async (effect) => {
     const { lab: fixture, warnings } = listened(await runningLab());
     fixture.host.failing.set(effect, unreachable);
-    expect(await recreated(fixture)).toMatchObject({ status: 'complete', failures: [] });
+    // Only a control node that misses the check is waited for.
+    const guest = { ...fixture.ports.guest, check: async () => fail(...unreachable) };
+    expect(await recreated({ ...fixture, ports: { ...fixture.ports, guest } })).toMatchObject({
+      status: 'complete',
+      failures: [],
+    });
     expect(warnings).toEqual([
       expect.stringMatching(/^meta: could not update peer host keys: .*The next up will retry$/u),
     ]);
