@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { checkout } from '../../test/lab/checkout.ts';
 import { startServer } from '../../test/lab/company-network.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
-import { miniManifest, openMiniLab, rootSkipReason, run, whileRunning } from '../labs.ts';
+import { miniManifest, openMiniLab, rootSkipReason, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
@@ -36,18 +36,18 @@ function switchAndBridge({ networkGuests, guestRounds }: Options): Measurement {
       { name: 'TCP with vm_mtu: 9000', series: 'jumbo', baseline: 'bridge', unit, target: targets.jumboNetwork },
     ],
     async open(subject) {
+      // The idle labs keep running. The guest takes the time, and its clock can stand still after a long SIGSTOP.
       const labs = new Map<string, Lab>();
       for (const [series, manifest] of Object.entries(manifests)) {
         const lab = await openMiniLab(subject, { manifest, ...isolated });
         if (series === 'bridge') await run(lab, ['network', 'install', '--yes']);
         await run(lab, ['up']);
         if (series === 'jumbo') await lab.guest('n1', 'grep -qx 9000 /sys/class/net/private0/mtu');
-        await whileRunning(lab, () => serveFile(lab));
+        await serveFile(lab);
         labs.set(series, lab);
       }
       return async () => {
-        for (const [series, lab] of labs)
-          await whileRunning(lab, async () => subject.record(series, await nodeToNode(lab)));
+        for (const [series, lab] of labs) subject.record(series, await nodeToNode(lab));
       };
     },
   };
