@@ -141,6 +141,7 @@ const guestTests = [
   'real/guest/data-disks',
   'real/guest/shares',
   'real/library/clone',
+  'real/manual',
   'real/package/archive',
   'real/recovery/crash-points',
   'real/remote/lab',
