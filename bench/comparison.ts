@@ -24,7 +24,7 @@ export interface Samples {
 }
 
 /** With fewer samples, the range is too often small by chance. */
-export const minimumSamples = 4;
+export const minimumSamples = 5;
 /** Two labs of the same build can differ by this share in every round. */
 const minimumSpread = 0.05;
 
@@ -44,9 +44,15 @@ export function isFailure(verdict: Verdict): boolean {
   return ['slower', 'over the limit', 'invalid'].includes(verdict);
 }
 
-/** The largest difference between the medians that counts as noise: the sum of both builds' ranges. */
+/**
+ * The largest difference between the medians that counts as noise: the mean width of both builds' ranges, and at least
+ * the difference at which the ranges no longer overlap.
+ */
 export function spread(current: readonly number[], other: readonly number[]): number {
-  return Math.max(trimmedRange(current) + trimmedRange(other), minimumSpread * median(other));
+  const [lower, higher] = [current, other].map(trimmedRange).toSorted((a, b) => a.middle - b.middle);
+  const meanWidth = (lower.maximum - lower.minimum + higher.maximum - higher.minimum) / 2;
+  const untilApart = lower.maximum - lower.middle + (higher.middle - higher.minimum);
+  return Math.max(meanWidth, untilApart, minimumSpread * median(other));
 }
 
 /**
@@ -74,10 +80,10 @@ export function median(values: readonly number[]): number {
 }
 
 /** Leaves out the highest and the lowest tenth, so that more rounds do not widen the range. */
-function trimmedRange(values: readonly number[]): number {
+function trimmedRange(values: readonly number[]): { minimum: number; middle: number; maximum: number } {
   const sorted = values.toSorted((a, b) => a - b);
   const trimmed = Math.floor(sorted.length / 10);
-  return sorted[sorted.length - 1 - trimmed] - sorted[trimmed];
+  return { minimum: sorted[trimmed], middle: median(values), maximum: sorted[sorted.length - 1 - trimmed] };
 }
 
 function isValid({ values, baseline = values }: Samples): boolean {

@@ -25,7 +25,6 @@ export function parseOptions(args: string[], env: NodeJS.ProcessEnv, allGroups: 
     program: env['BENCH_PROGRAM'] || undefined,
     rounds: readCount(env, 'BENCH_ROUNDS', 1) ?? 11,
     guestRounds: guestRounds ?? 5,
-    debianRounds: guestRounds ?? 4,
     guests: guests ?? 4,
     networkGuests: Math.max(2, guests ?? 2),
   };

@@ -24,10 +24,10 @@ export function cacheSuites(options: Options): Suite[] {
   ];
 }
 
-function cachedPostgres({ debianRounds }: Options): Measurement {
+function cachedPostgres({ guestRounds }: Options): Measurement {
   return {
     groups: ['cache'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     rows: [
       { name: 'First up --cache of examples/postgres', series: 'miss', baseline, target: targets.firstCache },
       { name: 'size of its checkpoints', series: 'checkpoints', unit: 'MiB', isDetail: true },
@@ -51,12 +51,12 @@ function cachedPostgres({ debianRounds }: Options): Measurement {
 }
 
 /** Each round makes a new edit of the last step. */
-function editedPostgres({ debianRounds }: Options): Measurement {
+function editedPostgres({ guestRounds }: Options): Measurement {
   const name = 'recreate --cache --delete-persistent of examples/postgres after an edit';
   const args = ['recreate', '--delete-persistent', '--cache', '--yes'];
   return {
     groups: ['cache'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     rows: [{ name, series: 'edited.exit', baseline, target: targets.editedCache }, ...phaseRows('edited')],
     async open(subject) {
       const lab = await subject.once(postgresLab);
@@ -78,10 +78,10 @@ async function postgresLab(subject: Subject): Promise<Lab> {
 }
 
 /** The node has a step, so the baseline includes the wait for cloud-init. */
-function cachedNode({ debianRounds }: Options): Measurement {
+function cachedNode({ guestRounds }: Options): Measurement {
   return {
     groups: ['node-cache'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     rows: [
       { name: 'up --cache of a Debian node from its template', series: 'hit', baseline, target: targets.nodeCache },
     ],
@@ -99,10 +99,10 @@ function cachedNode({ debianRounds }: Options): Measurement {
   };
 }
 
-function purgedNode({ debianRounds }: Options): Measurement {
+function purgedNode({ guestRounds }: Options): Measurement {
   return {
     groups: ['purge'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     rows: [{ name: 'purge of a running node', series: 'purge', baseline: 'stopAndPurge', target: targets.purge }],
     async open(subject) {
       const lab = await subject.once(labWithTemplate);
@@ -129,10 +129,10 @@ async function startFromTemplate(lab: Lab): Promise<void> {
 }
 
 /** The baseline is the first `molecule create`, which boots the node and saves its template. */
-function molecule({ debianRounds }: Options): Measurement {
+function molecule({ guestRounds }: Options): Measurement {
   return {
     groups: ['molecule'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     skipReason: () => (spawnSync('micromamba', ['--version']).status === 0 ? null : 'it needs micromamba'),
     rows: [
       { name: 'molecule create after destroy', series: 'cached', baseline, target: targets.moleculeCreate },

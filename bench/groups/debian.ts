@@ -30,7 +30,7 @@ const baseline = 'firstUp';
  * comparison with Vagrant needs the first `up` of each build, and then its nodes serve them instead.
  */
 export function debianSuites(options: Options): Suite[] {
-  const { groups, debianRounds: rounds } = options;
+  const { groups, guestRounds: rounds } = options;
   const onSingleNode = (openNode: OpenNode) =>
     [shortCommands, restore, restoreWithoutWait, resume, clone, largeClone].map((define) => define(rounds, openNode));
   const boots = [repeatedBoots(options)];

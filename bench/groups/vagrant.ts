@@ -15,15 +15,15 @@ const bootRow = { series: 'firstUp', baseline: 'vagrant.firstUp', target: target
 const paddockTrue = ['exec', 'meta', '--', 'true'];
 const vagrantSsh = (command: string) => ['ssh', '--no-tty', '-c', command];
 
-export function vagrantMeasurements({ debianRounds }: Options): Measurement[] {
-  return [singleBoot(), shortCommands(debianRounds), restores(debianRounds)];
+export function vagrantMeasurements({ guestRounds }: Options): Measurement[] {
+  return [singleBoot(), shortCommands(guestRounds), restores(guestRounds)];
 }
 
-export function repeatedBoots({ debianRounds }: Options): Measurement {
+export function repeatedBoots({ guestRounds }: Options): Measurement {
   return {
     ...common,
     groups: ['vagrant-up'],
-    rounds: debianRounds,
+    rounds: guestRounds,
     rows: [{ name: 'Vagrant: First up, repeated', ...bootRow }],
     open: (subject) => async () => {
       const lab = await bootedNode(subject);

@@ -5,19 +5,21 @@ import { countGuestWork } from '../../../bench/copy.ts';
 const time = { name: 'row', series: 'row', target: { goal: 2 } };
 const throughput = { ...time, unit: 'MiB/s' };
 const memory = { ...time, unit: 'MiB', target: { goal: 100, limit: 150 } };
-const around = (middle) => [middle - 5, middle, middle, middle + 5];
+const around = (middle) => [middle - 5, middle, middle, middle, middle + 5];
 const steady = (value) => Array(10).fill(value);
 const seed = 1;
 
 test.each([
-  ['a time at the spread', time, around(120), around(100), 'same'],
-  ['a time beyond the spread', time, around(121), around(100), 'slower'],
+  ['a time at the spread', time, around(110), around(100), 'same'],
+  ['a time beyond the spread', time, around(111), around(100), 'slower'],
+  ['ranges that overlap', time, [104, 130, 130, 130, 130], around(100), 'same'],
+  ['a half longer time with one slow round', time, [175, 180, 189, 195, 247], [113, 118, 122, 128, 133], 'slower'],
   ['a shorter time', time, around(79), around(100), 'faster'],
   ['a lower throughput', throughput, around(79), around(100), 'slower'],
   ['a higher throughput', throughput, around(121), around(100), 'faster'],
   ['a steady difference of 4%', time, steady(104), steady(100), 'same'],
   ['a slowdown with one outlier in many rounds', time, [...steady(110), 900], steady(100), 'slower'],
-  ['three samples', time, [900, 900, 900], around(100), 'too few samples'],
+  ['four samples', time, [900, 900, 900, 900], around(100), 'too few samples'],
   ['a phase', { ...time, isDetail: true }, around(900), around(100), 'not compared'],
   ['a single build', time, around(900), undefined, 'not compared'],
   ['no samples', time, [], undefined, 'invalid'],
@@ -34,15 +36,14 @@ test('a row whose baseline has no samples is invalid', () => {
   expect(judge(time, { values: [1], baseline: [] })).toBe('invalid');
 });
 
-test.each([0.01, 0.03, 0.1])(`equal builds pass 99 of 100 runs of 15 rows, with noise %f (seed ${seed})`, (noise) => {
+test.each([0.01, 0.03, 0.1])(`equal builds fail less than 1 of 200 rows, with noise %f (seed ${seed})`, (noise) => {
   const rounds = noisyRounds(noise);
-  const run = () => Array.from({ length: 15 }, () => judge(time, rounds(8000), rounds(8000)));
-  expect(shareOf(() => run().includes('slower'))).toBeLessThan(0.01);
+  expect(shareOf(() => judge(time, rounds(8000), rounds(8000)) === 'slower')).toBeLessThan(1 / 200);
 });
 
 test.each([
-  [2000, 8000, 0.03],
-  [1000, 8000, 0.015],
+  [2000, 8000, 0.05],
+  [1000, 8000, 0.025],
   [1000, 700, 0.1],
 ])(`a delay of %i ms in an up of %i ms fails, with noise %f (seed ${seed})`, (delayMs, upMs, noise) => {
   const rounds = noisyRounds(noise);
@@ -85,5 +86,5 @@ function noisyRounds(noise) {
 }
 
 function shareOf(trial) {
-  return Array.from({ length: 2000 }, trial).filter(Boolean).length / 2000;
+  return Array.from({ length: 20_000 }, trial).filter(Boolean).length / 20_000;
 }

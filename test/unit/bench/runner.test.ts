@@ -8,7 +8,7 @@ const builds = [
 
 function measurement(name, sample, more = {}) {
   const open = (subject) => () => subject.record(name, sample(subject.build, subject));
-  return { groups: [name], rounds: 4, rows: [{ name, series: name }], open, ...more };
+  return { groups: [name], rounds: 5, rows: [{ name, series: name }], open, ...more };
 }
 
 function fail() {
