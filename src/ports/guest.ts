@@ -86,8 +86,8 @@ export interface Guest {
 export interface ReadyWait {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** The guest is expected to be up, so the first login does not wait for a sign of its SSH server. */
-  readonly isUp?: boolean;
+  /** The guest's saved memory was loaded, so its SSH server is expected to be up, and its clock to be behind. */
+  readonly runsFromMemory?: boolean;
 }
 
 export interface ScriptRequest {

@@ -48,8 +48,7 @@ export async function waitForGuestWithWatchdog(
 ): Promise<Result<ReadyGuest>> {
   const { ports } = context;
   const record = getNodeRecord(context);
-  // Only a guest that continues from memory needs a reseed.
-  const isUp = isReseedDue(record);
+  const runsFromMemory = isReseedDue(record);
   return watchBoot(ports, { record, signal: context.signal }, (boot) =>
     withVmWatchdog({ ...context, signal: boot.signal }, ({ signal, stopWatching }) => {
       const input: OnReadyScript['input'] = (observed) => {
@@ -57,7 +56,7 @@ export async function waitForGuestWithWatchdog(
         stopWatching();
         return work.input(observed);
       };
-      return ports.guest.awaitReady(target, { timeoutMs, signal, isUp }, { ...work, input });
+      return ports.guest.awaitReady(target, { timeoutMs, signal, runsFromMemory }, { ...work, input });
     }),
   );
 }

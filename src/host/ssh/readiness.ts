@@ -71,9 +71,9 @@ export async function waitForGuest(
   let lockout: Lockout | undefined;
   let firstRefusalMs: number | undefined;
   // Without a probe, the first login includes the wait for the banner.
-  let loginTimeoutMs = options.isUp === true ? 2 * checkTimeoutMs : checkTimeoutMs;
+  let loginTimeoutMs = options.runsFromMemory === true ? 2 * checkTimeoutMs : checkTimeoutMs;
   const remainingMs = (): number => Math.max(0, options.timeoutMs - (clock.monotonicMs() - start));
-  const firstProbe = options.isUp === true ? 1 : 0;
+  const firstProbe = options.runsFromMemory === true ? 1 : 0;
   for (let attempt = 0, leftMs = options.timeoutMs; leftMs > 0; attempt += 1, leftMs = remainingMs()) {
     if (attempt === firstProbe || (attempt >= loginsWithoutProbe && !noServerPattern.test(lastError))) {
       const until = attempt === firstProbe ? 'answer' : 'greeting';
@@ -149,7 +149,9 @@ export async function checkAndRunScript(
     return notReady(target, timeoutMs, 'ssh did not finish in time');
   }
   if (check === 'ended') return toCheckFailure(target, timeoutMs, await session.ended);
-  const info = verifyCheckOutput(deps, target, check.stdout, startedMs);
+  // Any time during the login normally counts as correct. After a load, the slow login would hide the guest's pause.
+  const earliestMs = options.runsFromMemory === true ? Date.parse(deps.clock.now()) : startedMs;
+  const info = verifyCheckOutput(deps, target, check.stdout, earliestMs);
   if (!info.ok) {
     await session.close();
     return info;

@@ -110,7 +110,11 @@ describe('awaitReady', () => {
     const { programs } = fakeSsh(...Array(failedLogins).fill(reset), output(0, `${uuid}\n`));
     let isProbed = false;
     server.on('connection', () => (isProbed = true));
-    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 600_000, signal, isUp: true });
+    const ready = await createTestGuest(programs).awaitReady(target(), {
+      timeoutMs: 600_000,
+      signal,
+      runsFromMemory: true,
+    });
     expect([ready.ok, isProbed]).toEqual([true, failedLogins > 0]);
   });
 

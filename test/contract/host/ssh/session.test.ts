@@ -104,6 +104,19 @@ limit=${seconds}; ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: se
     expect(await checkAndRunScript(world, fixtureTarget, options)).toMatchObject({ ok });
   });
 
+  it.each([
+    [true, -7],
+    [false, 0],
+  ])('after a login of 10 s with runsFromMemory: %s, a time 7 s ago is off by %i s', async (runsFromMemory, offset) => {
+    bench.program('ssh', `printf '%s\\n' ${fixtureTarget.uuid} 1003 'paddock: seen'`);
+    const startSeconds = [1000];
+    const clock = { ...bench.world.clock, now: () => new Date((startSeconds.pop() ?? 1010) * 1000).toISOString() };
+    const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
+    const options = { timeoutMs: 120_000, signal: new AbortController().signal, work, runsFromMemory };
+    const ready = await checkAndRunScript({ ...bench.world, clock }, fixtureTarget, options);
+    expect(ready).toMatchObject({ value: { info: { clockAheadSeconds: offset } } });
+  });
+
   it('keeps the inspection result if root access is denied', async () => {
     bench.program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
     expect(await visit('exit 0\n')).toMatchObject({
