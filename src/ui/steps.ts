@@ -28,7 +28,11 @@ export function plannedSteps({ steps = [], nodes }: Plan): PlannedSteps {
     .filter((step) => step.nodes.length > 0);
 }
 
-const places = { nodes: '', host: ' (runs on this host)', control: ' (runs on the control node)' } as const;
+const places = {
+  nodes: '',
+  host: ' (Ansible runs on this host)',
+  control: ' (Ansible runs on the control node)',
+} as const;
 
 /** Shows every line of a command, because the plan is where a user reviews it. */
 export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): readonly string[] {

@@ -59,7 +59,7 @@ export function surveyProject(
       'inventory',
       '--limit',
       whole,
-      'the other hosts stay in the groups of a play, and a local task or an open node that uses their names or addresses can reach them',
+      'the other hosts stay in the groups of a play, and a local task or a node with full internet access can reach them by their names or addresses',
     );
 
   const lines = readLines(files, { ...project, servers }, report);

@@ -149,7 +149,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     "The node's UEFI variables do not fit the firmware of this host, and were reset. If the guest relies on its own boot entries, add them again.",
   retained_disk_not_exported: 'An archive contains no retained disks. To copy one, run paddock disk export --retained.',
   source_key_exported:
-    "The disks were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too.",
+    'The disks come from a clone, the cache, an image or an import, so the archive may contain the control key of the lab that built them. If that is another lab that still exists, export it too, which replaces its key.',
   project_exported:
     "A step with run_on: control copied the manifest's directory into a guest, so the archive contains it. Check those files for passwords before you share the archive.",
   control_key_not_replaced:

@@ -16,7 +16,7 @@ export const archiveWarningTexts = {
   retained_disk_not_exported: (f: OnNode & { path: string; hasNewer: boolean }, run: CommandFormatter) =>
     `its retained disk ${f.path} is not in the archive. To copy it, ${f.hasNewer ? 'first copy and delete the disks that were retained later for that path, then ' : ''}run ${run(retainedExportCommand(f.node, f.path))}`,
   source_key_exported: (f: { nodes: readonly string[] }) =>
-    `the disks of ${f.nodes.join(', ')} were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too`,
+    `the disks of ${f.nodes.join(', ')} are copies, so the archive may contain the control key of the lab that built them. If that is another lab that still exists, export it too, which replaces its key`,
   project_exported: () =>
     "a step with run_on: control copied the manifest's directory to ~/paddock-project. The archive therefore contains the manifest and files such as .env. Check them for passwords before you share it",
   control_key_not_replaced: (f: OnNode & Caused, run: CommandFormatter) => {
