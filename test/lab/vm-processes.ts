@@ -23,7 +23,8 @@ function vmOf(pid: number, folder: string): readonly VmProcess[] {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
     const uuid = words.includes('-uuid') ? (words[words.indexOf('-uuid') + 1] ?? '') : '';
-    if ((uuid === '' && !words.includes('-nodefaults')) || !words.some((word) => word.includes(`${folder}/`))) return [];
+    if ((uuid === '' && !words.includes('-nodefaults')) || !words.some((word) => word.includes(`${folder}/`)))
+      return [];
     // Fields after the program's name, which may hold spaces: the state is the first, the start time the twentieth.
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     if (stat[0] === 'Z') return [];
