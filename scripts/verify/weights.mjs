@@ -22,7 +22,7 @@ export const weights = {
   'test/wide/commands/plan.': { cores: 1 },
   'test/wide/github-actions.': { cores: 1 },
   'test/wide/debian/': { cores: 1, debianGuests: 2 },
-  'test/wide/debian/existing-inventory.': { cores: 2, seconds: 400 },
+  'test/wide/debian/existing-inventory.': { cores: 2, seconds: 200 },
   'test/wide/debian/kubernetes.': { cores: 3, needsOwnCores: true, seconds: 3000 },
   'test/wide/debian/patroni.': { cores: 3, debianGuests: 3 },
   'test/wide/debian/postgres.': { cores: 2 },
