@@ -2,7 +2,7 @@ import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sshArgv } from '../src/core/guest/ssh.ts';
+import { fastKeyExchange, sshArgv } from '../src/core/guest/ssh.ts';
 import { labPaths } from '../src/core/state/paths.ts';
 import type { NodeRecord } from '../src/core/state/model.ts';
 import type { Lab } from '../test/lab/open-lab.ts';
@@ -98,7 +98,7 @@ async function login(lab: Lab, record: NodeRecord, command: readonly string[]): 
   };
   const files = { loginKey: 'login', knownHosts: 'known_hosts' };
   const argv = sshArgv(connection, files, { command, terminal: false, connectTimeoutSeconds: 5 });
-  const [program, ...args] = [...lab.enterNetwork, 'ssh', ...argv];
+  const [program, ...args] = [...lab.enterNetwork, 'ssh', ...fastKeyExchange, ...argv];
   const deadline = performance.now() + loginLimitMs;
   while ((await exitOf(program ?? 'ssh', args, join(lab.home, 'keys'))) !== 0) {
     if (performance.now() > deadline) throw new Error(`${record.name} does not answer`);

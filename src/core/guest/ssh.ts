@@ -53,9 +53,10 @@ const keepAlive = ['-o', 'ServerAliveInterval=15', '-o', 'ServerAliveCountMax=4'
 
 /**
  * The key exchange that OpenSSH 9 prefers costs the client 0.2 s or more for each login. It protects recorded traffic,
- * and this traffic stays on the loopback interface or inside the connection to a server.
+ * and this traffic stays on the loopback interface or inside the connection to a server. A hardened guest may offer no
+ * other, so repeat a failed login without this option. Reordering the list instead would need OpenSSH 8.1.
  */
-const fastKeyExchange = ['-o', 'KexAlgorithms=-sntrup*'] as const;
+export const fastKeyExchange = ['-o', 'KexAlgorithms=-sntrup*'] as const;
 
 /**
  * Arguments for ssh. The user's configuration, agent and known hosts are ignored. Commands time out on a dead
@@ -83,7 +84,7 @@ function connectionArgs(connection: SshConnection, files: SshFiles): readonly st
   const options = sshOptions(connection, files).flatMap(([name, value]) => ['-o', `${name}=${value}`]);
   // OpenSSH uses the first value of each option.
   const inherited = connection.inheritedKey === undefined ? [] : ['-o', `IdentityFile=${connection.inheritedKey}`];
-  return ['-F', 'none', ...controlArgs(connection), ...inherited, ...options, ...fastKeyExchange];
+  return ['-F', 'none', ...controlArgs(connection), ...inherited, ...options];
 }
 
 function controlArgs({ control }: Pick<SshConnection, 'control'>): readonly string[] {

@@ -16,8 +16,8 @@ import type { NodeNeed } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
 
 /**
- * Returns no task if the step is not needed. A stopped control node causes a
- * warning and receives the keys at its next start.
+ * Returns no task if the step is not needed. A stopped control node causes a warning and receives the keys at its next
+ * start.
  */
 export function peerKeyTasks(
   ports: EnginePorts,

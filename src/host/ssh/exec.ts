@@ -29,6 +29,7 @@ import {
   maxCommandBytes,
   maxArgumentBytes,
   classifySshFailure,
+  fastKeyExchange,
   remoteCommand,
   sshArgv,
   sshErrorStatus,
@@ -353,11 +354,14 @@ export function sshRequest(
   deps: GuestDependencies,
   target: GuestTarget,
   command: readonly string[],
-  { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true, prelude = '' } = {},
+  { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true, prelude = '', isFast = false } = {},
 ): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'accept'> {
   return {
     executable: 'ssh',
-    arguments: sshArgv(target, sshFiles, { command, isInternal, prelude, terminal: false, connectTimeoutSeconds }),
+    arguments: [
+      ...(isFast ? fastKeyExchange : []),
+      ...sshArgv(target, sshFiles, { command, isInternal, prelude, terminal: false, connectTimeoutSeconds }),
+    ],
     packages: 'openssh-client',
     cwd: deps.keysDirectory,
     accept: anyExitStatus,

@@ -8,14 +8,21 @@ import { type GuestDependencies, runSsh, sshRequest } from './exec.ts';
 const connectTimeoutSeconds = 10;
 const timeoutMs = 60_000;
 const maxStdoutBytes = 64 * 1024;
+/** At the log level ERROR, ssh can report this failure with no message. */
+const noCommonKeyExchange = /^\s*$|no matching key exchange/u;
 
 export async function tryNewLogin(
   deps: GuestDependencies,
   target: GuestTarget,
   signal: AbortSignal,
 ): Promise<Lockout | 'accepted' | 'inconclusive'> {
-  const request = sshRequest(deps, target, ['sudo', '-n', 'true'], { connectTimeoutSeconds });
-  const session = await runSsh(deps, { ...request, timeoutMs, maxStdoutBytes, signal });
+  const logIn = (isFast: boolean): ReturnType<typeof runSsh> => {
+    const request = sshRequest(deps, target, ['sudo', '-n', 'true'], { connectTimeoutSeconds, isFast });
+    return runSsh(deps, { ...request, timeoutMs, maxStdoutBytes, signal });
+  };
+  let session = await logIn(true);
+  if (session.ok && session.value.exitStatus === sshErrorStatus && noCommonKeyExchange.test(session.value.stderr))
+    session = await logIn(false);
   if (!session.ok) return 'inconclusive';
   const { exitStatus, stdout, stderr } = session.value;
   if (exitStatus === 0) return 'accepted';

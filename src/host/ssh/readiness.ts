@@ -57,6 +57,8 @@ interface WaitOptions extends ReadyWait {
 interface LoginOptions extends WaitOptions {
   /** Extends the timeout of a session that runs a script, once the server has accepted its login. */
   readonly graceMs?: number;
+  /** That session tries `fastKeyExchange`. */
+  readonly isFast?: boolean;
 }
 
 /** Waits for the SSH server, then retries the login until it succeeds, the guest's identity is wrong or time runs out. */
@@ -87,7 +89,7 @@ export async function waitForGuest(
     }
     const timeoutMs = Math.max(1000, Math.min(loginTimeoutMs, remainingMs()));
     const graceMs = Math.max(0, Math.min(maxLoginMs, remainingMs()) - timeoutMs);
-    const checked = await logIn(deps, target, { ...options, timeoutMs, graceMs });
+    const checked = await logIn(deps, target, { ...options, timeoutMs, graceMs, isFast: attempt < firstProbe });
     const retry = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'guest_not_ready');
     if (retry === undefined) return checked;
     // The deadline can cut the last login short, which must not hide the answer to the earlier ones.
@@ -190,7 +192,7 @@ interface Session {
 async function openSession(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  { work, signal, timeoutMs, graceMs = 0 }: SessionOptions,
+  { work, signal, timeoutMs, graceMs = 0, isFast = false }: SessionOptions,
 ): Promise<Session> {
   const command = checkAndRunCommand(await readGuestScript(deps, 'run-script'));
   const closing = new AbortController();
@@ -200,7 +202,7 @@ async function openSession(
   const ended = runAndKeepLogin(deps, target, (connected) => {
     socket = connected.control?.socket;
     return {
-      ...sshRequest(deps, connected, command, { connectTimeoutSeconds: Math.ceil(timeoutMs / 1000) }),
+      ...sshRequest(deps, connected, command, { connectTimeoutSeconds: Math.ceil(timeoutMs / 1000), isFast }),
       stdin: input.promise,
       timeoutMs: timeoutMs + graceMs + scriptSessionTimeoutMs(work),
       maxStdoutBytes,

@@ -341,7 +341,7 @@ async function migrateIn(monitor: Monitor, target: VmTarget, file: string): Prom
   return refused(monitor, command, "the VM's memory was not completely loaded");
 }
 
-/** Reuses one buffer. With the new buffers of a stream, page faults and garbage collection cost more than the copy. */
+/** Reuses one buffer, because collecting the buffers of a stream takes CPU time from the VMs that are loading. */
 async function sendFile(file: string, socket: Socket): Promise<void> {
   // The failed write reports the error.
   socket.on('error', () => undefined);

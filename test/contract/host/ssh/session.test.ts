@@ -1,9 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Result } from '../../../../src/core/errors/result.ts';
-import { checkAndRunScript } from '../../../../src/host/ssh/readiness.ts';
+import { tryNewLogin } from '../../../../src/host/ssh/new-login.ts';
+import { checkAndRunScript, waitForGuest } from '../../../../src/host/ssh/readiness.ts';
 import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
 import { limitSeconds } from '../../../setup/growing-limit.ts';
 import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
@@ -115,6 +118,20 @@ limit=${seconds}; ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: se
     const options = { timeoutMs: 120_000, signal: new AbortController().signal, work, runsFromMemory };
     const ready = await checkAndRunScript({ ...bench.world, clock }, fixtureTarget, options);
     expect(ready).toMatchObject({ value: { info: { clockAheadSeconds: offset } } });
+  });
+
+  it('reaches a loaded guest that offers only the slow key exchange', async ({ onTestFinished }) => {
+    const server = createServer((socket) => socket.on('error', () => undefined).end('SSH-2.0-fake\r\n'));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    const refuse = `case $* in *KexAlgorithms=-sntrup*) echo refused >>${bench.folder}/log; exit 255 ;; esac`;
+    bench.program('ssh', `${refuse}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`);
+    const target = { ...fixtureTarget, port: server.address().port };
+    const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
+    const options = { timeoutMs: 120_000, signal: new AbortController().signal, work, runsFromMemory: true };
+    expect(await waitForGuest(bench.world, target, options)).toMatchObject({ ok: true });
+    expect(await tryNewLogin(bench.world, target, options.signal)).toBe('accepted');
+    expect(readFileSync(join(bench.folder, 'log'), 'utf8')).toBe('refused\nrefused\n');
   });
 
   it('keeps the inspection result if root access is denied', async () => {

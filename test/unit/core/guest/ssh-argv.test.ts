@@ -14,8 +14,7 @@ describe('sshArgv', () => {
         '-o StrictHostKeyChecking=yes -o UpdateHostKeys=no -o VerifyHostKeyDNS=no -o CheckHostIP=no ' +
         '-o IdentitiesOnly=yes -o IdentityAgent=none -o PreferredAuthentications=publickey ' +
         '-o BatchMode=yes -o ControlMaster=no -o ControlPath=none -o ForwardAgent=no ' +
-        '-o ForwardX11=no -o LogLevel=ERROR -o KexAlgorithms=-sntrup* ' +
-        '-o ConnectTimeout=10 -o ServerAliveInterval=15 -o ServerAliveCountMax=4 ' +
+        '-o ForwardX11=no -o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=15 -o ServerAliveCountMax=4 ' +
         "-T -l dba -p 2222 -- 127.0.0.1 'ls' '-l'",
     );
   });
