@@ -41,9 +41,8 @@ export async function linkImmutable(cache: string, source: string, file: string)
     await syncDirectory(dirname(file));
     return ok(undefined);
   } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: `copy it from ${source}` }));
-  } finally {
     await rm(tempFile, { force: true }).catch(() => undefined);
+    return fail(fileFailure(error, { path: file, doing: `copy it from ${source}` }));
   }
 }
 
