@@ -8,6 +8,12 @@ export function publicLoginKey({ home }: Lab) {
   return readFileSync(join(home, 'keys', 'login.pub'), 'utf8').trim();
 }
 
+/** The lines of the login user's authorized_keys: the login key, and then the control key. */
+export function authorizedKeys(lab: Lab) {
+  const controlKey = readFileSync(join(lab.home, 'keys', `control-${lab.state().lab.controlKey}.pub`), 'utf8');
+  return [publicLoginKey(lab), expect.stringContaining(`${controlKey.split(' ')[1]} paddock-control`)];
+}
+
 /** True if the first node of `target` accepts the login key of `owner`, by default for the login user. */
 export async function acceptsKeyOf(target: Lab, owner: Lab, user?: string) {
   const [host] = Object.values((await target.json('inventory')).all.hosts) as Record<string, string>[];

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { buildCrashCli } from '../../crash/crash-build.ts';
 import { seededRandom } from '../../crash/random.ts';
-import { publicLoginKey } from '../../lab/clones.ts';
+import { authorizedKeys } from '../../lab/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
@@ -47,7 +47,8 @@ withRealQemu(() => {
         await copy.check('up');
       }
       for (const each of [source, copy]) expect(await each.guest('meta', read), name).toBe('memory\ndisk');
-      expect(await copy.guest('meta', 'cat /home/*/.ssh/authorized_keys'), name).toBe(publicLoginKey(copy));
+      const keys = await copy.guest('meta', 'cat /home/*/.ssh/authorized_keys');
+      expect(keys.split('\n'), name).toEqual(authorizedKeys(copy));
       expect(await source.json('snapshot list'), name).toMatchObject({ snapshots: [], incomplete: [] });
       await copy.check('purge --yes');
       expect(readdirSync(join(lab.folder, '.paddock-labs')), name).toEqual([]);

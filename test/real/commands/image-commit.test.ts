@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
+import { authorizedKeys } from '../../lab/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { openImageLab, privateCache } from '../../lab/committed-image.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
@@ -118,9 +119,8 @@ withRealQemu(() => {
     }
     const copy = openImageLab(cache, oneNode('local-golden'));
     await copy.check('up');
-    expect(await copy.guest('meta', 'cat /mark .ssh/authorized_keys')).toBe(
-      `cloned\n${readFileSync(`${copy.loginKey}.pub`, 'utf8').trim()}`,
-    );
+    const files = await copy.guest('meta', 'cat /mark .ssh/authorized_keys');
+    expect(files.split('\n')).toEqual(['cloned', ...authorizedKeys(copy)]);
   });
 
   test('a full cache or a kill leaves a whole image or none', { tags: ['root'] }, async () => {

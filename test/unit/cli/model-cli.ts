@@ -116,7 +116,7 @@ async function runLine(words: readonly string[], world: World): Promise<ModelCli
     return { exit, answer: JSON.parse(out.text()) as JsonOutput, stderr: err.text() };
   }
   const { command, input } = parsed;
-  const invocation = invocationOf(command, { input, commandOptions, world });
+  const invocation = invocationOf(command, { input, commandOptions, streams, world });
   const outcome = await runCommand(command, invocation);
   const exit = await present(outcome, {
     ...presentation,
@@ -129,6 +129,7 @@ async function runLine(words: readonly string[], world: World): Promise<ModelCli
 interface Running {
   readonly input: Pick<Parameters<Command['run']>[0], 'arguments' | 'options'>;
   readonly commandOptions: { readonly file: string | null; readonly home: null };
+  readonly streams: Invocation['environment']['streams'];
   readonly world: World;
 }
 
@@ -150,12 +151,12 @@ export function contextOf(world: World) {
   };
 }
 
-function invocationOf(command: Command, { input, commandOptions, world }: Running): Invocation {
+function invocationOf(command: Command, { input, commandOptions, streams, world }: Running): Invocation {
   const newFiles = (): never => {
     throw new Error(`${command.name} wants a port that the model does not have`);
   };
   const global = { format: 'json', verbose: false, home: null } as const;
-  return { ...input, ...contextOf(world), commandOptions, global, color: false, newFiles };
+  return { ...input, ...contextOf(world), commandOptions, global, environment: { streams }, color: false, newFiles };
 }
 
 function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {

@@ -2,10 +2,13 @@
 // a local shell stands in for the control node.
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { loadManifest } from '../../../../src/api/manifest.ts';
 import { readProvisioning } from '../../../../src/api/provisioning.ts';
 import { buildLaunch, runPlaybookOnHost } from '../../../../src/engine/provision/launch.ts';
+import { RoundPayloads } from '../../../../src/engine/provision/payloads.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
@@ -38,7 +41,7 @@ export async function runPlaybookStep(
     layout,
     stepHost,
     guest: { awaitReady: async () => ({ ok: true, value: { info: {} } }) },
-    clock: { now: () => new Date().toISOString() },
+    clock: { now: () => new Date().toISOString(), monotonicMs: () => 0 },
     manifests: createManifestFiles(process.stdin),
     identifiers: createIdentifiers(),
   };
@@ -61,7 +64,8 @@ export async function runPlaybookStep(
   const applied = Object.fromEntries(manifest.desired.nodes.map((node) => [node.spec.name, node]));
   const secrets = { byStep: new Map(), inherited: new Map() };
   const run = { provisioning, secrets, signal: new AbortController().signal };
-  const context = { ports, run, state: { lab: { id: 'lab', applied }, nodes: { a, b } }, payloads: new Map() };
+  const payloads = new RoundPayloads(ports);
+  const context = { ports, run, state: { lab: { id: 'lab', applied }, nodes: { a, b } }, payloads };
   const job = { step: provisioning.steps[1], records: onBoth ? [a, b] : [a], attempt: { digest: 'digest' } };
   if (job.step.action.runOn === 'host') {
     let output = '';
@@ -69,7 +73,8 @@ export async function runPlaybookStep(
     return { status: valueOf(end).status, output };
   }
   const { command, payload, variables } = valueOf(await buildLaunch(context, job, a));
-  writeFileSync(join(root, 'payload'), payload);
+  await writeFile(join(root, 'payload'), Readable.from(payload.read()).map(valueOf));
+  await payloads.close();
   const shell = spawnSync('sh', ['-c', command, 'paddock', join(root, 'payload'), '\n'], {
     cwd: root,
     env: { ...env, ...variables },
