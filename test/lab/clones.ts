@@ -11,7 +11,7 @@ export function publicLoginKey({ home }: Lab) {
 /** The lines of the login user's authorized_keys: the login key, and then the control key. */
 export function authorizedKeys(lab: Lab) {
   const controlKey = readFileSync(join(lab.home, 'keys', `control-${lab.state().lab.controlKey}.pub`), 'utf8');
-  return [publicLoginKey(lab), expect.stringContaining(`${controlKey.split(' ')[1]} paddock-control`)];
+  return [publicLoginKey(lab), `${controlKey.trim()} paddock-control`];
 }
 
 /** True if the first node of `target` accepts the login key of `owner`, by default for the login user. */

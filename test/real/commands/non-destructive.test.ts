@@ -81,6 +81,7 @@ withRealQemu(() => {
     const env = { PADDOCK_HOME: undefined, PADDOCK_MIRROR: mirror.url };
     lab = openLab({ manifest, cache, homeName: '.paddock' }).with({ env, timeoutMs: 300_000 });
     writeFileSync(join(lab.folder, 'script.sh'), '#!/bin/sh\ntrue\n');
+    writeFileSync(join(lab.folder, 'play.yml'), '[{ hosts: all, gather_facts: false, tasks: [raw: hostname] }]');
     const up = await lab.run(['up']);
     expect(up.exit, up.stderr).toBe(0);
     for (const each of [meta, second]) await writeSentinels(lab, each);
@@ -152,6 +153,8 @@ withRealQemu(() => {
     ['import lab.tar.gz --lab imported --no-start'],
     ['ssh meta true'],
     ['exec meta true'],
+    ['ansible 10.10.10.10 -m raw -a true'],
+    ['ansible-playbook play.yml --limit 10.10.10.10'],
     ['console meta', runConsole],
     ['cp script.sh meta:'],
     ['port meta'],
