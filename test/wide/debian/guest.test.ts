@@ -74,6 +74,12 @@ withRealQemu(() => {
     expect((await inGuest('hostname; id -u dba')).split('\n')).toEqual(['meta', '88', '']);
   });
 
+  test('gives cloud-init a valid configuration, which keeps the locale', async () => {
+    const log = await inGuest('cat /var/log/cloud-init.log');
+    expect(log).toContain('Skipping module named locale, disabled by config');
+    expect(log).not.toContain('Invalid cloud-config');
+  });
+
   test('has setfacl for become_user, and leaves gid 88 free', async () => {
     expect(await inGuest('command -v setfacl; getent group 88 || echo free')).toBe('/usr/bin/setfacl\nfree\n');
   });
