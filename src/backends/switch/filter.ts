@@ -20,6 +20,8 @@ const dnsPort = 53;
 const maxPassedServers = 4096;
 const maxWaitingFrames = 256;
 const maxRecallMs = 1000;
+/** Reverse lookups, and a validating resolver's search for the keys of each parent zone, name no destination. */
+const unloggedTypes = new Set(['PTR', 'DS', 'DNSKEY']);
 
 /** Each function takes a frame with its length prefix. */
 interface FilterLink {
@@ -116,11 +118,11 @@ export class Filter {
     else this.#afterLookup(this.#names.resolve(host), answer);
   }
 
-  /** One lookup asks for two record types. A reverse lookup or a query for the root contacts nobody. */
+  /** One lookup asks for two record types. A query for the root contacts nobody. */
   #countQuery(query: NameQuery): void {
     const isSameLookup = this.#lastRefused?.name === query.name && this.#lastRefused.type !== query.type;
     this.#lastRefused = isSameLookup ? null : query;
-    if (!isSameLookup && query.type !== 'PTR' && query.name !== '.') this.log.add('dns', query.name);
+    if (!isSameLookup && !unloggedTypes.has(query.type) && query.name !== '.') this.log.add('dns', query.name);
   }
 
   #afterLookup<T>(lookup: Promise<T>, proceed: (result: T) => void): void {

@@ -79,7 +79,8 @@ export function readQuery(datagram: Buffer): NameQuery | null {
 export function encodeAnswer({ message, question }: NameQuery, resolution: Resolution): Buffer {
   const [code, addresses] = typeof resolution === 'string' ? [responseCodes[resolution], []] : [0, resolution];
   const answers = addresses.map((data): dns.Answer => ({ type: 'A', name: question.name, ttl: 0, data }));
-  // Without this record, systemd-resolved repeats its query in an older format.
+  // Without this record, systemd-resolved repeats its query in an older format. A query for signatures must not get
+  // the record, because only its absence makes `DNSSEC=allow-downgrade` accept unsigned answers.
   const extension = message.additionals?.find((record) => record.type === 'OPT');
   const response: dns.Packet = {
     type: 'response',
@@ -87,7 +88,8 @@ export function encodeAnswer({ message, question }: NameQuery, resolution: Resol
     flags: dns.RECURSION_DESIRED | dns.RECURSION_AVAILABLE | code,
     questions: [question],
     answers,
-    additionals: extension === undefined ? [] : [{ ...extension, name: '.', flags: 0, options: [] }],
+    additionals:
+      extension === undefined || extension.flag_do ? [] : [{ ...extension, name: '.', flags: 0, options: [] }],
   };
   while (answers.length > 1 && dns.encodingLength(response) > maxAnswerBytes) answers.pop();
   return dns.encode(response);

@@ -24,8 +24,8 @@ function openFilter(destinations, addressesOf = (_name) => [server]) {
   return {
     ...{ filter, withList, lookups, replies, retries },
     passes: (...packet) => filter.passes(ipFrame(...packet)),
-    async ask(name, type) {
-      expect(filter.passes(queryFrame(name, type))).toBe(false);
+    async ask(name, type, additionals) {
+      expect(filter.passes(queryFrame(name, type, additionals))).toBe(false);
       await turn();
       return dns.decode(replies.pop().subarray(42));
     },
@@ -57,6 +57,20 @@ test('other names fail without a lookup, even at a listed name server, and are l
     'dns %1b%5b2j%24%28x%29 1',
     'udp (time services) 2',
   ]);
+});
+
+test('a query for signatures gets an answer without EDNS, so that optional DNSSEC turns itself off', async () => {
+  const { ask } = openFilter(['a.test']);
+  const askWith = (name, flags) => ask(name, 'A', [{ type: 'OPT', name: '.', udpPayloadSize: 1232, flags }]);
+  expect(await askWith('a.test', dns.DNSSEC_OK)).toMatchObject({ answers: [{ data: server }], additionals: [] });
+  expect(await askWith('b.test', dns.DNSSEC_OK)).toMatchObject({ rcode: 'NXDOMAIN', additionals: [] });
+  expect((await askWith('a.test', 0)).additionals).toMatchObject([{ type: 'OPT' }]);
+});
+
+test('the search for the keys of parent zones is not logged', async () => {
+  const { ask, logged } = openFilter(['deb.debian.org']);
+  for (const type of ['DS', 'DNSKEY']) for (const zone of ['debian.org', 'org']) await ask(zone, type);
+  expect(logged()).toEqual([]);
 });
 
 test.each(['10.0.2.4', '10.0.2.5', '127.0.0.1', '0.0.0.0', '255.255.255.255'])(
