@@ -1,9 +1,11 @@
 // `init --internet`: reads the option, and offers a list or warns if it is absent.
 import { askUser } from '../api/compose.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
+import type { InventoryConversion } from '../convert/inventory/placement.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
 import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
+import { adviseOnOverlap, describeOverlap } from '../core/network/subnet-overlap.ts';
 import { formatCommand } from '../ui/errors.ts';
 import { type Invocation, usageError } from './command.ts';
 import { listOption } from './options.ts';
@@ -40,6 +42,15 @@ export async function offerList({ environment }: Invocation, list: readonly stri
   const question = `With full internet access, ${risk}.\n  vm_internet: [${list.join(', ')}]\nLimit the nodes to these download hosts?`;
   const answer = await askUser(environment, question);
   return answer === null ? fail(failure('declined', { command: 'init', typed: null, expected: 'y' })) : ok(answer);
+}
+
+/** `--cidr` cannot move the nodes of a manifest that `init` leaves alone. */
+export function overlapWarnings({ overlapping, exists }: InventoryConversion): readonly string[] {
+  if (overlapping.length === 0) return [];
+  if (exists) return [adviseOnOverlap(overlapping)];
+  return [
+    `${describeOverlap(overlapping)}. To move the nodes, repeat init with --cidr and an unused private /24 network`,
+  ];
 }
 
 /** The command repeats the options that select the hosts and the files, because an edited manifest does not keep them. */

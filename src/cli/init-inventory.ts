@@ -10,7 +10,7 @@ import { all, ok, type Result } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
 import { hasTerminal, type Invocation, usageError } from './command.ts';
-import { internetOption, offerList, openLabWarning } from './init-internet.ts';
+import { internetOption, offerList, openLabWarning, overlapWarnings } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
@@ -78,7 +78,12 @@ async function convert(
       : [];
   const { internet, isOpen } = converted.value;
   if (Array.isArray(internet)) notes.push(`note: outside the lab, the nodes reach only: ${internet.join(', ')}`);
-  const described = { ...describe(converted.value, paths.from, notes), internet, isOpen };
+  const described = {
+    ...describe(converted.value, paths.from, notes),
+    internet,
+    isOpen,
+    warnings: overlapWarnings(converted.value),
+  };
   if (described.text !== null) return ok({ ...described, text: withStamp(described.text, options.value), replaces });
   const ignored = ['image', 'cpu', 'mem'].filter((name) => earlier === null && typed.options[name] !== undefined);
   const advice = ignored.map(

@@ -247,6 +247,8 @@ export interface Refusal {
   /** The attempts since the node was created. */
   readonly count: number;
   readonly lastAt: string;
+  /** The list allows this address, but it is in the lab's own subnet, where no node has answered for it. */
+  readonly inSubnet?: true;
 }
 
 export interface LogOptions extends CallOptions {

@@ -74,7 +74,7 @@ test.each([
   [{ gateway: 'refused' }, 3],
   [{ cutFrom: ['db'] }, 4],
   [{ cutOneWayFrom: ['db'] }, 4],
-  [{ gateway: 'refused', filter: { destinations: [], log: '/log' } }, 5],
+  [{ gateway: 'refused', filter: { destinations: [], log: '/log' } }, 6],
 ])('a port with %j needs a switch of level %i', (fields, level) => {
   expect(requiredLevel([{ socket: '/plain' }, { socket: '/port', ...fields }])).toBe(level);
 });

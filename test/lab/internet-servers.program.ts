@@ -1,5 +1,5 @@
 // Usage: internet-servers.program.ts DIRECTORY
-// The host's name server, two download servers for the directory, and a production server. Prints a line once they
+// The host's name server, the download servers for the directory, and a production server. Prints a line once they
 // listen, and then `lookup NAME`, `download PATH` or `production PORT` for each request.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -10,7 +10,11 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 
 const directory = process.argv.at(-1);
-const downloads = { 'files.example.test': '198.51.100.1', 'eu.cdn.test': '198.51.100.2' };
+const downloads = {
+  'files.example.test': '198.51.100.1',
+  'eu.cdn.test': '198.51.100.2',
+  'files.office.test': '192.168.77.50',
+};
 const production = '192.0.2.9';
 const log = (...words) => process.stdout.write(`${words.join(' ')}\n`);
 

@@ -40,7 +40,7 @@ const refusals = [
 ];
 
 const setUp = `PATH=$PATH:/usr/sbin:/sbin
-for address in 192.0.2.9 198.51.100.1 198.51.100.2 2001:db8::9; do ip address add $address dev lo; done
+for address in 192.0.2.9 198.51.100.1 198.51.100.2 192.168.77.50 2001:db8::9; do ip address add $address dev lo; done
 openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=files.example.test \\
   -addext subjectAltName=DNS:files.example.test,DNS:eu.cdn.test 2>/dev/null`;
 

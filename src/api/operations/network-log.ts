@@ -26,11 +26,11 @@ export async function readNetworkLog(
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
   const { findNodes } = await import('../../engine/commands/guests/access.ts');
-  const { readRefusals } = await import('../../engine/inspect/network.ts');
+  const { readRefusals } = await import('../../engine/inspect/refusals.ts');
   return withPorts(context, async (ports) => {
     const lab = await findNodes(ports, { scope: scope.value, command: 'logs' });
     if (!lab.ok) return lab;
-    const refused = latest(await readRefusals(ports, lab.value.records), request.lines);
+    const refused = latest(await readRefusals(ports, lab.value.state, lab.value.records), request.lines);
     const unfiltered = lab.value.records.filter(({ spec }) => spec.destinations === undefined).map(({ name }) => name);
     return ok({ refused, unfiltered, text: refused.map(refusalLine).join('') });
   });

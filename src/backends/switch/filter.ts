@@ -18,6 +18,7 @@ import { RefusalLog } from './refusal-log.ts';
 
 const dnsPort = 53;
 const maxPassedServers = 4096;
+const maxNeighbors = 256;
 const maxWaitingFrames = 256;
 const maxRecallMs = 1000;
 /** Reverse lookups, and a validating resolver's search for the keys of each parent zone, name no destination. */
@@ -40,6 +41,7 @@ export class Filter {
   readonly #passed = new LRUCache<string, true>({ max: maxPassedServers });
   /** The lookups of `#awaitsNames`, by port. */
   readonly #recalls = new Map<number, Promise<unknown> | 'done'>();
+  readonly #soughtNeighbors = new LRUCache<string, true>({ max: maxNeighbors });
   #waitingFrames = 0;
   #lastRefused: NameQuery | null = null;
 
@@ -61,6 +63,13 @@ export class Filter {
     else if (this.#allows(packet)) return true;
     else if (!this.#awaitsNames(frame, packet)) this.#refuse(frame, packet);
     return false;
+  }
+
+  /** Logs a listed server that the node takes for a peer. Only a repeated ARP request shows that nobody has answered. */
+  noteUnknownNeighbor(address: string): void {
+    if (!this.#list.allowsAnyPort(address, this.#names.of(address))) return;
+    if (this.#soughtNeighbors.has(address)) this.log.add('ip', address, { inSubnet: true });
+    this.#soughtNeighbors.set(address, true);
   }
 
   #allows({ address, protocol, port }: Packet): boolean {

@@ -144,6 +144,14 @@ function ipv4Reply(frame: Buffer, source: Buffer, protocol: number, payload: Buf
   return replyTo(frame, [header, payload]);
 }
 
+/** The frame must be ARP. `sought` is null unless the sender needs the MAC address of a neighbor. */
+export function readArp(frame: Buffer): { readonly sender: string; readonly sought: string | null } {
+  const addressAt = (offset: number): string => frame.subarray(offset, offset + 4).join('.');
+  const [sender, target] = [addressAt(arp.senderIp), addressAt(arp.targetIp)];
+  const isRequest = frame.readUInt16BE(arp.operation) === arpOperations.request;
+  return { sender, sought: isRequest && sender !== target && sender !== '0.0.0.0' ? target : null };
+}
+
 export function isArp(frame: Buffer): boolean {
   return frame.length >= arp.end && frame.readUInt16BE(ethernet.type) === etherTypes.arp;
 }

@@ -1,9 +1,10 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
 import { isDeepStrictEqual } from 'node:util';
+import { LRUCache } from 'lru-cache';
 import type { Capture } from './capture.ts';
 import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
 import { Filter } from './filter.ts';
-import { isAnnouncement, isForGateway, refusalOf } from './gateway-frames.ts';
+import { isAnnouncement, isArp, isForGateway, readArp, refusalOf } from './gateway-frames.ts';
 import { NameTable } from './names.ts';
 import { Port, prefixBytes } from './port.ts';
 import { type PortConfig, usesGateway } from './protocol.ts';
@@ -22,6 +23,8 @@ export class LearningSwitch {
   readonly #gatewayClients = new Segment([]);
   #gateway: Port | undefined;
   readonly #filters = new Map<Port, Filter>();
+  /** The addresses that have been in use on the inventory network, including floating addresses. */
+  readonly #labAddresses = new LRUCache<string, true>({ max: maxAddresses });
   readonly #names: NameTable;
   readonly #random: () => number;
 
@@ -105,12 +108,21 @@ export class LearningSwitch {
       if (usesGateway(from.config) && this.#gateway !== undefined && isAnnouncement(frame))
         this.#gateway.send(frames.subarray(offset, header + frame.length));
     }
+    if (this.#filters.size > 0 && from.config.network === undefined && vlan === 0)
+      this.#watchArp(from, frames.subarray(header, header + frames.readUInt32BE(offset)));
     segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
     const isGroupAddress = (frames.readUInt8(header) & 1) === 1;
     const to = isGroupAddress ? undefined : segment.find(vlan, frames.readUIntBE(header, macBytes));
     // An address behind a partition or a cut counts as unknown: with VRRP, both sides can use the same virtual MAC.
     if (to?.config.partition !== partition || isCut(from.config, to.config)) return 'flood';
     return to === from ? 'drop' : to;
+  }
+
+  #watchArp(from: Port, frame: Buffer): void {
+    if (!isArp(frame)) return;
+    const { sender, sought } = readArp(frame);
+    this.#labAddresses.set(sender, true);
+    if (sought !== null && !this.#labAddresses.has(sought)) this.#filters.get(from)?.noteUnknownNeighbor(sought);
   }
 
   #routeToGateway(from: Port, frame: Buffer): Route {

@@ -9,8 +9,10 @@ export const controlFlag = '--paddock-switch';
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
  * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
+ * Level 6 changes the filter's DNS answers and log. A switch has its own copy of `packageHosts`, so an edit of those
+ * also needs a new level.
  */
-export const featureLevel = 5;
+export const featureLevel = 6;
 export const captureLevel = 2;
 /** A switch of a lower level can end only the uplinks of its own release, which have the human monitor. */
 export const qmpUplinkLevel = 5;
@@ -48,7 +50,7 @@ export interface Message {
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
-  if (ports.some(({ filter }) => filter !== undefined)) return 5;
+  if (ports.some(({ filter }) => filter !== undefined)) return 6;
   if (ports.some(({ cutFrom, cutOneWayFrom }) => cutFrom !== undefined || cutOneWayFrom !== undefined)) return 4;
   if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
   return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;

@@ -1,11 +1,6 @@
 // Counts the refused destinations of one node. The file is a JSON list, which outlives the switch.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
-import {
-  isTimeService,
-  olderDestinations,
-  type RefusedDestination,
-  timeServices,
-} from '../../core/network/refusals.ts';
+import { olderDestinations, type RefusedDestination } from '../../core/network/refusals.ts';
 
 const maxDestinations = 1000;
 
@@ -20,13 +15,16 @@ export class RefusalLog {
     for (const entry of readRefusalLog(path)) this.#merge(entry);
   }
 
-  add(protocol: RefusedDestination['protocol'], destination: string): void {
-    const entry = { destination, protocol, count: 1, lastAt: new Date().toISOString() };
-    this.#merge(isTimeService(entry) ? { ...entry, protocol: 'udp', destination: timeServices } : entry);
-    for (const [key, oldest] of this.#entries) {
+  add(
+    protocol: RefusedDestination['protocol'],
+    destination: string,
+    cause: Pick<RefusedDestination, 'inSubnet'> = {},
+  ): void {
+    this.#merge({ destination, protocol, count: 1, lastAt: new Date().toISOString(), ...cause });
+    for (const [key, { count, lastAt }] of this.#entries) {
       if (this.#entries.size <= maxDestinations) break;
       this.#entries.delete(key);
-      this.#merge({ ...oldest, protocol: 'ip', destination: olderDestinations });
+      this.#merge({ destination: olderDestinations, protocol: 'ip', count, lastAt });
     }
     this.#isSaved = false;
   }

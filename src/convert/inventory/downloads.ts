@@ -35,6 +35,13 @@ const urlArguments = Object.entries({
   zypper_repository: ['repo'],
 });
 
+/** The hosts to which github.com redirects these paths. A variable may stand for the owner and the repository. */
+const githubRedirects = [
+  [/.\/releases\/./u, 'release-assets.githubusercontent.com'],
+  [/.\/(?:archive|tarball|zipball)\/./u, 'codeload.github.com'],
+  [/.\/raw\/./u, 'raw.githubusercontent.com'],
+] as const;
+
 interface Download {
   /** An entry of `vm_internet`, for a single host. */
   readonly entry: string;
@@ -71,11 +78,14 @@ function entriesIn(value: string): readonly string[] {
     .replace(/^[\w.$-]+@([^\s:/]+):(?!\/\/)/u, 'ssh://$1/')
     .replaceAll(/,(?=[\w+]+:\/\/)|(?<=^|\s)--proxy[ =]\S+/gu, ' ');
   const entries: string[] = [];
-  for (const [, scheme = '', authority = ''] of text.matchAll(/\b(\w+):\/\/([^\s/?#]+)\S*/gu)) {
+  for (const [, scheme = '', authority = '', path = ''] of text.matchAll(/\b(\w+):\/\/([^\s/?#]+)(\S*)/gu)) {
     const server = authority.replace(/.*@/u, '').replace(/["',]+$/u, '');
     if (!/^[\p{L}\d_-]+\.[\p{L}\d._-]+(?::\d+)?$/u.test(server)) continue;
     const parsed = parseDestination(`${scheme}://${server}`);
-    if ('entry' in parsed) entries.push(parsed.entry);
+    if (!('entry' in parsed)) continue;
+    entries.push(parsed.entry);
+    if (parsed.entry !== 'github.com') continue;
+    for (const [pattern, host] of githubRedirects) if (pattern.test(path)) entries.push(host);
   }
   return entries;
 }

@@ -68,7 +68,7 @@ export function reachabilityOf(
   return (address, line) => (line !== null && local.has(line)) || covers(address);
 }
 
-function entriesOf(value: Internet): readonly string[] {
+export function entriesOf(value: Internet): readonly string[] {
   return typeof value === 'boolean' ? [] : value;
 }
 

@@ -3,10 +3,11 @@ import { posix } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
+import { listedInSubnet } from '../../core/network/subnet-overlap.ts';
 import { fullName } from '../../core/spec/spec.ts';
 import type { Finding, Findings, Reporter } from '../findings.ts';
 import { assignAddresses } from './addresses.ts';
-import { chooseInternet, type Internet, reachabilityOf } from './internet.ts';
+import { chooseInternet, entriesOf, type Internet, reachabilityOf } from './internet.ts';
 import type { Sizing } from './layout.ts';
 import { loginVariables } from './logins.ts';
 import { type NamedServer, nameServers } from './names.ts';
@@ -32,6 +33,8 @@ export interface InventoryConversion {
   readonly steps: readonly string[];
   /** The requested value with the project's download hosts, or null without a request. */
   readonly internet: Internet | null;
+  /** The listed servers in the lab's own subnet. */
+  readonly overlapping: readonly string[];
   /** Whether any node has full internet access. */
   readonly isOpen: boolean;
   /** Their paths are relative to the manifest. */
@@ -48,7 +51,7 @@ interface Site extends Pick<ResolvedLab, 'nodes' | 'skipped'> {
 
 interface Placement {
   readonly added: readonly NamedServer[];
-  readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'isOpen'>;
+  readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'overlapping' | 'isOpen'>;
 }
 
 export function placeServers(
@@ -57,19 +60,24 @@ export function placeServers(
   site: Site,
   report: Reporter,
 ): Result<Placement> {
-  const added = addNodes(project, request, site);
-  if (!added.ok) return added;
   const internet = request.internet === undefined ? ok(null) : chooseInternet(project, request.internet, report);
   if (!internet.ok) return internet;
+  const entries = entriesOf(internet.value ?? false);
+  const added = addNodes(project, request, site, entries);
+  if (!added.ok) return added;
   const isReachable = reachabilityOf(project, [...site.access, internet.value ?? false]);
   const isInventoryFile = (file: string): boolean =>
     isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
   const lab = { nodes: [...site.present, ...added.value], network: site.network };
   checkRealAddresses(project.lines, { hosts: project.hosts, ...lab, isInventoryFile, isReachable }, report);
   const machines = added.value.map(({ server, node, address }) => ({ name: server.key, node, address }));
+  const overlapping = listedInSubnet(
+    entries,
+    lab.nodes.map(({ address }) => address),
+  );
   return ok({
     added: added.value,
-    summary: { machines, internet: internet.value, isOpen: site.access.includes(true) },
+    summary: { machines, internet: internet.value, overlapping, isOpen: site.access.includes(true) },
   });
 }
 
@@ -77,6 +85,7 @@ function addNodes(
   { servers, hosts, lines, remoteUsers }: ProjectSurvey,
   { from, replaced }: InventoryConversionRequest,
   { nodes, skipped, network }: Site,
+  destinations: readonly string[],
 ): Result<readonly NamedServer[]> {
   const listed = new Set([...nodes, ...skipped].map(({ hostKey }) => hostKey));
   const missing = servers.filter(({ key }) => !listed.has(key));
@@ -86,7 +95,11 @@ function addNodes(
       from,
       `${count} hosts need a node, but a lab has at most ${maxManagedHosts}. Select hosts or groups with --limit`,
     );
-  const mentioned = new Set([...hosts.flatMap(addressesOf), ...lines.flatMap(({ text }) => addressesIn(text))]);
+  const mentioned = new Set([
+    ...hosts.flatMap(addressesOf),
+    ...lines.flatMap(({ text }) => addressesIn(text)),
+    ...destinations.flatMap(addressesIn),
+  ]);
   const previous = new Map(replaced?.nodes.map(({ hostKey, spec }) => [hostKey, spec.address]));
   const addresses = assignAddresses(missing, {
     network,

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
 import { oneLine } from '../base/text.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
-import { liftsRefusal } from '../network/refusals.ts';
+import { liftsRefusal, olderDestinations } from '../network/refusals.ts';
 import { settingsStepName } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
@@ -27,8 +27,8 @@ import {
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
-  /** Later schemas only add optional keys. */
-  schema: z.literal([1, 2, 3, 4]),
+  /** Later schemas only add optional keys. Since schema 5, `refused` is complete. */
+  schema: z.literal([1, 2, 3, 4, 5]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
@@ -174,7 +174,18 @@ interface Comparison {
   readonly isRelated: boolean;
 }
 
-function compareKeys({ key: stored, frozen, refused = [] }: TemplateRecord, wanted: WantedKey): Comparison {
+/** Schema 4 omits some refusals, so any new entry of a list may lift one. */
+export function refusalsOf({ schema, frozen, refused = [] }: TemplateRecord): NonNullable<TemplateRecord['refused']> {
+  if (schema !== 4) return refused;
+  return [
+    ...refused,
+    ...frozen.nodes.map(({ applied }) => ({ node: applied.spec.name, destination: olderDestinations })),
+  ];
+}
+
+function compareKeys(record: TemplateRecord, wanted: WantedKey): Comparison {
+  const { key: stored, frozen } = record;
+  const refused = refusalsOf(record);
   const [before, after] = [valuesOf(stored), valuesOf(wanted)];
   const changed = [
     ...wanted.inputs.filter(({ name, value }) => before.get(name) !== value),
@@ -183,7 +194,10 @@ function compareKeys({ key: stored, frozen, refused = [] }: TemplateRecord, want
   for (const { spec } of frozen.nodes.map(({ applied }) => applied)) {
     const access = wanted.access.get(spec.name) ?? {};
     const own = refused.filter(({ node }) => node === spec.name);
-    if (entriesOnlyIn(spec, access).length > 0 || liftsRefusal(entriesOnlyIn(access, spec), own))
+    if (
+      entriesOnlyIn(spec, access).length > 0 ||
+      liftsRefusal({ kept: spec.destinations ?? [], added: entriesOnlyIn(access, spec) }, own)
+    )
       changed.push(...wanted.inputs.filter(({ name }) => name === `vm_internet of ${spec.name}`));
   }
   // Secrets are salted with the inputs, so steps are comparable only if those are equal.

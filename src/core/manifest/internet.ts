@@ -1,7 +1,9 @@
 // Resolves `vm_internet`, and checks the settings that depend on it.
+import { nearestName } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
-import { AllowList } from '../network/destinations.ts';
+import { AllowList, packagesEntry } from '../network/destinations.ts';
 import { gatewayAddress } from '../network/gateway.ts';
+import { adviseOnOverlap, listedInSubnet } from '../network/subnet-overlap.ts';
 import { withoutPrefix } from '../spec/addresses.ts';
 import { hasInternet, type NicLayout } from '../spec/nics.ts';
 import { namesOf } from '../spec/spec.ts';
@@ -26,6 +28,28 @@ export function resolveInternet(subject: string, vars: HostVariables, report: (f
     return { internet: false };
   }
   return { internet: false, destinations, defaultRoute: 'inventory' };
+}
+
+/** Warns about valid entries that do not allow what they seem to. */
+export function checkDestinations(hosts: readonly Host[], notify: Notify): void {
+  const addresses = hosts.map(({ address }) => address);
+  for (const { vars } of hosts) {
+    const list = vars.get('vm_internet');
+    if (typeof list?.value !== 'object') continue;
+    const { at, value: entries } = list;
+    const servers = listedInSubnet(entries, addresses);
+    if (servers.length > 0)
+      notify({ level: 'warning', reason: 'destination_in_subnet', at, message: adviseOnOverlap(servers) });
+    const similar = entries.find(resemblesPackages);
+    if (similar === undefined) continue;
+    const message = `vm_internet takes ${similar} for the name of a host. For the common download hosts, write ${packagesEntry}`;
+    notify({ level: 'warning', reason: 'similar_destination', at, message });
+  }
+}
+
+function resemblesPackages(entry: string): boolean {
+  const [host = ''] = entry.split(':');
+  return entry !== packagesEntry && !host.includes('.') && nearestName(host, [packagesEntry]) !== null;
 }
 
 const proxyWarning =

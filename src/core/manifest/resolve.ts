@@ -16,7 +16,7 @@ import {
   resolveHosts,
 } from './hosts.ts';
 import { checkOverrideUsed, overrideImage } from './image-override.ts';
-import { checkClosedProxies, resolveInternet } from './internet.ts';
+import { checkClosedProxies, checkDestinations, resolveInternet } from './internet.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -60,6 +60,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
   }));
   for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
   for (const error of checkClosedProxies(resolved, notify)) report(error);
+  checkDestinations(managed, notify);
   const adminAddress = resolveAdminAddress(manifest, managed, skipped, (error) => {
     // Other projects have an admin_ip too, for example in firewall rules.
     const isForeign = globalAssignment(manifest, 'admin_ip')?.isVarsFile === true && standsInForServers(manifest);

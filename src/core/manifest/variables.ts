@@ -419,7 +419,7 @@ export const variables = {
       help: 'With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else.',
       details: [
         "A name, a pattern such as '*.example.org' or a URL allows TCP ports 80 and 443. An IPv4 address or network allows all ports.",
-        'An entry that ends in :PORT allows only that port. A list implies vm_default_route: inventory.',
+        'An entry that ends in :PORT allows only that port. A name never allows UDP. A list implies vm_default_route: inventory.',
         'The entry packages stands for the following download hosts. This list is untested against the real hosts.',
         ...packageHosts.map(({ name, hosts }) => `${name}: ${hosts.join(', ')}`),
       ],

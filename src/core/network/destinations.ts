@@ -142,6 +142,12 @@ export class AllowList {
     return port !== null && address.range() !== 'linkLocal' && names.some((name) => this.allowsName(name, port));
   }
 
+  /** `names` have resolved to the address. */
+  allowsAnyPort(text: string, names: readonly string[]): boolean {
+    const address = ipaddr.IPv4.parse(text);
+    return this.#networks.some(({ range }) => address.match(range)) || names.some((name) => this.allowsName(name));
+  }
+
   /** Whether a TCP connection to this name or address passes. Without a port, whether a lookup or a ping does. */
   allowsServer(host: string, port?: number): boolean {
     return ipaddr.IPv4.isValidFourPartDecimal(host)

@@ -8,6 +8,8 @@
 //
 // `mirror.*` and `mirrors.*` are the exception: they match under any domain except those of well-known object stores.
 // Registries also accept uploads.
+//
+// A running switch keeps its copy of the list, so raise the filter's level in its protocol after an edit.
 
 interface PackageHosts {
   /** The distribution or registry. */
@@ -177,7 +179,27 @@ export const packageHosts: readonly PackageHosts[] = [
     hosts: ['galaxy.ansible.com', 'ansible-galaxy-ng.s3.dualstack.us-east-1.amazonaws.com'],
   },
 
+  // Vendors
+  { name: 'NodeSource', source: githubAllowlist, hosts: ['deb.nodesource.com'] },
+  {
+    name: 'NodeSource RPMs',
+    source: 'https://github.com/nodesource/distributions/issues/1782',
+    hosts: ['rpm.nodesource.com'],
+  },
+  { name: 'Microsoft', source: githubAllowlist, hosts: ['packages.microsoft.com'] },
+  {
+    name: 'HashiCorp',
+    source: githubAllowlist,
+    hosts: ['releases.hashicorp.com', 'apt.releases.hashicorp.com', 'registry.terraform.io'],
+  },
+  {
+    name: 'HashiCorp RPMs',
+    source: 'https://github.com/hashicorp/packer/issues/13497',
+    hosts: ['rpm.releases.hashicorp.com'],
+  },
+
   // Containers
+  { name: 'Google Container Registry', source: githubAllowlist, hosts: ['gcr.io'] },
   { name: 'Docker Hub', source: githubAllowlist, hosts: ['*.docker.io', 'registry.hub.docker.com'] },
   {
     name: 'Docker Hub layers',

@@ -1,5 +1,6 @@
 // The destinations that `vm_internet` lists have refused, and how they are shown.
-import { AllowList } from './destinations.ts';
+import { AllowList, packagesEntry } from './destinations.ts';
+import { adviseOnOverlap } from './subnet-overlap.ts';
 
 /** Field names are public JSON keys, and are stored in a node's log. */
 export interface RefusedDestination {
@@ -10,6 +11,8 @@ export interface RefusedDestination {
   /** Attempts, including a program's own retries. */
   readonly count: number;
   readonly lastAt: string;
+  /** The list allows this address, but it is in the lab's own subnet, where no node has answered for it. */
+  readonly inSubnet?: true;
 }
 
 export interface Refusal extends RefusedDestination {
@@ -18,54 +21,76 @@ export interface Refusal extends RefusedDestination {
 
 /** Stands for the entries that the log had no room for. */
 export const olderDestinations = '(older destinations)';
-/** Guests ask for the time all day, whatever a playbook does. */
-export const timeServices = '(time services)';
 
-export function isTimeService({ destination, protocol }: Pick<Refusal, 'destination' | 'protocol'>): boolean {
-  if (protocol === 'udp') return destination.endsWith(':123');
-  const servers = /(?:^|\.)(?:ntp(?:\d*|-bootstrap)\.|time\d*\.(?:google|cloudflare|apple|windows|aws|nist)\.)/u;
-  return protocol === 'dns' && servers.test(destination);
+/** Guests contact these services by themselves, whatever a playbook does. A name may end in a search domain. */
+const routineServices = [
+  {
+    shown: { destination: '(time services)', protocol: 'udp' },
+    pattern:
+      /^udp .*:123$|^dns (?:.*\.)?(?:ntp(?:\d*|-bootstrap)|time\d*\.(?:google|cloudflare|apple|windows|aws|nist))\./u,
+  },
+  {
+    shown: { destination: '(Ubuntu services)', protocol: 'dns' },
+    pattern: /^dns (?:contracts\.canonical|motd\.ubuntu|entropy\.ubuntu)\.com(?:\.|$)/u,
+  },
+] as const;
+
+/** Gives each routine service one entry in the log of a node, which has its oldest entry first. */
+export function combineServices(log: readonly Refusal[]): readonly Refusal[] {
+  const entries = new Map<string, Refusal>();
+  const keyOf = ({ protocol, destination }: Refusal): string => `${protocol} ${destination}`;
+  for (const each of log) {
+    const entry = { ...each, ...routineServices.find(({ pattern }) => pattern.test(keyOf(each)))?.shown };
+    entries.set(keyOf(entry), { ...entry, count: entry.count + (entries.get(keyOf(entry))?.count ?? 0) });
+  }
+  return [...entries.values()];
 }
 
-/** A resolver also tries a name with each of its search domains. Omits those attempts from the log of one node. */
-export function withoutSearchDomains(
-  log: readonly RefusedDestination[],
+/** For each lookup that extends a listed or refused name: the search domains that would explain it. */
+export function searchSuffixes(
+  log: readonly Refusal[],
   destinations: readonly string[],
-): readonly RefusedDestination[] {
+): ReadonlyMap<Refusal, readonly string[]> {
   const list = new AllowList(destinations);
   const names = new Set(log.map(({ destination }) => destination));
-  return log.filter(({ destination, protocol }) => {
-    const labels = protocol === 'dns' ? destination.split('.') : [];
-    // `example.com.au` is a name of its own.
-    const longest = labels.length - (labels.at(-1)?.length === 2 ? 2 : 1);
-    for (let length = 2; length <= longest; length += 1) {
+  const suffixes = new Map<Refusal, readonly string[]>();
+  for (const entry of log) {
+    const labels = entry.protocol === 'dns' ? entry.destination.split('.') : [];
+    // A single label needs its search domain to name a server.
+    for (let length = 2; length < labels.length; length += 1) {
       const name = labels.slice(0, length).join('.');
-      if (names.has(name) || list.allowsName(name)) return false;
+      if (names.has(name) || list.allowsName(name))
+        suffixes.set(entry, [...(suffixes.get(entry) ?? []), labels.slice(length).join('.')]);
     }
-    return true;
-  });
+  }
+  return suffixes;
 }
 
 /** The refusals of a run that began at this time, the latest first. */
 export function refusedSince(refusals: readonly Refusal[], startedAt: string): readonly Refusal[] {
+  const omitted = new Set([olderDestinations, ...routineServices.map(({ shown }) => shown.destination)]);
   return refusals
-    .filter(({ destination }) => destination !== timeServices && destination !== olderDestinations)
+    .filter(({ destination }) => !omitted.has(destination))
     .filter(({ lastAt }) => Date.parse(lastAt) >= Date.parse(startedAt))
     .toSorted((a, b) => Date.parse(b.lastAt) - Date.parse(a.lastAt));
 }
 
-/** Whether these new entries of a list may allow a destination that was refused. */
-export function liftsRefusal(added: readonly string[], refused: readonly Pick<Refusal, 'destination'>[]): boolean {
-  if (added.length === 0) return false;
-  const list = new AllowList(added);
+/** Whether a list may now allow a destination that was refused. `packages` gains hosts with new releases. */
+export function liftsRefusal(
+  { kept, added }: Readonly<Record<'kept' | 'added', readonly string[]>>,
+  refused: readonly Pick<Refusal, 'destination'>[],
+): boolean {
+  const list = new AllowList([...added, ...kept.filter((entry) => entry === packagesEntry)]);
   return refused.some(({ destination }) => {
+    if (destination === olderDestinations) return added.length > 0;
     const [host = '', port] = destination.split(':');
-    return destination === olderDestinations || list.allowsServer(host, port === undefined ? undefined : Number(port));
+    return list.allowsServer(host, port === undefined ? undefined : Number(port));
   });
 }
 
-export function refusalLine({ lastAt, node, protocol, destination, count }: Refusal): string {
-  return `${lastAt}  ${node}  refused ${protocol} ${destination} (${count} ${count === 1 ? 'time' : 'times'})\n`;
+export function refusalLine({ lastAt, node, protocol, destination, count, inSubnet }: Refusal): string {
+  const advice = inSubnet ? `: ${adviseOnOverlap([destination])}` : '';
+  return `${lastAt}  ${node}  refused ${protocol} ${destination} (${count} ${count === 1 ? 'time' : 'times'})${advice}\n`;
 }
 
 export function countRefusals(refused: readonly Refusal[]): string {
@@ -77,7 +102,15 @@ const maxNamed = 10;
 
 /** `command` applies an edit of the list. The advice proposes no destination, because any may be a real server. */
 export function adviseOnRefusals(refused: readonly Refusal[], command: string): string {
-  const all = [...new Set(refused.map(({ destination }) => destination))];
+  const [unlisted, overlapping] = [new Set<string>(), new Set<string>()];
+  for (const { destination, inSubnet } of refused) (inSubnet ? overlapping : unlisted).add(destination);
+  const advice: string[] = [];
+  if (overlapping.size > 0) advice.push(adviseOnOverlap([...overlapping].slice(0, maxNamed)));
+  if (unlisted.size > 0) advice.push(adviseOnUnlisted([...unlisted], command));
+  return advice.join('. ');
+}
+
+function adviseOnUnlisted(all: readonly string[], command: string): string {
   const more = all.length > maxNamed ? ` and ${all.length - maxNamed} more` : '';
   const named = `vm_internet refused ${all.slice(0, maxNamed).join(', ')}${more}`;
   return `${named}. To allow a destination that is not one of your real servers, add NAME (for ports 80 and 443) or NAME:PORT to that list, and run ${command}`;

@@ -8,6 +8,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   connection_differs:
     "The value of ansible_host or ansible_user differs from the node's address or login user. For the lab's connection settings, run paddock inventory.",
   decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
+  destination_in_subnet:
+    "A server in vm_internet is in the lab's own subnet, so the nodes take it for a peer. Route its address via 10.0.2.4 in each guest, or move the nodes to another subnet, which needs a recreate.",
   duplicate_key: 'A key is repeated, and the last value wins. Remove one of the two.',
   image_override_dropped:
     'A recreate does not repeat the --image or PADDOCK_IMAGE that a node was created with. Repeat it, or the node gets the image of the manifest.',
@@ -39,6 +41,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     'Several nodes write to one directory, but a file lock on a share applies only inside its own node. Do not rely on such locks between nodes, or with the host.',
   share_no_sandbox:
     'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Allow user namespaces on the host, or share only with guests that you trust.',
+  similar_destination:
+    'An entry of vm_internet resembles packages, but allows only a host of that name. Correct it, or write the full name of the host.',
   similar_variable:
     "A variable that Paddock ignores resembles one of Paddock's own. If you meant that variable, correct the name.",
   template_not_evaluated:

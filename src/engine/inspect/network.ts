@@ -1,7 +1,6 @@
 // Read-only checks of the lab's networks.
 import type { Uuid } from '../../core/base/primitives.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
-import { type Refusal, withoutSearchDomains } from '../../core/network/refusals.ts';
 import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
@@ -83,22 +82,6 @@ export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: Lab
     members,
     hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
   };
-}
-
-/** The refusals of these nodes since their creation, the oldest first. */
-export async function readRefusals(
-  { labSwitch, layout }: Pick<EnginePorts, 'labSwitch' | 'layout'>,
-  records: readonly NodeRecord[],
-): Promise<readonly Refusal[]> {
-  if (records.length === 0) return [];
-  const logs = await labSwitch.readRefusals(records.map(({ folder }) => layout.absolute(labPaths.networkLog(folder))));
-  const refusals = records.flatMap(({ name, spec }, index) =>
-    withoutSearchDomains(logs[index] ?? [], spec.destinations ?? [])
-      // During its first boot, a guest looks up its own name.
-      .filter(({ destination }) => destination !== name)
-      .map((each) => ({ node: name, ...each })),
-  );
-  return refusals.sort((a, b) => Date.parse(a.lastAt) - Date.parse(b.lastAt));
 }
 
 export function nodesWithList({ nodes }: LabState): readonly NodeRecord[] {

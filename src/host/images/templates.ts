@@ -162,7 +162,7 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
     }
   }
   const hasList = contents.frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined);
-  const record: TemplateRecord = { schema: hasList ? 4 : 3, ...contents, files };
+  const record: TemplateRecord = { schema: hasList ? 5 : 3, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
 }

@@ -31,6 +31,18 @@ test.each([
   ['community.general.zypper_repository: { repo: https://a.test }', 'a.test'],
   ['git: repo=git@a.test:team/app.git', 'a.test:22'],
   ['{ rpm_key: "key={{ item.key }}", loop: [{ key: https://a.test, hook: https://b.test }] }', 'a.test'],
+  [
+    'get_url: url=https://github.com/a/b/releases/download/{{ v }}/c',
+    'github.com release-assets.githubusercontent.com',
+  ],
+  [
+    'apt: deb=https://github.com/{{ repo }}/releases/latest/download/c',
+    'github.com release-assets.githubusercontent.com',
+  ],
+  ['unarchive: src=https://GitHub.com/a/b/archive/v1.tar.gz', 'codeload.github.com github.com'],
+  ['get_url: url=https://github.com/a/b/raw/main/c', 'github.com raw.githubusercontent.com'],
+  ['git: repo=https://github.com/archive/raw', 'github.com'],
+  ['get_url: url=https://a.test/a/b/archive/c', 'a.test'],
   ['apt: deb=https://deb.debian.org/a.deb', ''],
   ['get_url: url=https://{{ region }}.a.test/', ''],
   ['get_url: url=https://a.test.{{ domain }}/', ''],
@@ -163,4 +175,14 @@ test.each([
   expect((await run('init --from hosts', answer)).stderr).toContain('[packages, a.test]');
   expect(await run('init --from hosts --cpu 1', '')).toMatchObject({ exit: 0, stderr: '' });
   expect(written()).toEqual(expected);
+});
+
+test("init warns about a listed server in the lab's subnet, until --cidr moves the lab", async () => {
+  const { run, file } = openProject();
+  const { exit, stderr } = await run('init --from hosts --internet packages,10.10.10.10');
+  expect([exit, stderr]).toEqual([0, expect.stringMatching(/^warning: .*10\.10\.10\.10.*--cidr/su)]);
+  expect(readFileSync(file, 'utf8')).toContain('vm_address: 10.10.10.11');
+  expect((await run('validate --json')).stdout).toContain('destination_in_subnet');
+  expect(await run('init --from hosts --cidr 10.20.30.0/24')).toMatchObject({ exit: 0, stderr: '' });
+  expect((await run('validate --json')).stdout).not.toContain('destination_in_subnet');
 });

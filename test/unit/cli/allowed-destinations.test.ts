@@ -70,3 +70,30 @@ test('a run reports only its own refusals, and the log has all', async () => {
   expect((await succeed(cli, 'logs --source network')).refused).toMatchObject(log);
   expect((await succeed(cli, 'logs meta --source network -n 0')).refused).toEqual([]);
 });
+
+/** A lab with a pending step, during which the lookups of these names are refused. */
+async function refusing(names) {
+  const cli = edit(await runningLab(manifest([a])), [a], '[{ name: s, run: "true" }]');
+  const log = names.map((destination) => ({ destination, protocol: 'dns', count: 1, lastAt: '2999-01-01T00:00:00Z' }));
+  vi.spyOn(cli.ports.labSwitch, 'readRefusals').mockResolvedValue([log]);
+  return cli;
+}
+
+test("the guest's own services are combined in the log, and raise no warning", async () => {
+  const cli = await refusing(['contracts.canonical.com', 'motd.ubuntu.com', '0.pool.ntp.org', 'ntp.ubuntu.com']);
+  expect((await succeed(cli, 'up')).provisioning.refused).toBeUndefined();
+  expect((await succeed(cli, 'logs --source network')).refused).toMatchObject([
+    { destination: '(Ubuntu services)', protocol: 'dns', count: 2 },
+    { destination: '(time services)', protocol: 'udp', count: 2 },
+  ]);
+});
+
+test("the log omits only the attempts with the guest's search domains", async () => {
+  const kept = [b, 'a.test.cdn.test', 'b.test.s3.example', 'db', 'db.corp.test', 'c.test.lan'];
+  const cli = await refusing([...kept, 'b.test.corp.test', 'a.test.lan']);
+  vi.spyOn(cli.ports.guest, 'capture').mockImplementation(async (_, { onOutput }) => {
+    await onOutput({ from: 'stdout', text: 'search cdn.test\nsearch Corp.test. lan # s3.example\n' });
+    return { ok: true, value: 0 };
+  });
+  expect((await succeed(cli, 'logs --source network')).refused.map(({ destination }) => destination)).toEqual(kept);
+});

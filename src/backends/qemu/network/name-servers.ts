@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { parseResolverConfig, type ResolverConfig } from '../../../core/network/resolver-config.ts';
 import type { Hypervisor } from '../../../ports/backend.ts';
 import { errorCodeOrText } from '../files.ts';
 
@@ -10,16 +11,8 @@ import { errorCodeOrText } from '../files.ts';
 const roundMs = { thorough: 2_000, quick: 500 };
 /** The host's resolver ignores the servers after these. */
 const maxServers = 3;
-/** QEMU drops the whole search list if its DHCP reply has no room for it. */
-const maxSearchLength = 200;
-const domainPattern = /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/u;
 /** A server that reports a missing name or record is working. */
 const negativeAnswers = ['ENOTFOUND', 'ENODATA'];
-
-export interface ResolverConfig {
-  readonly servers: readonly string[];
-  readonly searchDomains: readonly string[];
-}
 
 /** A missing or unreadable file counts as empty. */
 export function readResolverConfig(): ResolverConfig {
@@ -28,24 +21,6 @@ export function readResolverConfig(): ResolverConfig {
   } catch {
     return { servers: [], searchDomains: [] };
   }
-}
-
-/** The last `search` or `domain` line wins. Domains that DHCP cannot carry are omitted. */
-export function parseResolverConfig(text: string): ResolverConfig {
-  const lines = text.split('\n').map((line) =>
-    line
-      .replace(/[#;].*/su, '')
-      .trim()
-      .split(/\s+/u),
-  );
-  const servers = lines.flatMap(([keyword, address]) => (keyword === 'nameserver' ? (address ?? []) : []));
-  const names = lines.findLast(([keyword]) => keyword === 'search' || keyword === 'domain')?.slice(1) ?? [];
-  const searchDomains: string[] = [];
-  for (const name of names.map((each) => each.replace(/\.$/u, ''))) {
-    const fits = [...searchDomains, name].join('  ').length <= maxSearchLength;
-    if (fits && domainPattern.test(name)) searchDomains.push(name);
-  }
-  return { servers, searchDomains };
 }
 
 /** Implements `Hypervisor.checkNameServer`. */

@@ -8,7 +8,7 @@ import {
 } from '../../../core/copy/checkpoints.ts';
 import { findShareWrite } from '../../../core/copy/shares.ts';
 import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
-import type { TemplateRecord } from '../../../core/copy/templates.ts';
+import { refusalsOf, type TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -21,7 +21,8 @@ import { warning } from '../../../core/warnings/catalog.ts';
 import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
 import { findRefusal } from '../../inspect/lockout.ts';
-import { nodesWithList, readRefusals } from '../../inspect/network.ts';
+import { nodesWithList } from '../../inspect/network.ts';
+import { readAllRefusals } from '../../inspect/refusals.ts';
 import { settleShares } from '../../inspect/saved-shares.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
@@ -87,7 +88,7 @@ export class TemplateSaver {
     const { key, budgetBytes } = this.#build;
     const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
     this.#cleanSteps = origin?.key.steps.length ?? -1;
-    this.#earlierRefusals = origin?.refused;
+    this.#earlierRefusals = origin === null ? [] : refusalsOf(origin);
     this.#start = origin && {
       steps: origin.key.steps.length,
       atMs: clock.monotonicMs(),
@@ -268,7 +269,7 @@ export class TemplateSaver {
   async #readRefusals(): Promise<Result<NonNullable<TemplateRecord['refused']>>> {
     const state = await this.#ports.store.read();
     if (!state.ok) return state;
-    const own = await readRefusals(this.#ports, state.value === null ? [] : nodesWithList(state.value));
+    const own = await readAllRefusals(this.#ports, state.value === null ? [] : nodesWithList(state.value));
     return ok([...(this.#earlierRefusals ?? []), ...own.map(({ node, destination }) => ({ node, destination }))]);
   }
 

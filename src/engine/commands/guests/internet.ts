@@ -5,7 +5,8 @@ import { refusedSince } from '../../../core/network/refusals.ts';
 import { compareAccess, type InternetAccess, entriesOnlyIn, writeAccess } from '../../../core/spec/nics.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { nodesWithList, readRefusals } from '../../inspect/network.ts';
+import { nodesWithList } from '../../inspect/network.ts';
+import { readRefusals } from '../../inspect/refusals.ts';
 import type { StepRunResult } from '../../provision/run.ts';
 import type { LockRequest } from '../../runtime/lock.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -46,7 +47,7 @@ export async function withRefusals(
   result: StepRunResult,
   startedAt: string,
 ): Promise<StepRunResult> {
-  const refused = refusedSince(await readRefusals(ports, nodesWithList(result.state)), startedAt);
+  const refused = refusedSince(await readRefusals(ports, result.state, nodesWithList(result.state)), startedAt);
   if (refused.length === 0) return result;
   const recent = refusedSince(refused, result.lastRoundAt ?? startedAt);
   const failures = result.failures.map(

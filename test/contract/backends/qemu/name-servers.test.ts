@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseResolverConfig } from '../../../../src/backends/qemu/network/name-servers.ts';
+import { parseResolverConfig } from '../../../../src/core/network/resolver-config.ts';
 
 test.each([
   ['', []],

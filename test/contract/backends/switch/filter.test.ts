@@ -48,14 +48,14 @@ test('a listed name admits its addresses on the web ports only', async () => {
 
 test('other names fail without a lookup, even at a listed name server, and are logged as plain text', async () => {
   const { ask, lookups, logged } = openFilter(['*.example.org', '203.0.113.53']);
-  for (const name of ['example.org', 'vault.test\0.example.org', '\u001b[2J$(x)', '0.pool.ntp.org', 'ntp.ubuntu.com'])
+  for (const name of ['example.org', 'vault.test\0.example.org', '\u001b[2J$(x)', 'ntp.ubuntu.com'])
     for (const type of ['A', 'AAAA']) expect((await ask(name, type)).rcode).toBe('NXDOMAIN');
   expect(lookups).toEqual([]);
   expect(logged()).toEqual([
     'dns example.org 1',
     'dns vault.test%00.example.org 1',
     'dns %1b%5b2j%24%28x%29 1',
-    'udp (time services) 2',
+    'dns ntp.ubuntu.com 1',
   ]);
 });
 

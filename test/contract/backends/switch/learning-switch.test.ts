@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LearningSwitch } from '../../../../src/backends/switch/learning-switch.ts';
+import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 /** The first byte of an address. Odd values are group addresses. */
@@ -122,6 +123,22 @@ test('answers a closed node that the network is unreachable, and ignores its tru
     fromHex(`${hexA} ${hexGateway} 0806 000108000604 0002 ${hexGateway} 0a000204 ${hexA} 0a0a0a0a`),
     fromHex(`${hexA} ${hexGateway} 0800 45000038 00000000 40015aae 0a000204 0a0a0a0a 0300f8c2 00000000 ${datagram}`),
   );
+});
+
+test('a listed address is logged if nobody in the lab answers for it', async () => {
+  const { a, b, network, configure } = await openSwitch();
+  const log = `${a.path}.log`;
+  configure({ gateway: 'refused', filter: { destinations: ['10.10.10.0/26:80'], log } });
+  const [absent, floating, unlisted, own] = ['32', '33', '99', '0a'].map((octet) => arpFor(`0a0a0a${octet}`));
+  const answer = fromHex(`${hexA} 040000000000 0806 000108000604 0002 040000000000 0a0a0a33 ${hexA} 0a0a0a0a`);
+  for (let round = 0; round < 2; round += 1) {
+    send(a, absent, floating, unlisted, own);
+    await expectFrames(b, absent, floating, unlisted, own);
+    send(b, answer);
+    await expectFrames(a, answer);
+  }
+  network.saveLogs();
+  expect(readRefusalLog(log)).toMatchObject([{ destination: '10.10.10.50', inSubnet: true, count: 1 }]);
 });
 
 test('a cut drops unicast, broadcasts and ARP for that peer alone', async () => {

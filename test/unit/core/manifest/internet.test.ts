@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { withoutDestinations } from '../../../../src/core/manifest/internet-readers.ts';
 import { AllowList } from '../../../../src/core/network/destinations.ts';
-import { withoutSearchDomains } from '../../../../src/core/network/refusals.ts';
 import { diagnosticsOf, resolved } from './resolve-text.ts';
 
 const manifest = (value, more = '') => `all:\n  hosts:\n    10.10.10.10: { vm_internet: ${value}, ${more} }\n`;
@@ -75,8 +74,15 @@ test('the cache sees no difference between manifests with other lists', () => {
   expect(keyed(' [a]', 2)).not.toBe(keyed(' [a]'));
 });
 
-test('the log omits the attempts with a search domain', () => {
-  const kept = ['example.com', 'example.com.au', 'db', 'db.corp.test'];
-  const log = [...kept, 'example.com.corp.test', 'a.test.lan'].map((destination) => ({ destination, protocol: 'dns' }));
-  expect(withoutSearchDomains(log, ['a.test']).map(({ destination }) => destination)).toEqual(kept);
+test.each([
+  ['10.10.10.50', ['destination_in_subnet']],
+  ['http://10.10.10.50:3142', ['destination_in_subnet']],
+  ['10.10.10.0/24', ['destination_in_subnet']],
+  ['10.10.10.10 10.10.11.50 10.0.0.0/8 10.10.10.0/23 10.10.10.test', []],
+  ['packges', ['similar_destination']],
+  ['packages:8080', ['similar_destination']],
+  ['packages packages.io nexus', []],
+])('the entries %s get the warnings %j', (entries, reasons) => {
+  const { notices } = resolved(manifest(JSON.stringify(entries.split(' '))));
+  expect(notices).toMatchObject(reasons.map((reason) => ({ level: 'warning', reason })));
 });

@@ -212,3 +212,22 @@ test('the retry of a failed recreate with --delete-persistent keeps its nodes', 
   const retry = retryCommands('recreate', report, { arguments: ['meta'], options });
   expect(retry).toEqual([['recreate', '--cache', '--delete-persistent', 'meta']]);
 });
+
+test.each([
+  { refused: 'a.test.cdn.test', added: 'a.test.cdn.test', isHit: false },
+  { refused: 'a.test.cdn.test', added: 'b.test', isHit: true },
+  { refused: 'motd.ubuntu.com', added: 'motd.ubuntu.com', isHit: false },
+  { refused: 'gcr.io', added: '', isHit: false },
+  { refused: 'c.test', added: 'b.test', schema: 4, isHit: false },
+  { refused: 'c.test', added: '', schema: 4, isHit: true },
+])('a template with a refusal: %j', async ({ refused, added, schema = 5, isHit }) => {
+  const listing = (entry) => withSteps(['name: slow, run: one'], { vars: `vm_internet: [packages, a.test, ${entry}]` });
+  const { ports, host } = lab();
+  const log = [{ destination: refused, protocol: 'dns', count: 1, lastAt: '1970-01-01T00:00:00Z' }];
+  const labSwitch = { ...ports.labSwitch, readRefusals: async () => [log] };
+  const publish = (directory, id, contents) => ports.templates.publish(directory, id, { ...contents, schema });
+  valueOf(await cachedUp(withTimes({ ...ports, labSwitch, templates: { ...ports.templates, publish } }), listing('')));
+  host.steps.runs.length = 0;
+  valueOf(await cachedRecreate(ports, listing(added), { deletePersistent: true }));
+  expect(host.steps.runs).toEqual(isHit ? [] : ['meta slow', 'db-1 slow']);
+});
