@@ -191,10 +191,12 @@ reload_networkd() {
 }
 
 configure_network_manager() {
-  local prefix=/etc/NetworkManager/system-connections/paddock- files='' changed='' macs='' mac addresses id file text
+  local prefix=/etc/NetworkManager/system-connections/paddock- files='' changed='' macs='' addressed=''
+  local mac addresses id file text
   while read -r _ mac _ addresses; do
     macs="${macs:+$macs,}mac:$mac"
     [ -n "$addresses" ] || continue
+    addressed="${addressed:+$addressed,}mac:$mac"
     id=$(echo "$mac" | tr -d :)
     file=$prefix$id.nmconnection
     # The priority is above that of cloud-init's profiles.
@@ -207,7 +209,11 @@ configure_network_manager() {
   done <"$NICS_FILE"
   remove_other_files "$files" "$prefix"*.nmconnection
   # NetworkManager would otherwise run DHCP on every NIC that has no profile.
-  write_file /etc/NetworkManager/conf.d/60-paddock-nics.conf 644 0:0 "[main]${NL}no-auto-default+=$macs$NL" || return 1
+  text="[main]${NL}no-auto-default+=$macs$NL"
+  # The boot hook can precede NetworkManager, and then adds the addresses itself. If such a NIC also has a route that its
+  # profile lacks, NetworkManager by default treats it as configured by another program, and ignores the profile.
+  [ -z "$addressed" ] || text="$text${NL}[device-paddock]${NL}match-device=$addressed${NL}keep-configuration=no$NL"
+  write_file /etc/NetworkManager/conf.d/60-paddock-nics.conf 644 0:0 "$text" || return 1
   systemctl -q is-active NetworkManager || return 0
   rm -f /run/NetworkManager/system-connections/'Wired connection '*.nmconnection
   nmcli general reload conf && nmcli connection reload || return 1

@@ -1,4 +1,4 @@
-// Checks `vm_default_route: inventory` on the node `router`.
+// Checks `vm_default_route: inventory` on the node `router`, during the boots of another test.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';

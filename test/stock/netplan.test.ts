@@ -16,12 +16,7 @@ withRealQemu(() => {
       const lab = await openStockLab({ manifest: nicManifest(vars), variant: 'debian' });
       onTestFinished(() => lab.close());
       const route = await openRouteChecks(lab, 'systemctl restart systemd-networkd');
-      const router = routerScenario(lab, networkd);
-      await runNicScenario(lab, vars, {
-        ...router,
-        afterFirstBoot: () => router.afterFirstBoot().then(route.expectBoot),
-        secondReboot: route.restartWithoutCloudInit,
-      });
+      await runNicScenario(lab, vars, routerScenario(lab, networkd, route));
       await route.expectRouteToReturn();
       expect(await lab.guest('router', 'command -v netplan', { sudo: true })).toContain('netplan');
     });

@@ -32,8 +32,8 @@ export async function expectRouterBoot(lab: Lab, boot: 'uefi' | 'bios', manager:
   process.stdout.write(`${expect.getState().currentTestName}: ${times}\n`);
 }
 
-/** Adds these checks to the boots of `runNicScenario`. */
-export function routerScenario(lab: Lab, manager: typeof networkd): NicScenario {
+/** Adds these checks and those of `openRouteChecks` to the boots of `runNicScenario`. */
+export function routerScenario(lab: Lab, manager: typeof networkd, route): NicScenario {
   return {
     firstName: 'wan0',
     // Under TCG, a reboot inside a stock image can spend an hour invalidating translated code. A restart boots in a
@@ -41,7 +41,11 @@ export function routerScenario(lab: Lab, manager: typeof networkd): NicScenario 
     async reboot() {
       expect((await lab.json('restart')).nodes).toMatchObject([{ warnings: [] }]);
     },
-    afterFirstBoot: () => expectRouterBoot(lab, 'uefi', manager),
+    secondReboot: route.restartWithoutCloudInit,
+    async afterFirstBoot() {
+      await expectRouterBoot(lab, 'uefi', manager);
+      await route.expectBoot();
+    },
     async afterFirstReboot() {
       await expectRouterBoot(lab, 'uefi', manager);
       await expectSuccessfulWait(lab, manager.waitUnit);

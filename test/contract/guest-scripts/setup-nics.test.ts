@@ -160,6 +160,14 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     expect(guest.configure(nics)).toEqual([]);
   });
 
+  it('makes NetworkManager take over the NICs that get their addresses before it starts', () => {
+    const guest = openGuest('NetworkManager');
+    guest.configure(nics);
+    expect(guest.read('etc/NetworkManager/conf.d/60-paddock-nics.conf')).toContain(
+      `[device-paddock]\nmatch-device=mac:${macs[0]},mac:${macs[1]}\nkeep-configuration=no\n`,
+    );
+  });
+
   describe('in a node of release 0.4', () => {
     it('writes the files of a new node, and leaves the running network alone', () => {
       const [fresh, released] = [openGuest('netplan'), openReleasedGuest('netplan')];
