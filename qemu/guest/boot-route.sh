@@ -53,12 +53,32 @@ route_is_filtered() {
 # address. That of an open node also suits the containers in its saved memory.
 route_name_server() {
   ip route replace 10.0.2.3 via "$1" dev "$3" src "$2"
-  # install_name_server covers systemd-resolved and NetworkManager.
+  route_link_server "$3"
+  # install_name_server covers NetworkManager.
   case $(readlink /etc/resolv.conf) in
     */systemd/*) ;;
     */resolvconf/*) echo 'nameserver 10.0.2.3' | resolvconf -a "$3.paddock" ;;
     *) grep -qs '^nameserver' /etc/resolv.conf || echo 'nameserver 10.0.2.3' >>/etc/resolv.conf ;;
   esac
+}
+
+# route_link_server DEVICE: systemd-resolved keeps using a link's server after the user has added a global server. Both
+# commands need D-Bus. vm_dns replaces this server with a drop-in that sorts later.
+route_link_server() {
+  local device="$1" index network file
+  [ -d /run/systemd/resolve ] && [ -e /run/dbus/system_bus_socket ] || return 0
+  read -r index <"/sys/class/net/$device/ifindex"
+  network=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$index")
+  if [ -z "$network" ]; then
+    case $(timeout 60 resolvectl dns "$device") in *'):') timeout 60 resolvectl dns "$device" 10.0.2.3 ;; esac
+    return
+  fi
+  # Here, a server from resolvectl would hide the servers that the user gives the link later.
+  file=/etc/systemd/network/${network##*/}.d/00-paddock-name-server.conf
+  [ ! -e "$file" ] || return 0
+  # Without KeepConfiguration, the reload would delete the default route and any floating address.
+  (umask 022 && mkdir -p "${file%/*}" && printf '%s\n' '[Network]' 'DNS=10.0.2.3' 'KeepConfiguration=static' >"$file") &&
+    timeout 60 networkctl reload
 }
 
 route_demote_management() {

@@ -58,16 +58,19 @@ install_route_entry() {
   (cd / && exec setsid /bin/sh "$ROUTE_SCRIPT" poll) >/dev/null 2>&1 &
 }
 
-# install_name_server LINES: the name servers of vm_dns outrank these.
+# install_name_server LINES: the name servers of vm_dns outrank these. The fallback of systemd-resolved serves the first
+# boot until D-Bus has started.
 install_name_server() {
   local resolved=/etc/systemd/resolved.conf.d/paddock.conf manager=/etc/NetworkManager/conf.d/80-paddock.conf
   has_systemd || return 0
   if find_setting "$1" filter; then
+    install_link_server_unit || return 1
     [ ! -e "$resolved" ] || return 0
     [ ! -d /etc/NetworkManager ] ||
       install_file "$manager" 644 "[global-dns]${NL}[global-dns-domain-*]${NL}servers=10.0.2.3$NL" || return 1
     install_file "$resolved" 644 "[Resolve]${NL}FallbackDNS=10.0.2.3$NL" || return 1
   else
+    remove_link_server
     [ -e "$resolved" ] || return 0
     rm -f "$manager" "$resolved"
   fi
@@ -75,6 +78,29 @@ install_name_server() {
   [ ! -d /run/NetworkManager ] || systemctl kill --kill-who=main --signal=HUP NetworkManager
   [ ! -d /run/systemd/resolve ] || timeout 60 systemctl try-restart systemd-resolved
   return 0
+}
+
+# The units of the route start before D-Bus, so route_link_server needs a later one.
+install_link_server_unit() {
+  install_unit paddock-name-server.service multi-user.target "[Unit]
+Description=Set the name server of the inventory interface
+ConditionPathIsDirectory=/run/systemd/resolve
+After=paddock-route-wait.service
+Before=cloud-config.service cloud-final.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=-/bin/sh $ROUTE_SCRIPT add
+" && start_unit paddock-name-server.service
+}
+
+# The reload needs D-Bus, so the boot hook leaves this to guest setup.
+remove_link_server() {
+  set -- /etc/systemd/network/*.d/00-paddock-name-server.conf
+  [ -e "$1" ] && [ -e /run/dbus/system_bus_socket ] || return 0
+  rm -f "$@"
+  timeout 60 networkctl reload
 }
 
 # Makes systemd-networkd use the search list from DHCP, unless the seed or the user has decided that.

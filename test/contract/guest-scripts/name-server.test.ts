@@ -1,0 +1,65 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+const dropIn = (network) => `etc/systemd/network/${network}.network.d/00-paddock-name-server.conf`;
+const managedBy = (network) => ({ 'run/systemd/netif/links/3': `NETWORK_FILE=/run/network/${network}.network\n` });
+const bus = { 'run/dbus/system_bus_socket': '' };
+
+/** A directory that simulates a guest with a list and systemd-resolved. */
+function openGuest() {
+  const root = temporaryDirectory('paddock-name-server-');
+  const record = `echo "\${0##*/} $*" >>${root}/calls`;
+  const defaults = {
+    calls: '',
+    servers: '',
+    'run/paddock-filter': '10.0.2.4:10.10.10.10\n',
+    'run/systemd/resolve/resolv.conf': '',
+    'etc/resolv.conf': 'nameserver 127.0.0.53\n',
+    'sys/class/net/ens3/ifindex': '3\n',
+    'bin/ip': `#!/bin/sh\n[ "$3" != addr ] || echo '3: ens3 inet 10.10.10.10/24'`,
+    'bin/networkctl': `#!/bin/sh\n${record}`,
+    'bin/resolvectl': `#!/bin/sh\n[ $# -gt 2 ] || exec echo "Link 3 (ens3):$(cat ${root}/servers)"\n${record}`,
+  };
+  const functions = ['boot-route', 'system-route']
+    .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
+    .join('')
+    .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`);
+  const read = (path) => (existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8') : null);
+  /** Adds the files, runs the command and returns the calls that change the guest's resolver. */
+  function run(command, files = {}) {
+    for (const [path, text] of Object.entries({ ...defaults, ...files })) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), text, { mode: 0o755 });
+    }
+    execFileSync('sh', ['-uc', `${functions}\n${command}`], { env: { PATH: `${root}/bin:${process.env['PATH']}` } });
+    return read('calls');
+  }
+  return { read, run };
+}
+
+describe.skipIf(process.platform !== 'linux')('the name server of a node with a list', () => {
+  it("joins the link's current network file once D-Bus runs, and leaves with the list", () => {
+    const guest = openGuest();
+    expect(guest.run('route_main add', managedBy('first'))).toBe('');
+    expect(guest.run('route_main add', bus)).toBe('networkctl reload\n');
+    expect(guest.read(dropIn('first'))).toContain('\nDNS=10.0.2.3\n');
+    expect(guest.run('route_main add')).toBe('');
+
+    expect(guest.run('route_main add', managedBy('renamed'))).toBe('networkctl reload\n');
+    expect(guest.read(dropIn('renamed'))).toBe(guest.read(dropIn('first')));
+
+    expect(guest.run('remove_link_server')).toBe('networkctl reload\n');
+    expect([guest.read(dropIn('first')), guest.read(dropIn('renamed'))]).toEqual([null, null]);
+    expect(guest.run('remove_link_server')).toBe('');
+  });
+
+  it('is set directly on a link of another network manager, unless the link has a server', () => {
+    const guest = openGuest();
+    expect(guest.run('route_main add', bus)).toBe('resolvectl dns ens3 10.0.2.3\n');
+    expect(guest.run('route_main add', { servers: ' 10.10.10.53' })).toBe('');
+  });
+});
