@@ -96,10 +96,11 @@ async function up() {
       : `\nBoth nodes are up and reach each other by their fixed addresses (${seconds} s).`,
   );
   print('\nTry next, in this directory:');
-  print(`  export PADDOCK_HOME=$PWD/${relative(root, home)} PADDOCK_CACHE=$PWD/${relative(root, cache)}`);
-  print('  npx paddock ssh meta');
-  print('  npx paddock exec node-1 -- uname -a');
-  print(`  npx paddock plan -f ${manifest}    # after editing that file`);
+  const command = `npx paddock --home ${relative(root, home)}`;
+  print(`  export PADDOCK_CACHE="$PWD/${relative(root, cache)}"`);
+  print(`  ${command} ssh meta`);
+  print(`  ${command} exec node-1 -- uname -a`);
+  print(`  ${command} plan -f ${manifest}    # after editing that file`);
   print('  npm run demo -- --down');
 }
 

@@ -12,6 +12,7 @@ import { lastManifestPath, loadManifest } from './manifest.ts';
 import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
+import { requireOneLab } from './selection/ambiguity.ts';
 import { requireOwnProject } from './selection/playbook-guard.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
 import { selectLab } from './selection/select-lab.ts';
@@ -44,6 +45,8 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const found = await selectLab({ env, cwd, file, home: null, lab: null, allowNew: true });
   const selected = found.ok ? await locateLab(found.value, { server: server.value, env, cwd }) : found;
   if (!selected.ok) return blockAll(selected.failures);
+  const clear = requireOneLab(selected.value, 'ansible');
+  if (!clear.ok) return blockAll(clear.failures);
   const environment: Environment = {
     ...caller,
     home: null,

@@ -1,6 +1,7 @@
 // The inputs that callers supply to open a lab, and the ports that they get back.
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import type { IgnoredName } from '../core/errors/lab.ts';
 import type { Readable, Writable } from 'node:stream';
 import { oneLine } from '../core/base/text.ts';
 import type { TextDestination } from '../core/base/wrap.ts';
@@ -40,8 +41,11 @@ export interface SelectedLab {
   readonly selectedBy: 'home' | 'name' | 'directory';
   /** Set for `--lab .`. */
   readonly isNearest?: true;
-  /** The value of `--lab`, if the lab directory overrides it and belongs to another lab. */
-  readonly ignoredName?: string;
+  /** Set if the lab directory overrides the name of another lab. */
+  readonly ignored?: IgnoredName & {
+    /** PADDOCK_HOME selects the main lab of the named lab's project. */
+    readonly selectsOriginal: boolean;
+  };
   /** The absolute path of the specified or discovered manifest. Null if there is no such project file. */
   readonly manifest: string | null;
   /** Set by `locateLab` if the lab is on a server. `home` then holds only the record and copies of keys. */

@@ -39,12 +39,16 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const { signal = new AbortController().signal } = options;
   try {
     const request = { ...location, call: null, file };
-    const { home, name, project, selectedBy, isNearest } = (await callWorker(request, { env, signal })) as SelectedLab;
+    const { home, name, project, selectedBy, isNearest, ignored } = (await callWorker(request, {
+      env,
+      signal,
+    })) as SelectedLab;
     // The name of a lab that does not exist yet would not lead `up` to a manifest in a parent directory.
     const lab = isNearest === true && project === null && file === undefined ? '.' : name;
+    // An explicit directory would hide a conflict between PADDOCK_HOME and PADDOCK_LAB from the calls.
     const selected =
       selectedBy === 'home'
-        ? { cwd, remote, home, lab: null }
+        ? { cwd, remote, home: ignored === undefined ? home : null, lab: null }
         : { cwd, remote, home: null, lab, labInferred: selectedBy === 'directory' };
     return new Session(home, { ...settings, location: selected }, directory);
   } catch (error) {

@@ -35,9 +35,9 @@ async function select({ cwd, home, lab, remote, file }: CallRequest): Promise<Wo
   const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };
   const selected = await selectLab(query);
   if (!selected.ok) return failed(selected.failures);
-  const { ignoredName } = selected.value;
-  if (ignoredName !== undefined) {
-    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignoredName}; unset it or omit the lab option`;
+  const { ignored } = selected.value;
+  if (ignored?.nameFrom === '--lab') {
+    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignored.name}; unset it or omit the lab option`;
     return failed([failure('usage_error', { problem })]);
   }
   const conflict = selected.value.selectedBy === 'directory' ? await findManifestConflict(selected.value, query) : null;
@@ -78,8 +78,14 @@ async function run(
   if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, repeated) };
 
   const otherProject = otherProjectOf(choice.value, repeated);
-  const commandOptions = { ...repeated, lab: choice.value.labOption, otherProject };
   const selected = choice.value.lab;
+  // The user's shell may not have the PADDOCK_HOME of this call.
+  const commandOptions = {
+    ...repeated,
+    home: selected.ignored?.home ?? home,
+    lab: choice.value.labOption,
+    otherProject,
+  };
   const environment: Environment = {
     ...location,
     selected,

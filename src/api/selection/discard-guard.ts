@@ -5,6 +5,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { Directories, LabRegistry } from '../../ports/labs.ts';
 import type { StateStore } from '../../ports/state.ts';
 import type { LabLocation } from '../environment.ts';
+import { requireOneLab } from './ambiguity.ts';
 import { onSameServer, separateLabCommand, unusedLabName } from './lab-name.ts';
 import { currentDirectory, decideOwnership, isInPlace, readHistory } from './ownership.ts';
 
@@ -20,9 +21,8 @@ export async function requireOwnData(
   location: LabLocation,
   { state, discarded }: { readonly state: LabState | null; readonly discarded: readonly Uuid[] },
 ): Promise<Result<void>> {
-  const { selected } = location;
-  if (selected?.ignoredName !== undefined)
-    return fail(failure('lab_ambiguous', { name: selected.ignoredName, home: selected.home }));
+  const clear = requireOneLab(location.selected, 'discard');
+  if (!clear.ok) return clear;
   const foreign = await findForeignCaller(ports, location, { state, data: discarded });
   if (!foreign.ok) return foreign;
   return foreign.value === null ? ok(undefined) : fail(foreign.value.refusal);

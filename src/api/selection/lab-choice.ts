@@ -10,6 +10,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import { directories, labRegistry } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
+import { requireOneLab } from './ambiguity.ts';
 import { currentDirectory } from './ownership.ts';
 import {
   findManifestConflict,
@@ -21,6 +22,8 @@ import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts'
 import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
 import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
+
+const ansibleCommands: readonly CallName[] = ['ansible', 'ansible-playbook', 'run ansible'];
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
   readonly command: CallName;
@@ -61,15 +64,13 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const mayWrite = (traits[command].changes !== 'nothing' || command === 'status') && request.dryRun !== true;
   // `attach` records and reports a move itself.
   const lab = mayWrite && command !== 'attach' ? await recordMove(selected.value, query) : selected.value;
-  if (lab.ignoredName !== undefined) {
-    // The discard guard covers the commands that discard data only in some states.
-    if (traits[command].discards) return fail(failure('lab_ambiguous', { name: lab.ignoredName, home: lab.home }));
-    await request.notify({
-      kind: 'warning',
-      node: null,
-      warning: warning('lab_option_ignored', { lab: lab.ignoredName, home: lab.home }),
-    });
+  // The discard guard covers the commands that discard data only in some states.
+  if (traits[command].discards || ansibleCommands.includes(command)) {
+    const clear = requireOneLab(lab, traits[command].discards ? 'discard' : 'ansible');
+    if (!clear.ok) return clear;
   }
+  if (lab.ignored !== undefined)
+    await request.notify({ kind: 'warning', node: null, warning: warning('lab_option_ignored', lab.ignored) });
   if (traits[command].changes === 'nodes' && request.dryRun !== true) await preserveProject(lab, query);
   if (['up', 'status', 'destroy', 'purge'].includes(command)) await noteEarlierLabs(lab, request);
   const locate = (): Promise<Result<SelectedLab>> =>

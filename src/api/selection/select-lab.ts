@@ -194,8 +194,8 @@ async function selectByHome(query: LabQuery): Promise<Result<SelectedLab>> {
   const state = composeState(query);
   if (!state.ok) return state;
   const { home, name = null } = state.value.layout;
-  const ignored = query.lab === null || query.lab === name ? {} : { ignoredName: query.lab };
-  const lab = { name, home, project: null, selectedBy: 'home', ...ignored } as const;
+  const ignored = await findIgnoredName({ name, home }, query);
+  const lab = { name, home, project: null, selectedBy: 'home', ...(ignored && { ignored }) } as const;
   if (query.file !== null || query.needsManifest === false)
     return ok({ ...lab, manifest: manifestArgument([], query) });
   // Reading the history is slow, so try the working directory first.
@@ -203,6 +203,35 @@ async function selectByHome(query: LabQuery): Promise<Result<SelectedLab>> {
     (await findManifest(searchPath(query.cwd, null))) ??
     (await findManifest(searchPath(query.cwd, await projectFromHistory(query))));
   return ok({ ...lab, manifest });
+}
+
+/** PADDOCK_LAB is only a default, so it counts only against PADDOCK_HOME, and only if its lab exists. */
+async function findIgnoredName(
+  selected: Pick<SelectedLab, 'name' | 'home'>,
+  query: LabQuery,
+): Promise<SelectedLab['ignored']> {
+  const name = query.lab ?? query.env['PADDOCK_LAB'];
+  if (name === undefined || name === selected.name) return undefined;
+  const nameFrom = query.lab === null ? 'PADDOCK_LAB' : '--lab';
+  const homeFrom = query.home === null ? 'PADDOCK_HOME' : '--home';
+  const ignored = { name, nameFrom, home: selected.home, homeFrom, selectsOriginal: false } as const;
+  const read = query.home === null ? await readLabs(query) : null;
+  const labs = read?.ok === true ? read.value : [];
+  const named = await findExistingLab(labs, name, query);
+  if (named === undefined || named.name === selected.name) return query.lab === null ? undefined : ignored;
+  const main = named.project === null ? undefined : labOfProject(labs, named.project);
+  return { ...ignored, selectsOriginal: main?.name === selected.name };
+}
+
+async function findExistingLab(
+  labs: readonly RegisteredLab[],
+  name: string,
+  query: LabQuery,
+): Promise<RegisteredLab | undefined> {
+  const nearest = name === nearestLab ? await selectNearest(labs, query) : null;
+  const lab = labs.find((each) => each.name === (nearest?.ok === true ? nearest.value.name : name));
+  // The default lab is listed before its first use.
+  return lab?.project === null && (await labRegistry.contents(lab.home)) === 'nothing' ? undefined : lab;
 }
 
 /** Returns null for stdin and for a saved manifest in a lab directory, because neither is part of a project. */

@@ -2,6 +2,18 @@
 import { defineError, type NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
+/** The name of a lab, and the directory of another lab that takes precedence. */
+export interface IgnoredName {
+  readonly name: string;
+  readonly nameFrom: '--lab' | 'PADDOCK_LAB';
+  readonly home: string;
+  readonly homeFrom: '--home' | 'PADDOCK_HOME';
+}
+
+export function adviceForIgnoredName({ name, homeFrom }: IgnoredName): string {
+  return `To use lab ${name}, ${homeFrom === '--home' ? 'omit --home and ' : ''}unset PADDOCK_HOME`;
+}
+
 export const labTexts = {
   lab_unknown: defineError<{ name: string; nearest: string | null }>({
     class: 'usage',
@@ -10,15 +22,17 @@ export const labTexts = {
     explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only init, up, clone and import create a lab.',
     commands: ['list'],
   }),
-  lab_ambiguous: defineError<{ name: string; home: string }>({
+  lab_ambiguous: defineError<IgnoredName>({
     class: 'conflict',
     message: (f) =>
-      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data or changes disks, so omit --lab, or omit --home and unset PADDOCK_HOME`,
+      `${f.nameFrom} selects lab ${f.name}, but ${f.homeFrom} selects ${f.home}, so this command could change the wrong lab. ${adviceForIgnoredName(f)}. To use that directory instead, ${f.nameFrom === '--lab' ? 'omit --lab' : 'unset PADDOCK_LAB'}`,
     next: () => [],
     explanation:
-      'A command that discards data was given two different labs. Omit --lab, or omit --home and unset PADDOCK_HOME.',
+      'A command that discards data or runs Ansible was given two different labs. To use the named lab, unset PADDOCK_HOME and omit --home.',
     details: [
-      'This covers the commands that delete disk data or change disks, and stop --force on a suspended node. Other commands warn and use the lab directory.',
+      'If a lab directory overrides --lab, the commands that delete disk data or change disks refuse, and so does stop --force on a suspended node.',
+      "If PADDOCK_HOME selects a project's main lab, and --lab or PADDOCK_LAB names another lab of that project, those commands refuse, and so do ansible, ansible-playbook and paddock-inventory.",
+      'Other commands warn and use the lab directory.',
     ],
     commands: ['list'],
   }),

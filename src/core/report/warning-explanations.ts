@@ -5,7 +5,7 @@ import type { WarningReason } from '../warnings/catalog.ts';
 export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   // The lab and the host
   lab_option_ignored:
-    'The --home option or PADDOCK_HOME takes precedence over --lab. To select a lab by name, remove both.',
+    'The --home option or PADDOCK_HOME takes precedence over --lab and PADDOCK_LAB. To select a lab by name, unset PADDOCK_HOME and omit --home.',
   lab_of_other_project:
     'The selected lab was created from another project. For a separate lab, run paddock up --lab NAME.',
   outside_project:

@@ -43,6 +43,40 @@ beforeEach(async () => {
   await run('web', 'init');
 });
 
+describe('PADDOCK_HOME and the name of another lab', () => {
+  const original = { PADDOCK_HOME: '../.paddock-labs/web' };
+  const both = { ...original, PADDOCK_LAB: 'trial' };
+  beforeEach(async () => {
+    await storeLab('.paddock-labs/web', { hasVms: false });
+    await run('web', 'init -f trial.yml --lab trial');
+  });
+
+  it.each([
+    ['purge --yes', both],
+    ['ansible all -m ping', both],
+    ['--lab trial ansible-playbook site.yml', original],
+    ['--lab trial purge --yes', original],
+  ])('refuses %s on the main lab, and first advises to unset the directory', async (line, env) => {
+    const { reason, message } = await json('web', line, env);
+    expect([reason, message.match(/(unset|omit) [\w-]+/u)?.[0]]).toEqual(['lab_ambiguous', 'unset PADDOCK_HOME']);
+    expect((await json('web', 'status')).nodes).toHaveLength(2);
+  });
+
+  it.each([
+    ['status', both, true],
+    ['purge --dry-run', { ...original, PADDOCK_LAB: 'default' }, true],
+    ['purge --dry-run', { PADDOCK_HOME: '../.paddock-labs/trial', PADDOCK_LAB: 'web' }, true],
+    ['purge --dry-run', { PADDOCK_HOME: '../scratch', PADDOCK_LAB: '.' }, true],
+    ['purge --dry-run', { ...original, PADDOCK_LAB: '.' }, false],
+    ['purge --dry-run', { ...original, PADDOCK_LAB: 'absent' }, false],
+    ['purge --dry-run --home ../.paddock-labs/web', both, false],
+  ])('%s with %j uses the directory (warning: %s)', async (line, env, warns) => {
+    const { exit, stdout, stderr } = await run('web', line, env);
+    expect(await run('web', line, { ...env, PADDOCK_LAB: undefined })).toMatchObject({ exit, stdout });
+    expect(stderr.includes('ignoring PADDOCK_LAB')).toBe(warns);
+  });
+});
+
 describe('lab selection', () => {
   it.each([
     ['first', 'status', {}, 'default'],

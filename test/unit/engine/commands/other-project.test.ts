@@ -80,7 +80,9 @@ test.each([
   expect(await command(from('copy'))).toMatchObject({
     failures: [{ reason: refused[0], owner: join(root, 'original'), directory: join(root, 'copy') }],
   });
-  expect(reasonsOf(await command(from('copy', 'home', { ignoredName: 'other' })))).toEqual(['lab_ambiguous']);
+  expect(reasonsOf(await command(from('copy', 'home', { ignored: { name: 'other', nameFrom: '--lab' } })))).toEqual([
+    'lab_ambiguous',
+  ]);
   expect([fixture.store.history.length, fixture.host.files]).toEqual(before);
   expect(valueOf(await command(from('copy', 'name'))).status).toBe('complete');
 });
