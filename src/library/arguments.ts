@@ -20,6 +20,7 @@ const rules = {
   args: list,
   argv: list,
   cache: flag,
+  check: flag,
   cwd: text,
   delayMs: amount,
   deletePersistent: flag,

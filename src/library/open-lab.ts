@@ -17,7 +17,7 @@ const defaultLogLines = 100;
 
 const commands = {
   plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
-  status: { accepts: ['nodes'], concurrent: true },
+  status: { accepts: ['nodes', 'check'], concurrent: true },
   up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },

@@ -135,7 +135,8 @@ export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
   plan(options?: NodeOptions & CacheOptions): Promise<Plan>;
-  status(options?: NodeOptions): Promise<Status>;
+  /** With `check`, also logs in to the guests and sets `healthy`. An unhealthy node does not make the call fail. */
+  status(options?: NodeOptions & { readonly check?: boolean | undefined }): Promise<Status>;
   up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
@@ -369,6 +370,10 @@ export interface Status {
     readonly destinations?: readonly string[] | undefined;
     /** The provisioning steps whose last run failed. Absent if there are none. */
     readonly failedSteps?: readonly string[] | undefined;
+    /** Present with the option `check`. */
+    readonly healthy?: boolean | undefined;
+    /** The answer of a running guest to `check`. */
+    readonly guest?: { readonly answers: boolean; readonly problem: string | null } | null | undefined;
     /** Absent if the VM has no injected fault. */
     readonly faults?: readonly NodeFault[] | undefined;
     readonly warnings: readonly string[];

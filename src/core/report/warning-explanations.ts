@@ -187,6 +187,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guest refuses new SSH logins or sudo, and the warning names the cause. Run the command below it, or repair the guest with paddock console --root NODE.',
   guest_silent:
     'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',
+  file_system_full:
+    'A root or data disk has less than 1 MiB free, or no free inode. Delete files, or enlarge the disk in the manifest and run paddock resize NODE.',
   file_system_unwritable:
     'A file system refuses writes after errors, although the guest may still list it as rw. To mount it again, run paddock restart NODE.',
   mount_missing:

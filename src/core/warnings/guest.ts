@@ -18,6 +18,8 @@ export const guestWarningTexts = {
   guest_locked_out: (f: OnNode & { lockout: Lockout }, run: CommandFormatter) => lockoutText(f.node, f.lockout, run),
   guest_silent: (f: OnNode, run: CommandFormatter) =>
     `the guest does not answer over ssh. It may be booting, or its firewall may drop connections from 10.0.2.2. To wait for it or find the cause, run ${run(['start', f.node])}. To see its console, run ${run(['logs', f.node])}`,
+  file_system_full: (f: { paths: readonly string[] }) =>
+    `no space is left on ${f.paths.join(', ')}. Delete files, or enlarge the disk in the manifest`,
   file_system_unwritable: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) => {
     run(['restart', f.node]);
     return `${f.paths.join(', ')} cannot be written after file system errors. Restart the node, which keeps its data`;

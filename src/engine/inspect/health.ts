@@ -2,13 +2,13 @@
 import pLimit from 'p-limit';
 import { describeLockoutCause } from '../../core/errors/lockout.ts';
 import { isSudoRefusal, type Lockout } from '../../core/guest/lockout.ts';
-import type { GuestAnswer, NodeStatus } from '../../core/report/reports.ts';
+import type { GuestAnswer, NetworkReport, NodeStatus } from '../../core/report/reports.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning, type WarningReason } from '../../core/warnings/catalog.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
-import { findUnwritable } from './unwritable.ts';
+import { probeFileSystems } from './unwritable.ts';
 
 const minPatienceMs = 60_000;
 /** A long `vm_boot_timeout` extends the wait for a slow guest to this fraction of it. */
@@ -19,6 +19,7 @@ const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
   'disk_deleted',
   'disk_missing',
   'file_system_unwritable',
+  'forwards_closed',
   'guest_locked_out',
   'layer_truncated',
   'share_server_exited',
@@ -34,7 +35,7 @@ interface HealthQuery {
 export function checkHealth(
   ports: EnginePorts,
   nodes: readonly NodeStatus[],
-  query: HealthQuery & { readonly running: readonly NodeRecord[] },
+  query: HealthQuery & { readonly running: readonly NodeRecord[]; readonly network: NetworkReport | null },
 ): Promise<readonly NodeStatus[]> {
   const limit = pLimit(maxParallelLogins);
   return Promise.all(
@@ -42,7 +43,7 @@ export function checkHealth(
       const record = query.running.find(({ name }) => name === node.name);
       if (record === undefined) return { ...node, healthy: false };
       const checked = await limit(checkNode, ports, node, record, query);
-      return { ...checked, healthy: isHealthy(checked, record) };
+      return { ...checked, healthy: isHealthy(checked, record) && isConnected(node, query.network) };
     }),
   );
 }
@@ -64,8 +65,9 @@ async function checkNode(
   }
   if (!guest.answers) return { ...node, guest };
   const warnings = withoutStoredLockout(node.warnings).filter(({ reason }) => reason !== 'file_system_unwritable');
-  const paths = await findUnwritable(ports, record, query.signal);
-  if (paths.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths }));
+  const { unwritable, full } = await probeFileSystems(ports, record, query.signal);
+  if (unwritable.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths: unwritable }));
+  if (full.length > 0) warnings.push(warning('file_system_full', { paths: full }));
   return { ...node, guest, warnings };
 }
 
@@ -89,4 +91,12 @@ function withoutStoredLockout(warnings: readonly Warning[]): readonly Warning[] 
 function isHealthy({ guest, faults, warnings }: NodeStatus, record: NodeRecord): boolean {
   if (guest?.answers !== true || guest.undone.length > 0 || faults !== undefined) return false;
   return record.guest?.unmounted === undefined && !warnings.some(({ reason }) => unhealthyReasons.has(reason));
+}
+
+/** False if the switch, or an uplink that the node uses, has died or hangs. Injected network faults do not count. */
+function isConnected({ name }: NodeStatus, network: NetworkReport | null): boolean {
+  if (!network?.switch) return true;
+  const { pending, gateway } = network.switch;
+  const lacksGateway = gateway?.connected === false && gateway.nodes.includes(name);
+  return !pending.includes(name) && !lacksGateway && network.host?.link !== 'disconnected';
 }

@@ -1,6 +1,11 @@
 // Finds the root and data disks of a guest that no longer accept writes.
 import type { ObservedGuest } from '../../core/guest/results.ts';
-import { parseWriteProbe, showsFailedFileSystem, writeProbeCommand } from '../../core/guest/unwritable.ts';
+import {
+  parseWriteProbe,
+  showsFailedFileSystem,
+  type WriteProbe,
+  writeProbeCommand,
+} from '../../core/guest/unwritable.ts';
 import { storedUnwritable } from '../../core/guest/warnings.ts';
 import { vmFaults } from '../../core/plan/vm-faults.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -12,14 +17,14 @@ type ProbePorts = Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>;
 const probeTimeoutMs = 60_000;
 const maxOutputLength = 64 * 1024;
 
-/** Returns the mount points. Skips a disk with an active fault, because a write would hang or abort its journal. */
-export async function findUnwritable(
+/** Skips a disk with an active fault, because a write would hang or abort its journal. */
+export async function probeFileSystems(
   { guest }: ProbePorts,
   record: NodeRecord,
   signal?: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<WriteProbe> {
   const target = guestTarget(record, 'login');
-  if (!target.ok) return [];
+  if (!target.ok) return { unwritable: [], full: [] };
   const faults = vmFaults(record);
   const paths = ['/', ...record.spec.disks.map(({ path }) => path)].filter(
     (path) => path.startsWith('/') && !faults.some((fault) => 'disk' in fault && fault.disk === path),
@@ -39,7 +44,7 @@ export async function findUnwritable(
   return parseWriteProbe(paths, stdout);
 }
 
-/** Like `findUnwritable`, but spares a guest without signs of disk errors the extra session. */
+/** Returns the mount points. Spares a guest without signs of disk errors the extra session. */
 export async function findUnwritableAfterErrors(
   ports: ProbePorts,
   record: NodeRecord,
@@ -49,7 +54,7 @@ export async function findUnwritableAfterErrors(
     observed.hasDiskErrors === true ||
     storedUnwritable(record).length > 0 ||
     showsFailedFileSystem(await readConsole(ports, record));
-  return hasSigns ? findUnwritable(ports, record) : [];
+  return hasSigns ? (await probeFileSystems(ports, record)).unwritable : [];
 }
 
 export function readConsole({ hypervisor, layout }: ProbePorts, record: NodeRecord): Promise<string> {

@@ -90,7 +90,9 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
     deployment: labStatus(labState?.lab ?? null, state.value),
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
     nodes:
-      query.check === undefined ? nodes : await checkHealth(ports, nodes, { state: labState, running, ...query.check }),
+      query.check === undefined
+        ? nodes
+        : await checkHealth(ports, nodes, { state: labState, running, network, ...query.check }),
     ...(network !== null && { network }),
     ...(warnings.length > 0 && { warnings }),
     retained: labState?.retained ?? [],

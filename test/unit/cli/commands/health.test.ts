@@ -54,6 +54,24 @@ test('up probes writes only after errors, and its warning ends with the problem'
   expect(await succeed(cli, 'up meta')).toMatchObject({ nodes: [{ warnings: [] }] });
 });
 
+test.each([
+  [{ state: 'not_running', pending: ['meta', 'node-1'] }, [false, false]],
+  [{ pending: ['node-1'] }, [true, false]],
+  [{ gateway: { connected: false, pid: null, nodes: ['meta'] } }, [false, true]],
+])('a switch with %j makes the affected nodes unhealthy', async (problem, expected) => {
+  const cli = await runningLab();
+  vi.spyOn(cli.ports.labSwitch, 'inspect').mockResolvedValue({ state: 'running', pid: 7, pending: [], ...problem });
+  const { exit, answer } = await cli.run('status --check --exit-code');
+  expect([exit, answer.nodes.map(({ healthy }) => healthy)]).toEqual([10, expected]);
+});
+
+test('a full file system is only a warning', async () => {
+  const cli = await runningLab();
+  const text = 'paddock-full /data\n';
+  vi.spyOn(cli.ports.guest, 'capture').mockImplementation((_, run) => run.onOutput({ from: 'stdout', text }));
+  expect(await check(cli)).toMatchObject({ exit: 0, warningDetails: [{ reason: 'file_system_full' }] });
+});
+
 test('a slow guest gets more time', async () => {
   const cli = await runningLab();
   const late = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 10_000, lastError: '' }));
