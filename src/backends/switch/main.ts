@@ -7,6 +7,7 @@ import { encodeMessage, readMessage } from '../control-socket.ts';
 import { Capture } from './capture.ts';
 import { LearningSwitch } from './learning-switch.ts';
 import { controlFlag, featureLevel, parseMessage } from './protocol.ts';
+import { quitRequest, Watchdogs } from './watchdog.ts';
 
 const tickMs = 500;
 /** Counting ticks instead of time keeps a suspended host from looking idle. */
@@ -17,6 +18,10 @@ const requestTimeoutMs = 10_000;
 
 function serve(path: string): void {
   const network = new LearningSwitch(Math.random);
+  const watchdogs = new Watchdogs();
+  const watchUplinks = (): void => {
+    for (const { config } of network.ports) if (config.hostMonitor !== undefined) watchdogs.watch(config.hostMonitor);
+  };
   let remainingTicks = maxStartupTicks;
   const answer = async (client: Socket): Promise<void> => {
     const request = parseMessage(await readMessage(client, requestTimeoutMs));
@@ -28,6 +33,7 @@ function serve(path: string): void {
     }
     if (request?.ports !== undefined) {
       network.configure(request.ports);
+      watchUplinks();
       remainingTicks = maxIdleTicks;
     }
     network.saveLogs();
@@ -56,16 +62,17 @@ function serve(path: string): void {
       server = listen();
     }
     network.reconnect();
+    watchUplinks();
   }, tickMs);
 }
 
-/** If the VMs have ended without a command, nothing else would end the uplinks. */
+/** An uplink that Paddock 0.7 or older started has no watchdog. */
 function endUplinks({ ports }: LearningSwitch): void {
   for (const { state, config } of ports) {
     if (state !== 'connected' || config.hostMonitor === undefined) continue;
     connect({ path: config.hostMonitor })
       .on('error', () => undefined)
-      .write(encodeMessage({ execute: 'qmp_capabilities' }) + encodeMessage({ execute: 'quit' }));
+      .write(quitRequest);
   }
 }
 

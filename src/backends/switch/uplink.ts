@@ -9,6 +9,7 @@ import { poll } from '../control-socket.ts';
 import { connectSocket, openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import type { PortConfig } from './protocol.ts';
+import { watchdogMonitor } from './watchdog.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
@@ -35,10 +36,15 @@ export function uplinkPort(uplink: Uplink): PortConfig {
   return uplink.kind === 'gateway' ? { ...port, gateway: 'self' } : port;
 }
 
-export function uplinkFiles({ kind, directory }: Uplink): Readonly<Record<'socket' | 'monitor' | 'log', string>> {
+export function uplinkFiles({
+  kind,
+  directory,
+}: Uplink): Readonly<Record<'socket' | 'monitor' | 'watchdog' | 'log', string>> {
+  const monitor = join(directory, `${kind}.mon`);
   return {
     socket: join(directory, `${kind}.net`),
-    monitor: join(directory, `${kind}.mon`),
+    monitor,
+    watchdog: watchdogMonitor(monitor),
     log: join(directory, `${kind}.log`),
   };
 }
@@ -85,11 +91,12 @@ export interface UplinkLaunch extends Uplink {
 
 /** The process and the files of an earlier link must be gone. */
 export async function launchUplink(uplink: UplinkLaunch): Promise<Result<void>> {
-  const { monitor, log } = uplinkFiles(uplink);
+  const { monitor, watchdog, log } = uplinkFiles(uplink);
   const argv = [
     ...['-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
     ...chardevArgv(uplink),
     ...['-qmp', 'chardev:monitor'],
+    ...['-chardev', listeningChardev('watchdog', watchdog), '-qmp', 'chardev:watchdog'],
   ];
   const program = { executable: uplink.emulator, argv, logFile: log };
   const spawned = spawnDetached(program);
@@ -149,5 +156,9 @@ async function addToHub(client: QmpClient, id: string, netdev: object): Promise<
 
 /** These two arguments identify the process, whichever release started it. */
 function chardevArgv(uplink: Uplink): readonly string[] {
-  return ['-chardev', `socket,id=monitor,path=${uplinkFiles(uplink).monitor.replaceAll(',', ',,')},server=on,wait=off`];
+  return ['-chardev', listeningChardev('monitor', uplinkFiles(uplink).monitor)];
+}
+
+function listeningChardev(id: string, path: string): string {
+  return `socket,id=${id},path=${path.replaceAll(',', ',,')},server=on,wait=off`;
 }
