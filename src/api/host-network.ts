@@ -28,7 +28,7 @@ import type { Confirmation } from '../ports/host.ts';
 import { readHostsFile, rewriteScript } from './adapters.ts';
 import { directories } from './compose.ts';
 import type { LabPorts } from './environment.ts';
-import { loadManifestOrApplied, readExtraHosts } from './manifest.ts';
+import { loadManifestOrApplied, readExtraHosts, readServerNames } from './manifest.ts';
 
 interface HostChange {
   /** The commands or changed lines to show to the user. */
@@ -165,29 +165,41 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
   if (lab === null) return failWithoutLab(ports, 'hosts install');
   const extra = await readExtraHosts(ports, location);
   if (!extra.ok) return extra;
+  const servers = await readServerNames(ports, location);
+  if (!servers.ok) return servers;
   const hosts = [...labHosts(state.value), ...extra.value];
   const change = await planHostsBlock(
     ports,
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
+    servers.value,
   );
   if (!change.ok || lab.runtime.network === 'bridge' || lab.hostLink === true) return change;
   return ok({ ...change.value, warnings: [...change.value.warnings, warning('addresses_not_bridged', {})] });
 }
 
 export function planHostsUninstall(ports: LabPorts): Promise<Result<HostChange>> {
-  return planHostsBlock(ports, []);
+  return planHostsBlock(ports, [], []);
 }
 
-async function planHostsBlock({ layout }: LabPorts, entries: readonly HostsEntry[]): Promise<Result<HostChange>> {
+async function planHostsBlock(
+  { layout }: LabPorts,
+  entries: readonly HostsEntry[],
+  serverNames: readonly string[],
+): Promise<Result<HostChange>> {
   const current = await readHostsFile(hostsFile);
   if (!current.ok) return current;
   const edit = editHostsBlock(current.value, directories.realPath(layout.home), entries);
   if (!edit.ok) return edit;
   const { text, added, removed, conflicts } = edit.value;
+  const warnings = conflicts.map(({ name, address }) => warning('host_name_taken', { name, address, file: hostsFile }));
+  const names = entries
+    .flatMap((entry) => entry.names)
+    .filter((name) => serverNames.includes(name) && !conflicts.some((conflict) => conflict.name === name));
+  if (names.length > 0) warnings.push(warning('server_names_redirected', { names, undo: ['hosts', 'uninstall'] }));
   return ok({
     plan: [...removed.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)],
     script: text === current.value ? null : rewriteScript(hostsFile, { from: current.value, to: text }),
-    warnings: conflicts.map(({ name, address }) => warning('host_name_taken', { name, address, file: hostsFile })),
+    warnings,
   });
 }
 

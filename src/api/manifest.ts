@@ -11,7 +11,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
-import type { ShareSpec } from '../core/spec/spec.ts';
+import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
@@ -147,24 +147,45 @@ export async function locateManifest(
   return read.ok ? read.value.path : null;
 }
 
-/**
- * Returns the `vm_hosts` entries of the specified manifest, or else of the manifest that last changed the lab. If
- * that file is missing or invalid, its saved copy is used, because `hosts` must work without a manifest.
- */
+/** Returns the `vm_hosts` entries. */
 export async function readExtraHosts(
   ports: ManifestPorts,
   location: ManifestLocation,
 ): Promise<Result<readonly LabHost[]>> {
+  const nodes = await readManifestNodes(ports, location);
+  return nodes.ok ? ok(distinctHosts(nodes.value)) : nodes;
+}
+
+/** Returns the names of the real servers that the nodes stand for, in lower case. */
+export async function readServerNames(
+  ports: ManifestPorts,
+  location: ManifestLocation,
+): Promise<Result<readonly string[]>> {
+  const nodes = await readManifestNodes(ports, location);
+  if (!nodes.ok) return nodes;
+  const standIns = nodes.value.filter(({ isStandIn }) => isStandIn);
+  // A conversion keeps a server's other names as the full name and the aliases, but may invent the node's name.
+  return ok(standIns.flatMap(({ hostKey, spec }) => [hostKey.toLowerCase(), ...namesOf(spec).slice(1)]));
+}
+
+/**
+ * Reads the specified manifest, or else the manifest that last changed the lab. If that file is missing or invalid,
+ * its saved copy is used, because `hosts` and `ssh-config` must work without a manifest.
+ */
+async function readManifestNodes(
+  ports: ManifestPorts,
+  location: ManifestLocation,
+): Promise<Result<readonly ResolvedNode[]>> {
   if (location.file !== null) {
     const manifest = await loadManifest(ports, location);
-    return manifest.ok ? ok(distinctHosts(manifest.value.desired)) : manifest;
+    return manifest.ok ? ok(manifest.value.desired.nodes) : manifest;
   }
   const last = await lastManifest(ports.store);
   const candidates =
     last === null ? [null] : [last.path, last.savedCopy].filter((file) => file !== '-' && file !== null);
   for (const file of candidates) {
     const desired = await loadManifest(ports, { file, cwd: location.cwd });
-    if (desired.ok) return ok(distinctHosts(desired.value.desired));
+    if (desired.ok) return ok(desired.value.desired.nodes);
   }
   return ok([]);
 }
@@ -182,7 +203,7 @@ export async function lastManifest(
 }
 
 /** Every node of a group inherits the same entries. */
-function distinctHosts({ nodes }: ResolvedLab): readonly LabHost[] {
+function distinctHosts(nodes: readonly ResolvedNode[]): readonly LabHost[] {
   const hosts = nodes
     .flatMap((node) => node.extraHosts ?? [])
     .map(({ address, names: [name, ...aliases] }) => ({ name, address, aliases }));

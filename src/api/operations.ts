@@ -113,6 +113,7 @@ const table = {
   // The parts of a remote command that run on the server.
   'find guest': access.findGuest,
   overview: access.overview,
+  'server names': connections.listServerNames,
   'ssh hosts': connections.listSshHosts,
   'ansible hosts': connections.listAnsibleHosts,
   'ansible targets': ansible.findTargets,

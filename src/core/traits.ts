@@ -152,6 +152,7 @@ export const traits = {
   'ssh-config': { ...query, runsOn: 'both' },
   'ssh-config install': { ...clientChange, runsOn: 'both' },
   'ssh-config remove': clientChange,
+  'server names': { ...query, manifest: 'definitions' },
   'ssh hosts': query,
   inventory: { ...query, manifest: 'definitions', runsOn: 'both' },
   'ansible hosts': { ...query, manifest: 'definitions' },

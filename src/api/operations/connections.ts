@@ -10,7 +10,7 @@ import type { LabHost, SshConfigPorts } from '../../engine/commands/guests/acces
 import type { SshNameConflict } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationContext } from '../context.ts';
-import { lastManifestPath, loadManifest, readExtraHosts } from '../manifest.ts';
+import { lastManifestPath, loadManifest, readExtraHosts, readServerNames } from '../manifest.ts';
 import type { ManifestRequest } from './apply.ts';
 import type { EmptyRequest } from './nodes.ts';
 
@@ -104,6 +104,14 @@ export async function listHosts(
   if (!extra.ok) return extra;
   const { labHosts } = await import('../../engine/commands/guests/access.ts');
   return ok([...labHosts(lab.value.state), ...extra.value]);
+}
+
+export async function listServerNames(
+  { file = null }: ManifestRequest,
+  context: OperationContext,
+): Promise<Result<readonly string[]>> {
+  const ports = context.readOnlyPorts();
+  return ports.ok ? readServerNames(ports.value, { file, cwd: context.cwd }) : ports;
 }
 
 export async function readInventory(request: ManifestRequest, context: OperationContext): Promise<Result<Inventory>> {

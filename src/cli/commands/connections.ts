@@ -6,9 +6,11 @@ import { shellQuote } from '../../core/base/text.ts';
 import { exitCodes } from '../../core/errors/classes.ts';
 import { ok } from '../../core/errors/result.ts';
 import { hostsLines, includeLine } from '../../core/guest/ssh.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success, type Output } from '../../ui/outcomes.ts';
+import { warningMessages } from '../../ui/warnings.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import { fileOption, imageOption, nodeArgument, resolvePath, textOption } from '../options.ts';
 
@@ -83,6 +85,8 @@ export const hostsCommand: Command = {
 
 async function installConfig(invocation: Invocation): Promise<CommandResult> {
   const target = configTarget(invocation);
+  const servers = await operations['server names']({}, invocation);
+  if (!servers.ok) return servers;
   const installed = await operations['ssh-config install']({ config: target.path }, invocation);
   if (!installed.ok) return installed;
   const { lab, hosts, fragment, included, conflicts } = installed.value;
@@ -93,14 +97,23 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
     const report = { json: { ...paths, line }, text: line, status: 'error' as const };
     return { kind: 'failed', failures: included.failures, report };
   }
+  const names = hosts.flatMap((host) => host.names).filter((name) => servers.value.includes(name));
+  const undo = [
+    'ssh-config',
+    '--remove',
+    ...(textOption(invocation, 'config') === null ? [] : ['--config', target.path]),
+  ];
+  const redirected = names.length === 0 ? [] : [warning('server_names_redirected', { names, undo })];
+  const warnings = warningMessages(redirected, invocation.commandOptions);
   const suffix = lab === null ? '' : `.${lab}`;
   return success({
-    json: { ...paths, outcome: included.value, conflicts },
+    json: { ...paths, outcome: included.value, conflicts, warnings },
     text: [
       included.value === 'included'
         ? `${target.path} now includes the lab; Paddock keeps the entries up to date`
         : `${target.path} already includes the lab`,
       ...conflicts.map(conflictWarning),
+      ...warnings.map((text) => `warning: ${text}`),
       ...target.notes,
       ...hosts.slice(0, 1).map(({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name + suffix])}`),
     ].join('\n'),

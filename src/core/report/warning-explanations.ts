@@ -72,6 +72,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'You cannot open /dev/net/tun, so a node cannot use its tap device. Get read and write access to that file before you start the lab.',
   addresses_not_bridged:
     "The host has no route to the nodes' addresses. Run paddock network connect, or use the forwards in vm_ports.",
+  server_names_redirected:
+    'A node with vm_address stands for a real server, whose name leads to the lab while the entries are installed. Before a real deployment, run paddock ssh-config --remove or paddock hosts uninstall.',
   host_name_taken:
     'The hosts file already maps this name to another address, so Paddock left it out. Remove that entry, or use another name.',
 

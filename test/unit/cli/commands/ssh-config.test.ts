@@ -33,6 +33,16 @@ describe('ssh-config', () => {
     expect(JSON.parse(json.stdout)).toMatchObject({ hosts: [{ names: ['meta', '10.10.10.10'] }, {}] });
   });
 
+  it('warns about the names of converted servers, and installs them', async () => {
+    const install = async () => JSON.parse((await runInProcess(['ssh-config', '--install', '--json'], home)).stdout);
+    writeFileSync(join(home, 'paddock.yml'), twoNodes);
+    expect((await install()).warnings ?? []).toEqual([]);
+    const server = 'pg.lab: { vm_address: 10.10.10.11, nodename: node-1, vm_alias: [pg.lab] }';
+    writeFileSync(join(home, 'paddock.yml'), `all: { hosts: { 10.10.10.10: { nodename: meta }, ${server} } }`);
+    expect((await install()).warnings).toEqual([expect.stringMatching(/\(pg\.lab\).*paddock ssh-config --remove$/u)]);
+    expect(readFileSync(join(home, 'home', 'keys', 'ssh_config'), 'utf8')).toContain('Host node-1 pg.lab ');
+  });
+
   it('installs and removes the Include line idempotently', async () => {
     mkdirSync(join(home, '.ssh'), { mode: 0o700 });
     writeFileSync(config(), 'Host *\r\n', { mode: 0o600 });
