@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { nearestName } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labData } from '../../core/plan/discarded-data.ts';
+import { instanceIdOf } from '../../core/state/origin.ts';
 import { defaultLabName, isLabName } from '../../core/state/paths.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { composeState, directories, labRegistry } from '../compose.ts';
@@ -219,8 +220,23 @@ async function findIgnoredName(
   const labs = read?.ok === true ? read.value : [];
   const named = await findExistingLab(labs, name, query);
   if (named === undefined || named.name === selected.name) return query.lab === null ? undefined : ignored;
-  const main = named.project === null ? undefined : labOfProject(labs, named.project);
-  return { ...ignored, selectsOriginal: main?.name === selected.name };
+  const project = labs.find((lab) => lab.name === selected.name)?.project ?? null;
+  if (project === null || labOfProject(labs, project)?.name !== selected.name) return ignored;
+  // A clone has no project if its source was selected by its lab directory.
+  const selectsOriginal =
+    named.project === null ? await shareGuests([named, selected], query) : named.project === project;
+  return { ...ignored, selectsOriginal };
+}
+
+/** A copied guest keeps the instance ID of its source. */
+async function shareGuests(labs: readonly { readonly home: string }[], { env, cwd }: LabQuery): Promise<boolean> {
+  const ids: string[] = [];
+  for (const { home } of labs) {
+    const ports = composeState({ env, cwd, home });
+    const state = ports.ok ? await ports.value.store.read() : ports;
+    if (state.ok) ids.push(...Object.values(state.value?.nodes ?? {}).map(instanceIdOf));
+  }
+  return new Set(ids).size < ids.length;
 }
 
 async function findExistingLab(
