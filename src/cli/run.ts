@@ -6,6 +6,7 @@ import { describeException, finishCall, openContext } from '../api/open-context.
 import { selectLab } from '../api/selection/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
 import { withConversionHint } from '../api/selection/conversion-hint.ts';
+import { withExistingNodes } from '../api/selection/missing-manifest.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -119,7 +120,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   });
   const invocation = createInvocation(command, input, { ...context, choice });
   const ended = await runCommand(command, invocation);
-  const outcome = await withAdvice(ended, invocation);
+  const outcome = await withAdvice(ended, { command, invocation });
   closeViews(views);
   if (!isDryRun) for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
@@ -127,9 +128,10 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
 }
 
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
-async function withAdvice(outcome: CommandOutcome, invocation: Invocation): Promise<CommandOutcome> {
+async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call): Promise<CommandOutcome> {
   if (outcome.kind !== 'failed') return outcome;
-  const failures = await withUnknownLab(await withConversionHint(outcome.failures, invocation), invocation);
+  const explained = await withExistingNodes(outcome.failures, command.name, invocation);
+  const failures = await withUnknownLab(await withConversionHint(explained, invocation), invocation);
   if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }

@@ -1,6 +1,7 @@
 // Chooses the lab of a library call, runs its operation and builds the reply.
 import type { Environment } from '../api/environment.ts';
 import { chooseLab } from '../api/selection/lab-choice.ts';
+import { withExistingNodes } from '../api/selection/missing-manifest.ts';
 import { finishCall, openContext } from '../api/open-context.ts';
 import { suggestedManifest } from '../api/operations.ts';
 import { findManifestConflict } from '../api/selection/project-conflict.ts';
@@ -104,7 +105,8 @@ async function run(
     if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
     const options =
       outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
-    return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
+    const failures = await withExistingNodes(outcome.failures, command, context);
+    return { kind: 'failed', error: failedOutcomeJson({ ...outcome, failures }, options) };
   } finally {
     await context.remote?.close();
   }

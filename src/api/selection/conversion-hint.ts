@@ -31,7 +31,7 @@ export async function withConversionHint(
 }
 
 function lacksProject(failure: Failure): boolean {
-  if (failure.reason === 'manifest_not_found') return !failure.isExplicit;
+  if (failure.reason === 'manifest_not_found') return !failure.isExplicit && failure.existing === undefined;
   return failure.reason === 'nothing_desired' || failure.reason === 'no_deployment';
 }
 

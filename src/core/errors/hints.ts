@@ -94,6 +94,10 @@ export function commandToResume(unfinished: UnfinishedChange): string {
   return resumeCommands.get(unfinished) ?? 'start';
 }
 
+export function originalManifestAdvice(existing: readonly string[]): string {
+  return `The lab already has nodes (${existing.join(', ')}). Run this command in a directory with their original manifest`;
+}
+
 export function didYouMean(nearest: string | null): string {
   return nearest === null ? '' : `, did you mean ${nearest}`;
 }

@@ -1,7 +1,7 @@
 // Errors in a manifest, in four groups: the file, its YAML syntax, the inventory structure and variable values.
 import { formatPosition, type Position } from '../base/primitives.ts';
 import { defineError, type FailureText } from './classes.ts';
-import { didYouMean } from './hints.ts';
+import { didYouMean, originalManifestAdvice } from './hints.ts';
 
 export interface LookAlikeCharacter {
   readonly code: number;
@@ -41,14 +41,16 @@ const manifestFileTexts = {
     isExplicit: boolean;
     /** The normalized value of `--image`. */
     imageOverride?: string;
+    /** The nodes of the lab, which a new manifest would not describe. */
+    existing?: readonly string[];
   }>({
     class: 'usage',
     message: (f) =>
       f.isExplicit
         ? `${f.searchedPaths.join()}: file not found`
-        : `no manifest found: looked for ${f.searchedPaths.join(', ')}`,
+        : `no manifest found: looked for ${f.searchedPaths.join(', ')}${f.existing === undefined ? '' : `. ${originalManifestAdvice(f.existing)}`}`,
     // `init` would not create the file that the user specified.
-    next: (f) => (f.isExplicit ? [] : [['init']]),
+    next: (f) => (f.isExplicit || f.existing !== undefined ? [] : [['init']]),
     explanation:
       'There is no manifest at the given path or in the default locations. Select one with -f, or create one.',
     commands: ['init'],

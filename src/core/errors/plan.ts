@@ -5,7 +5,7 @@ import { commandArguments } from '../plan/command.ts';
 import type { PlanNode } from '../plan/model.ts';
 import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
 import { defineError, type NextCommand } from './classes.ts';
-import { describeFieldChange } from './hints.ts';
+import { describeFieldChange, originalManifestAdvice } from './hints.ts';
 
 /** Nodes that were created with an `--image` which the command does not repeat. */
 export interface OmittedOverride {
@@ -115,9 +115,11 @@ export const planTexts = {
       'A lab-wide change cannot be applied to only some nodes. Revert it, or recreate them together, which erases root disks and non-persistent data disks.',
     commands: ['plan', 'recreate'],
   }),
-  not_created: defineError<RefusedNodes>({
+  /** `existing` is set if the lab has only nodes that the manifest lacks. */
+  not_created: defineError<RefusedNodes & { readonly existing?: readonly string[] }>({
     class: 'conflict',
-    message: (f) => `${f.nodes.join(', ')}: not created yet`,
+    message: (f) =>
+      `${f.nodes.join(', ')}: not created yet${f.existing === undefined ? '' : `. ${originalManifestAdvice(f.existing)}`}`,
     next: (f) => f.next,
     explanation: 'The node is in the manifest but has not been created.',
     commands: ['up <node>'],

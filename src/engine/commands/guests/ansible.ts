@@ -40,8 +40,11 @@ export async function findTargets(
   const created = nodes.flatMap((node) =>
     records.filter(({ name }) => name === node.name).map((record) => ({ ...node, record })),
   );
-  if (created.length === 0)
-    return fail(failure('not_created', { nodes: nodes.map(({ name }) => name), next: [['up']] }));
+  if (created.length === 0) {
+    // `up` refuses a manifest that lacks the lab's nodes.
+    const advice = records.length === 0 ? { next: [['up']] } : { next: [], existing: records.map(({ name }) => name) };
+    return fail(failure('not_created', { nodes: nodes.map(({ name }) => name), ...advice }));
+  }
   const closed = await requireClosed(ports, state, created, { command, signal });
   if (!closed.ok) return closed;
   const evidence = await observeNodes(ports, records);

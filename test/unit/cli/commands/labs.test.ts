@@ -77,6 +77,17 @@ describe('PADDOCK_HOME and the name of another lab', () => {
   });
 });
 
+it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
+  await storeLab('.paddock-labs/demo', { hasVms: false });
+  const advice = { next: [], message: expect.stringContaining('meta, node-1') };
+  for (const line of ['ansible all -m ping', 'inventory'])
+    expect(await json('empty', `--lab demo ${line}`)).toMatchObject({ reason: 'manifest_not_found', ...advice });
+  await storeLab('.paddock', { hasVms: false });
+  expect(await json('empty', 'validate')).toMatchObject({ next: ['paddock init'] });
+  writeFileSync(at('empty/paddock.yml'), 'all: { hosts: { 10.10.10.20: { nodename: other } } }');
+  expect(await json('empty', '--lab demo ansible all -m ping')).toMatchObject({ reason: 'not_created', ...advice });
+});
+
 describe('lab selection', () => {
   it.each([
     ['first', 'status', {}, 'default'],
