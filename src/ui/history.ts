@@ -193,6 +193,6 @@ export function adoptText(report: AdoptReport, { dryRun }: { readonly dryRun: bo
   ];
   if (adoptedNothing(report))
     lines.push(skipped.length === 0 ? 'no orphaned nodes or disks found' : 'nothing was adopted');
-  else if (dryRun) lines.push('nothing was changed; run recover --adopt to update the state');
+  else if (dryRun) lines.push('nothing was changed; to update the state, repeat the command without --dry-run');
   return lines.join('\n');
 }

@@ -50,7 +50,7 @@ export function networkStatusOutput(
   options: InvocationOptions,
 ): { readonly json: unknown; readonly text: string } {
   const problems = status.problems
-    .map((each) => describeFailure(each))
+    .map((each) => describeFailure(each, (command) => formatCommand(command, options)))
     .map(({ reason, message, next }) => ({ reason, message, next: next.map((each) => formatCommand(each, options)) }));
   const rows = status.nodes.map(({ name, address, link, device }) => [name, address, link, device ?? '-']);
   const networks = status.networks.map(({ name, nodes }) => [name, nodes.join(', ')]);

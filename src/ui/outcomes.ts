@@ -230,7 +230,13 @@ export async function failureOptions(
 }
 
 function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand[] {
-  return failures.flatMap((each) => describeFailure(each).next);
+  const quoted: NextCommand[] = [];
+  const collect = (command: NextCommand): string => {
+    quoted.push(command);
+    return '';
+  };
+  const listed = failures.flatMap((each) => describeFailure(each, collect).next);
+  return [...listed, ...quoted];
 }
 
 function needsManualRepair(failure: Failure): boolean {

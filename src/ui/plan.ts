@@ -1,7 +1,6 @@
 // Text and JSON output of the previews: `plan`, `validate`, and dry runs of `destroy` and `purge`.
 import { unreachable } from '../core/base/primitives.ts';
 import { displaySize } from '../core/base/text.ts';
-import { describeFailure } from '../core/errors/catalog.ts';
 import { describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import { type Change, hasChange } from '../core/plan/changes.ts';
@@ -24,7 +23,7 @@ import type {
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
-import { type InvocationOptions, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
+import { type InvocationOptions, failureJson, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
 import { closedNodeLines, describeAccess } from './network.ts';
@@ -68,7 +67,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
     section('Cache:', cacheLines(plan, view)),
     section(
       'paddock up is blocked:',
-      plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
+      plan.blocked.map(({ reason, cause }) => `  ${reason}: ${failureJson(cause, view.commandOptions).message}`),
     ),
     planNotes(plan, view),
     [
@@ -332,7 +331,11 @@ export function planJson(plan: Plan, view: PlanView): PlanDocument {
     ...(rebuild && { rebuild }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
     ...(warnings.length > 0 && warningsJson(warnings, options)),
-    blocked: plan.blocked.map((block) => ({ ...block, next: formatSuggestions(block.next, options) })),
+    blocked: plan.blocked.map(({ cause, ...block }) => ({
+      ...block,
+      message: failureJson(cause, options).message,
+      next: formatSuggestions(block.next, options),
+    })),
     next: nextCommands(plan, view),
     note,
   };
@@ -350,7 +353,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     effects,
     actionEffects,
     obstacles: obstacles.map((failure) => {
-      const { reason, message } = describeFailure(failure);
+      const { reason, message } = failureJson(failure, options);
       return { reason, message };
     }),
     ...(desired !== null && desired.ports.length > 0 && { ports: formatForwards(desired.ports) }),

@@ -26,7 +26,7 @@ const manualEdits = {
   unknown_disk: /has no .*disk/u,
   unknown_node: /unknown node/u,
   unknown_snapshot: /has no snapshot/u,
-  usage_error: /has no node|Run up with persistent: true/u,
+  usage_error: /has no node|Run up in this lab with persistent: true/u,
 };
 
 interface Pursuit {
@@ -98,13 +98,13 @@ function printedWays(stderr: string, next: readonly string[]): string[][] {
 
 /** Some advice is a sentence, because it depends on what the user intends. */
 function waysInMessage(failure, line: string): string[][] {
-  const { message, nodes, node = nodes?.[0] } = failure;
+  const { message } = failure;
   const [, command] = /(?:To allow internet access|end its persistence), run paddock ([^.]*)/u.exec(message) ?? [];
   if (command !== undefined) return [[command]];
   if (statesEdit(failure)) return [];
   if (message.includes('add --disk-only')) return [[`${line} --disk-only`]];
-  if (message.includes('takes with reload --shares')) return [[`reload --shares ${node}`]];
-  return [];
+  const [, reload] = /takes with paddock ([^.]*)/u.exec(message) ?? [];
+  return reload === undefined ? [] : [[reload]];
 }
 
 /** True if the advice is another form of the command, which therefore need not be repeated. */

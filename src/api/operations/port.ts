@@ -56,7 +56,7 @@ export async function listOpenForwards(
 
 /** Only a remote lab has a tunnel. */
 export function refuseTunnel(_request: NodesRequest, context: OperationContext): Promise<Result<null>> {
-  const problem = 'the lab is on this machine, so its forwards need no tunnel; paddock port NODE lists them';
+  const problem = 'the lab is on this machine, so its forwards need no tunnel; to list them, run port NODE in this lab';
   return withPorts(context, () => Promise.resolve(fail(failure('usage_error', { problem }))));
 }
 

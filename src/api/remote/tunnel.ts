@@ -32,7 +32,7 @@ export async function serveTunnel(
   for (const { node, guestPort } of forwards.value.filter(isUdp))
     note(`note: ${node}: ${guestPort}/udp is not tunneled, because SSH carries only TCP`);
   if (forwards.value.every(isUdp)) {
-    const problem = 'no TCP forward is open; add one to vm_ports and run paddock up';
+    const problem = 'no TCP forward is open; add one to vm_ports and run up in this lab';
     return fail(failure('usage_error', { problem }));
   }
 

@@ -3,7 +3,7 @@ import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kv
 import type { UnfinishedChange } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailedCommand } from '../state/step-status.ts';
-import { defineError } from './classes.ts';
+import { type CommandFormatter, defineError } from './classes.ts';
 import {
   applicableSuggestions,
   unfinishedOperationClause,
@@ -13,11 +13,11 @@ import {
 } from './hints.ts';
 
 const rootShellProblems = {
-  no_device: 'an earlier version of Paddock started its VM. Restart the node to add the shell',
-  no_service:
-    'the guest does not run paddock-root-shell.service. It may still be booting. If an earlier version of Paddock created the node, run up to install the service. On a guest without systemd, such as local-mini, use the serial console',
-  no_answer: 'the guest does not answer. Try again, or look at the serial console',
-  paused: 'its VM is paused or halted',
+  no_device: () => 'an earlier version of Paddock started its VM. Restart the node to add the shell',
+  no_service: (run: CommandFormatter) =>
+    `the guest does not run paddock-root-shell.service. It may still be booting. If an earlier version of Paddock created the node, run ${run(['up'])} to install the service. On a guest without systemd, such as local-mini, use the serial console`,
+  no_answer: () => 'the guest does not answer. Try again, or look at the serial console',
+  paused: () => 'its VM is paused or halted',
 };
 
 export const qemuTexts = {
@@ -72,8 +72,8 @@ export const qemuTexts = {
    */
   disk_deleted: defineError<{ node: string; disk: string; file: string; remedy: 'poweroff' | 'force' }>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node}: the file of its ${f.disk} was deleted, moved or replaced while the VM was running (${f.file}). Data written since then will be missing at the next start. Copy out the data you need, then ${f.remedy === 'force' ? 'use stop --force' : 'shut down from inside the guest'}`,
+    message: (f, run) =>
+      `node ${f.node}: the file of its ${f.disk} was deleted, moved or replaced while the VM was running (${f.file}). Data written since then will be missing at the next start. Copy out the data you need, then ${f.remedy === 'force' ? `run ${run(['stop', '--force', f.node])}` : 'shut down from inside the guest'}`,
     next: (f) => [f.remedy === 'force' ? ['stop', '--force', f.node] : ['ssh', f.node, '--', 'sudo', 'poweroff']],
     explanation:
       'A disk file was deleted, moved or replaced under a running VM. Copy out the data you need before stopping the VM.',
@@ -81,8 +81,8 @@ export const qemuTexts = {
   guest_still_up: defineError<{ node: string; waitedMs: number }>({
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: the guest did not shut down within ${formatSeconds(f.waitedMs)} and was left running, because it may still be writing. Run stop again to keep waiting, or use stop --force, which loses unwritten data`,
+    message: (f, run) =>
+      `node ${f.node}: the guest did not shut down within ${formatSeconds(f.waitedMs)} and was left running, because it may still be writing. To keep waiting, run ${run(['stop', f.node])}. Otherwise run ${run(['stop', '--force', f.node])}, which loses unwritten data`,
     explanation:
       'The guest did not shut down in time. Run stop again to keep waiting; stop --force loses unwritten data.',
   }),
@@ -96,8 +96,8 @@ export const qemuTexts = {
   }>({
     class: 'resource',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: its VM ${stallCause(f)}. Fix that and run stop again, or use stop --force, which loses unwritten data`,
+    message: (f, run) =>
+      `node ${f.node}: its VM ${stallCause(f)}. Fix that and run ${run(['stop', f.node])}, or run ${run(['stop', '--force', f.node])}, which loses unwritten data`,
     explanation:
       "A disk error paused the VM, so it cannot shut down. Fix the host's storage and stop again; stop --force loses unwritten data.",
   }),
@@ -138,8 +138,8 @@ export const qemuTexts = {
   }),
   vm_paused: defineError<{ node: string; unfinished: UnfinishedChange; registration: RegistrationStatus }>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node}: its VM is paused${unfinishedOperationClause(f.unfinished)}${registrationClause(f.registration)}. Run status to see why`,
+    message: (f, run) =>
+      `node ${f.node}: its VM is paused${unfinishedOperationClause(f.unfinished)}${registrationClause(f.registration)}. To see why, run ${run(['status'])}`,
     next: (f) => [
       ['status', f.node],
       ...applicableSuggestions(f.registration, [[commandToResume(f.unfinished), f.node]]),
@@ -232,7 +232,7 @@ export const qemuTexts = {
   }),
   root_shell_unavailable: defineError<{ node: string; problem: keyof typeof rootShellProblems }>({
     class: 'conflict',
-    message: (f) => `node ${f.node}: cannot open a root shell, because ${rootShellProblems[f.problem]}`,
+    message: (f, run) => `node ${f.node}: cannot open a root shell, because ${rootShellProblems[f.problem](run)}`,
     next: ({ node, problem }) => [
       [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
     ],

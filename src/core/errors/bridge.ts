@@ -9,15 +9,15 @@ export const bridgeTexts = {
   }),
   bridge_not_requested: defineError({
     class: 'usage',
-    message: () =>
-      "this lab uses vm_network: user, which needs no setup. To put the host on the lab's network, run network connect",
+    message: (_, run) =>
+      `this lab uses vm_network: user, which needs no setup. To put the host on the lab's network, run ${run(['network', 'connect'])}`,
     next: () => [['network', 'connect']],
     explanation: 'Only a lab with vm_network: bridge needs network devices on the host.',
   }),
   bridge_not_installed: defineError<{ addresses: readonly string[]; uid: number }>({
     class: 'capability',
-    message: (f) =>
-      `the bridge is not set up for ${f.addresses.join(', ')}. Run network install for new nodes and after a host reboot`,
+    message: (f, run) =>
+      `the bridge is not set up for ${f.addresses.join(', ')}. Run ${run(['network', 'install'])} for new nodes and after a host reboot`,
     // In a root shell that sudo started, the command would otherwise select the lab of the user who ran sudo.
     next: (f) => [['network', 'install', ...(f.uid === 0 ? ['--user', 'root'] : [])]],
     explanation: 'The bridge or the tap device of a node is missing. A host reboot removes both.',

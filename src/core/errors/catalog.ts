@@ -14,16 +14,16 @@ export interface DescribedFailure {
 }
 
 /** Joins the messages into one line, for use as the cause in another message. */
-export function describeFailures(failures: readonly Failure[]): string {
-  return failures.map((each) => describeFailure(each).message).join('; ');
+export function describeFailures(failures: readonly Failure[], format?: CommandFormatter): string {
+  return failures.map((each) => describeFailure(each, format).message).join('; ');
 }
 
 /** Formats a failure. The message is always one line. */
-export function describeFailure(failure: Failure, format: CommandFormatter = plainCommand): DescribedFailure {
+export function describeFailure(failure: Failure, format: CommandFormatter = commandInThisLab): DescribedFailure {
   // The compiler cannot see that the entry for a reason takes the fields of that reason.
   const text = failureTexts[failure.reason] as FailureText<Failure>;
   const start = 'start' in failure ? [failure.start] : [];
-  const startAdvice = start.length === 0 ? '' : '. To start the stopped nodes unchanged, run start';
+  const startAdvice = 'start' in failure ? `. To start the stopped nodes unchanged, run ${format(failure.start)}` : '';
   const overrides = 'overrides' in failure ? failure.overrides : [];
   const overrideAdvice = overrides.map(({ nodes, image, isFromManifest }) =>
     oneLine(
@@ -51,6 +51,11 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
 /** Formats a command without options that select a lab. */
 export function plainCommand(command: NextCommand): string {
   return shellQuote(['paddock', ...command]);
+}
+
+/** For text that is stored, or built without the user's options. A full command line would select the wrong lab. */
+function commandInThisLab(command: NextCommand): string {
+  return `${shellQuote(command)} in this lab`;
 }
 
 const maxFieldLength = 300;

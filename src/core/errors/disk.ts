@@ -55,8 +55,8 @@ export const diskTexts = {
   /** `persistent` is true for a persistent disk. */
   disk_attached: defineError<{ node: NodeName; path: string; persistent: boolean }>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. To detach it, remove it from vm_disks and reload ${f.node}${f.persistent ? '' : '. Otherwise it is deleted when the node is destroyed'}`,
+    message: (f, run) =>
+      `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. To detach it, remove it from vm_disks and run ${run(['reload', f.node])}${f.persistent ? '' : '. Otherwise it is deleted when the node is destroyed'}`,
     next: () => [['disk', 'list']],
     explanation: 'The disk belongs to an existing node. Only retained disks can be deleted separately.',
     commands: ['disk list'],

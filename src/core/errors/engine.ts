@@ -68,8 +68,8 @@ export const engineTexts = {
   }>({
     class: 'integrity',
     left: 'unknown',
-    message: (f) =>
-      `node ${f.node}: cannot determine whether the VM is running (${f.why}: ${f.detail})${f.remedy === 'accept' ? '. If you are sure that it has stopped, confirm with recover --accept' : ''}`,
+    message: (f, run) =>
+      `node ${f.node}: cannot determine whether the VM is running (${f.why}: ${f.detail})${f.remedy === 'accept' ? `. If you are sure that it has stopped, confirm with ${run(['recover', '--accept', f.node])}` : ''}`,
     next: (f) =>
       f.remedy === null ? [] : [f.remedy === 'status' ? ['status', f.node] : ['recover', '--accept', f.node]],
     explanation:

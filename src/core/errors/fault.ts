@@ -5,8 +5,8 @@ import { defineError } from './classes.ts';
 export const faultTexts = {
   fault_active: defineError<{ node: string; faults: readonly VmFault[] }>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node} has an injected fault: ${f.faults.map(describeVmFault).join(', and ')}. Remove it with fault heal`,
+    message: (f, run) =>
+      `node ${f.node} has an injected fault: ${f.faults.map(describeVmFault).join(', and ')}. Remove it with ${run(['fault', 'heal', f.node])}`,
     next: (f) => [['fault', 'heal', f.node]],
     explanation:
       'The command would wait for a paused VM or a faulty disk, or would end the fault. The commands stop, recreate, snapshot restore, destroy and purge work despite a fault.',

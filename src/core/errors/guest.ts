@@ -1,7 +1,7 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
 import type { Lockout } from '../guest/lockout.ts';
 import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 import { describeLockout } from './lockout.ts';
 
@@ -24,15 +24,16 @@ interface GuestNotReadyFields {
 }
 
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
-const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
+const bootTimeoutAdvice = (run: CommandFormatter): string =>
+  `. If the host is slow, raise vm_boot_timeout in the manifest and apply it with ${run(['up'])}`;
 
-function describeNotReady(f: GuestNotReadyFields): string {
+function describeNotReady(f: GuestNotReadyFields, run: CommandFormatter): string {
   if (f.deadEnd !== undefined) return `node ${f.node}: ${describeStoppedBoot(f.deadEnd, f.panic)}`;
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
   if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout)}`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
-  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
+  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice(run) : ''}`;
 }
 
 function notReadyCommands({ node, deadEnd, panic, lockout }: GuestNotReadyFields): readonly NextCommand[] {
@@ -74,8 +75,8 @@ export const guestTexts = {
   guest_script_late: defineError<{ node: string; script: string; timeoutMs: number }>({
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}${f.script === 'set-up' ? bootTimeoutAdvice : ''}`,
+    message: (f, run) =>
+      `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}${f.script === 'set-up' ? bootTimeoutAdvice(run) : ''}`,
     explanation: "One of Paddock's scripts timed out in the guest. Check the load and retry.",
   }),
   /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
@@ -174,8 +175,8 @@ export const guestTexts = {
   }),
   ssh_config_path: defineError<{ path: string; character: string }>({
     class: 'usage',
-    message: (f) =>
-      `${f.path}: an OpenSSH configuration cannot contain a path with ${JSON.stringify(f.character)}. Connect with paddock ssh`,
+    message: (f, run) =>
+      `${f.path}: an OpenSSH configuration cannot contain a path with ${JSON.stringify(f.character)}. Connect with ${run(['ssh'])}`,
     explanation: 'A path has a character that an OpenSSH configuration cannot contain. Connect with paddock ssh.',
   }),
 };

@@ -2,7 +2,7 @@
 import { type NodeName, unreachable } from '../base/primitives.ts';
 import { neededTools, type PackageAdvice } from '../spec/host-tools.ts';
 import { describeEmulation, type KvmProblem } from '../spec/vm.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { describeProgram, type PortHolder } from './hints.ts';
 
 /** Why a path cannot be used as the lab directory. */
@@ -113,8 +113,8 @@ export const hostTexts = {
   }),
   port_taken: defineError<PortTakenFields>({
     class: 'resource',
-    message: (f) =>
-      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${f.port} is in use by ${describePortUser(f)}`,
+    message: (f, run) =>
+      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${f.port} is in use by ${describePortUser(f, run)}`,
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
     details: [
       'A busy fixed port fails only its own node. A command that would first stop, resize or replace that node is refused as a whole.',
@@ -241,11 +241,11 @@ function describeDirectoryProblem(problem: LabDirectoryProblem): string {
   }
 }
 
-function describePortUser({ node, holder, holderLab, program = null }: PortTakenFields): string {
+function describePortUser({ node, holder, holderLab, program = null }: PortTakenFields, run: CommandFormatter): string {
   if (holder === null)
-    return `${describeProgram(program)}. Free the port and retry${node === undefined ? '' : ', or change vm_ports and run up'}`;
+    return `${describeProgram(program)}. Free the port and retry${node === undefined ? '' : `, or change vm_ports and run ${run(['up'])}`}`;
   if (holderLab === undefined)
     return `the VM of node ${holder}. Choose another port, or remove it from ${holder} first`;
   const lab = holderLab.name === null ? `the lab in ${holderLab.home}` : `lab ${holderLab.name}`;
-  return `node ${holder} of ${lab}. Change vm_ports and run up, or stop ${holder} in that lab and retry`;
+  return `node ${holder} of ${lab}. Change vm_ports and run ${run(['up'])}, or stop ${holder} in that lab and retry`;
 }

@@ -124,7 +124,8 @@ export const imageTexts = {
   }),
   guest_never_set_up: defineError<{ node: string }>({
     class: 'conflict',
-    message: (f) => `node ${f.node}: its guest has never been set up, so it cannot become an image yet. Run up first`,
+    message: (f, run) =>
+      `node ${f.node}: its guest has never been set up, so it cannot become an image yet. First run ${run(['up'])}`,
     next: (f) => [['up', f.node]],
     explanation: 'A node can be committed as an image only after its first complete start.',
     commands: ['up <node>'],

@@ -4,7 +4,7 @@ import { type Change, changesFor, hasChange } from '../plan/changes.ts';
 import { commandArguments } from '../plan/command.ts';
 import type { PlanNode } from '../plan/model.ts';
 import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { describeFieldChange, originalManifestAdvice } from './hints.ts';
 
 /** Nodes that were created with an `--image` which the command does not repeat. */
@@ -126,15 +126,15 @@ export const planTexts = {
   }),
   address_taken: defineError<TakenAddress>({
     class: 'conflict',
-    message: (f) => `node ${f.node}: address ${f.address} ${describeAddressHolder(f)}`,
+    message: (f, run) => `node ${f.node}: address ${f.address} ${describeAddressHolder(f, run)}`,
     next: (f) => (f.next === null ? [] : [commandArguments(f.next)]),
     explanation: 'Another node still has the address. Choose a different address, or move or destroy that node first.',
     commands: ['plan'],
   }),
   name_held: defineError<HeldName>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `leave it out until the changes of ${f.holder} are applied`}`,
+    message: (f, run) =>
+      `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `first run ${run(['destroy', f.holder])}` : `leave it out until the changes of ${f.holder} are applied`}`,
     next: (f) => f.next.map(commandArguments),
     explanation:
       'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',
@@ -159,7 +159,8 @@ export const planTexts = {
   node_protected: defineError<NodeProtectedFields>({
     class: 'conflict',
     // There is no command to suggest until the user edits the manifest.
-    message: (f) => `${f.nodes.join(', ')}: vm_protect is set, so ${f.command} is not allowed. ${unprotectAdvice(f)}`,
+    message: (f, run) =>
+      `${f.nodes.join(', ')}: vm_protect is set, so ${f.command} is not allowed. ${unprotectAdvice(f, run)}`,
     explanation:
       'The command would delete data of a protected node. To allow it, set vm_protect: false and run up, or run unprotect.',
   }),
@@ -197,9 +198,9 @@ function describeRemovedNodes(f: NodesRemovedFields): string {
   return `${[...renamed, advice].join('. ')}, or destroy the node${blocked}`;
 }
 
-function describeAddressHolder({ node, holder, freedBy, isRename, next }: TakenAddress): string {
+function describeAddressHolder({ node, holder, freedBy, isRename, next }: TakenAddress, run: CommandFormatter): string {
   if (isRename === true) {
-    return `belongs to ${holder}, and a node cannot be renamed. To keep ${holder}, set nodename: ${holder} for that host. To replace it with an empty node, destroy ${holder} first`;
+    return `belongs to ${holder}, and a node cannot be renamed. To keep ${holder}, set nodename: ${holder} for that host. To replace it with an empty node, first run ${run(['destroy', holder])}`;
   }
   if (freedBy === 'change_own_address') {
     return `now belongs to ${holder}. Give ${node} another address in the manifest and recreate it`;
@@ -250,10 +251,10 @@ function describeJointRecreate({ outdatedNodes }: RefusedDrift): string {
 }
 
 /** `recreate` reads the manifest. Other commands see only the protection that `up` has saved in the state. */
-function unprotectAdvice({ command }: NodeProtectedFields): string {
+function unprotectAdvice({ command, nodes }: NodeProtectedFields, run: CommandFormatter): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'
-    : 'Set vm_protect: false in the manifest and run up in this lab, or run unprotect in this lab';
+    : `Set vm_protect: false in the manifest and run ${run(['up'])}, or run ${run(['unprotect', ...nodes])}`;
 }
 
 function rawDiskAdvice(nodes: readonly RefusalCause[]): string {

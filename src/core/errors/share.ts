@@ -100,9 +100,9 @@ export const shareTexts = {
   }>({
     class: 'resource',
     left: 'known',
-    message: (f) =>
+    message: (f, run) =>
       f.memory === undefined
-        ? `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with reload --shares`
+        ? `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with ${run(['reload', '--shares', f.node])}`
         : `node ${f.node}: share ${f.source} ${f.problem}. To keep the saved memory, put the directory back at that path and retry. Otherwise ${f.memory === 'snapshot' ? 'add --disk-only to ' : ''}boot from the disks`,
     next: ({ node, memory }) => {
       if (memory !== 'suspended') return [];

@@ -85,8 +85,8 @@ export const snapshotTexts = {
   }),
   disk_snapshot_in_use: defineError<{ snapshot: string; node: NodeName; path: string }>({
     class: 'conflict',
-    message: (f) =>
-      `node ${f.node}: this snapshot of disk ${f.path} is part of the lab snapshot ${f.snapshot}. Use snapshot delete to delete it from all disks`,
+    message: (f, run) =>
+      `node ${f.node}: this snapshot of disk ${f.path} is part of the lab snapshot ${f.snapshot}. To delete it from all disks, run ${run(['snapshot', 'delete', f.snapshot])}`,
     next: () => [['snapshot', 'list']],
     explanation: 'The disk snapshot is part of a lab snapshot, which can be deleted only as a whole.',
     commands: ['snapshot delete <name>'],
@@ -122,8 +122,8 @@ export const savedVmTexts = {
   saved_memory_unusable: defineError<{ node: string; problem: string }>({
     class: 'integrity',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: its saved memory cannot be used: ${f.problem}. To discard the memory and boot from the disks, run stop --force and then start`,
+    message: (f, run) =>
+      `node ${f.node}: its saved memory cannot be used: ${f.problem}. To discard the memory and boot from the disks, run ${run(['stop', '--force', f.node])} and then ${run(['start', f.node])}`,
     next: (f) => [
       ['stop', '--force', f.node],
       ['start', f.node],

@@ -8,7 +8,7 @@ import {
   describeOrphanedDisk,
   describeOrphanedNode,
 } from '../state/orphans.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 
 interface StateDamagedFields {
@@ -35,7 +35,8 @@ export const stateTexts = {
   }),
   state_damaged: defineError<StateDamagedFields>({
     class: 'integrity',
-    message: (f) => `${f.file}: cannot read the state (${f.problem}), so nothing was changed. ${damagedStateAdvice(f)}`,
+    message: (f, run) =>
+      `${f.file}: cannot read the state (${f.problem}), so nothing was changed. ${damagedStateAdvice(f, run)}`,
     next: (f) => [
       ...(f.isMaxVersion === true ? [] : [['recover', '--adopt']]),
       // Without a readable version, status may fail in the same way.
@@ -46,8 +47,8 @@ export const stateTexts = {
   }),
   state_outdated: defineError({
     class: 'integrity',
-    message: () =>
-      "the state is older than the lab's files or operation history, so nothing was changed. Restore the newer state directory, or update the state from the lab's files with recover --adopt",
+    message: (_, run) =>
+      `the state is older than the lab's files or operation history, so nothing was changed. Restore the newer state directory, or update the state from the lab's files with ${run(['recover', '--adopt'])}`,
     next: () => [['recover', '--adopt'], ['status']],
     explanation:
       "The state is older than the lab's files or history. Restore the newer state, or update it from those files.",
@@ -56,7 +57,7 @@ export const stateTexts = {
   state_newer_schema: defineError<{ file: string; writtenBy: string }>({
     class: 'integrity',
     message: (f) =>
-      `${f.file}: written by paddock ${f.writtenBy} in a newer format. Use paddock ${f.writtenBy} or newer to change or recover the lab. This version can still run status, ssh and stop`,
+      `${f.file}: written by paddock ${f.writtenBy} in a newer format. Use paddock ${f.writtenBy} or newer to change or recover the lab. This version still supports status, ssh and stop`,
     next: () => [['status']],
     explanation: 'A newer Paddock wrote the state. Upgrade to change the lab; status, ssh and stop still work.',
     commands: ['status'],
@@ -76,8 +77,8 @@ export const stateTexts = {
   }),
   owner_unverifiable: defineError<{ command: string; pid: number; since: Instant }>({
     class: 'integrity',
-    message: (f) =>
-      `${f.command} (pid ${f.pid}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with recover --accept`,
+    message: (f, run) =>
+      `${f.command} (pid ${f.pid}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with ${run(['recover', '--accept'])}`,
     explanation:
       'A command on another machine or in another pid namespace holds the lab lock. Use recover --accept only if you are sure that it has exited.',
   }),
@@ -102,8 +103,8 @@ export const stateTexts = {
   }>({
     class: 'integrity',
     left: 'unknown',
-    message: (f) =>
-      `operation ${f.operationId} (${f.command}) was interrupted, and its outcome cannot be determined: ${f.evidence.join('; ')}${f.manual ? '. Check manually, then confirm with recover --accept' : ''}`,
+    message: (f, run) =>
+      `operation ${f.operationId} (${f.command}) was interrupted, and its outcome cannot be determined: ${f.evidence.join('; ')}${f.manual ? `. Check manually, then confirm with ${run(['recover', '--accept'])}` : ''}`,
     next: () => [['recover', '--dry-run']],
     explanation:
       'Recovery cannot determine the outcome of an interrupted step. Use recover --accept only after checking it yourself.',
@@ -124,8 +125,8 @@ export const stateTexts = {
     stateLabId: Uuid | null;
   }>({
     class: 'integrity',
-    message: (f) =>
-      `${f.stateLabId === null ? '' : `the state belongs to another lab (${f.stateLabId}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found)}`,
+    message: (f, run) =>
+      `${f.stateLabId === null ? '' : `the state belongs to another lab (${f.stateLabId}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found, run)}`,
     next: (f) => (f.found.some(isAdoptable) ? [['recover', '--adopt'], ['status']] : [['status']]),
     explanation: 'Paddock found nodes that the state does not list. Restore the state directory, or adopt them.',
     commands: ['recover --adopt', 'status'],
@@ -134,7 +135,7 @@ export const stateTexts = {
   not_adopted: defineError<{ found: readonly OrphanedNode[] }>({
     class: 'integrity',
     left: 'known',
-    message: (f) => `not adopted: ${f.found.map(describeOrphanedNode).join('; ')}${orphanAdvice(f.found)}`,
+    message: (f, run) => `not adopted: ${f.found.map(describeOrphanedNode).join('; ')}${orphanAdvice(f.found, run)}`,
     explanation:
       'Some orphaned nodes could not be adopted and still block changes. The error gives the remedy for each.',
     details: [
@@ -157,8 +158,8 @@ export const stateTexts = {
   /** The orphaned nodes cannot be combined into one state. */
   adoption_conflict: defineError<{ problems: readonly string[] }>({
     class: 'conflict',
-    message: (f) =>
-      `nothing was adopted: ${f.problems.join('; ')}. Stop the unwanted node, move its directory out of the lab directory, then retry recover --adopt`,
+    message: (f, run) =>
+      `nothing was adopted: ${f.problems.join('; ')}. Stop the unwanted node, move its directory out of the lab directory, then run ${run(['recover', '--adopt'])}`,
     explanation:
       'The orphaned nodes cannot form one lab. Stop the unwanted node, move its directory out of the lab, and adopt again.',
     details: ['Two nodes cannot share an address, an SSH port or a disk.'],
@@ -183,19 +184,20 @@ export const stateTexts = {
   }),
 };
 
-function damagedStateAdvice({ lastGood, isMaxVersion }: StateDamagedFields): string {
+function damagedStateAdvice({ lastGood, isMaxVersion }: StateDamagedFields, run: CommandFormatter): string {
   if (isMaxVersion === true) return 'Its version number is too high to have come from paddock. Move the file elsewhere';
   if (lastGood === null) return 'There is no readable earlier version';
-  return `The last good version is ${lastGood}. To rebuild the state from it and the lab's files, run recover --adopt`;
+  return `The last good version is ${lastGood}. To rebuild the state from it and the lab's files, run ${run(['recover', '--adopt'])}`;
 }
 
 /** Returns advice for each kind of orphan that was found, to append to the message. */
-function orphanAdvice(found: readonly OrphanedNode[]): string {
+function orphanAdvice(found: readonly OrphanedNode[], run: CommandFormatter): string {
   // The description of a misplaced directory has its own advice.
   const orphans = found.filter(({ misplaced }) => misplaced === null);
   const unadoptable = orphans.filter((orphan) => !isAdoptable(orphan));
   const advice: string[] = [];
-  if (orphans.some(isAdoptable)) advice.push('Restore the state directory if it was moved, or run recover --adopt');
+  if (orphans.some(isAdoptable))
+    advice.push(`Restore the state directory if it was moved, or run ${run(['recover', '--adopt'])}`);
   // `untold` is the reason why a VM's status is unknown, and `made` is the node's identity.
   if (unadoptable.some(({ folder, untold }) => folder !== null && untold === null))
     advice.push(
@@ -211,9 +213,9 @@ function orphanAdvice(found: readonly OrphanedNode[]): string {
   if (names.length > 0) {
     const paths = running.flatMap(({ pids }) => pids.map((pid) => `/proc/${pid}/fd`));
     // A plain stop refuses a VM whose disk files were deleted.
-    const stop = running.some(({ folder }) => folder === null) ? 'stop --force' : 'stop';
+    const stop = running.some(({ folder }) => folder === null) ? ['stop', '--force'] : ['stop'];
     advice.push(
-      `While the VM runs, its disks can be copied out of ${paths.join(', ')} (Linux only). Then run ${stop} ${names.join(' ')}`,
+      `While the VM runs, its disks can be copied out of ${paths.join(', ')} (Linux only). Then run ${run([...stop, ...names])}`,
     );
   }
   return advice.map((sentence) => `. ${sentence}`).join('');

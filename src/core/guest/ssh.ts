@@ -143,7 +143,7 @@ interface SshFailure {
   readonly detail: string;
 }
 
-const missingHostKeyMessage = `its host key is missing from ${labPaths.knownHosts} in the lab directory. To restore it, run up`;
+const missingHostKeyMessage = `its host key is missing from ${labPaths.knownHosts} in the lab directory. To restore it, run up in this lab`;
 
 /**
  * Classifies ssh's stderr in the C locale. OpenSSH exits with 255 for all of its own errors, so only the message

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
 import type { Infer } from '../base/schema.ts';
 import type { NextCommand } from '../errors/classes.ts';
+import type { Failure } from '../errors/result.ts';
 import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
@@ -118,6 +119,8 @@ export interface ReleasedView {
 
 /** A reason why `up`, or another command that the plan needs, would be refused. */
 export interface PredictedRefusal {
+  /** Lets the user interface repeat the message with the options that select the lab. */
+  readonly cause: Failure;
   readonly reason: string;
   readonly nodes: readonly string[];
   readonly message: string;

@@ -229,6 +229,7 @@ export function blockedBy(each: Failure): PredictedRefusal {
     reason,
     nodes: nodesOf(each),
     message,
+    cause: each,
     next: next.filter(([verb, option]) => verb !== 'plan' || option === '--image'),
   };
 }

@@ -211,7 +211,8 @@ function dropInstance(state: LabState, { name, uuid }: NodeRecord): LabState {
 export function adoptionNote(names: readonly NodeName[], unverified: readonly NodeName[]): string {
   const adoptable = names.filter((name) => !unverified.includes(name));
   const duplicate = adoptable.find((name, index) => adoptable.indexOf(name) !== index);
-  if (duplicate !== undefined) return `${duplicate} has more than one directory. To compare them, run recover --adopt`;
+  if (duplicate !== undefined)
+    return `${duplicate} has more than one directory. To compare them, run recover --adopt in this lab`;
   const subject = adoptable.length > 1 && unverified.length === 0 ? 'them' : adoptable.join(', ');
   return [
     ...(adoptable.length === 0 ? [] : [`recover --adopt adds ${subject} back to the state`]),

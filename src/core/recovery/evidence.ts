@@ -334,7 +334,7 @@ interface VmDetails {
 export function describeDiscrepancy(record: NodeRecord, evidence: Evidence, details: VmDetails): string | null {
   const { live, lacksDisks } = details;
   if (evidence.kind === 'unknown') {
-    const hint = `. If you know that it has stopped, run recover --accept ${record.name}`;
+    const hint = `. If you know that it has stopped, run recover --accept ${record.name} in this lab`;
     return `${evidence.why}: ${evidence.detail}${evidence.trace === 'none' ? hint : ''}`;
   }
   if (record.phase === 'destroying') return null;
@@ -345,14 +345,15 @@ export function describeDiscrepancy(record: NodeRecord, evidence: Evidence, deta
   if (evidence.kind === 'running') {
     if (evidence.halt !== undefined) {
       const remedy = needsReboot(evidence) ? startCommand : 'restart';
-      return `${describeHalt(evidence.halt)}. To boot it again, run ${remedy}`;
+      return `${describeHalt(evidence.halt)}. To boot it again, run ${remedy} in this lab`;
     }
     if (evidence.paused) return describePause(live, resumeCommand);
     const problem = findMonitorProblem(evidence);
     return problem === null ? null : describeMonitorProblem(problem);
   }
   if (!exitedUnexpectedly(record, evidence)) return null;
-  const startHint = lacksDisks || evidence.why === 'never_started' ? '' : `. To start it again, run ${startCommand}`;
+  const startHint =
+    lacksDisks || evidence.why === 'never_started' ? '' : `. To start it again, run ${startCommand} in this lab`;
   return `${describeStopped(evidence.why, details)}${startHint}`;
 }
 
@@ -369,8 +370,9 @@ export function exitedUnexpectedly(record: NodeRecord, evidence: Evidence): bool
 
 function describePause(live: VmDetails['live'], command: 'start' | 'up' | 'resize'): string {
   if (live?.status === ioError) return `its VM ${describeStall(live.stall ?? { file: null, noSpace: false }, command)}`;
-  if (live?.status === 'prelaunch') return `its VM was launched but has not booted. To continue, run ${command}`;
-  return `its VM is paused. To resume it, run ${command}`;
+  if (live?.status === 'prelaunch')
+    return `its VM was launched but has not booted. To continue, run ${command} in this lab`;
+  return `its VM is paused. To resume it, run ${command} in this lab`;
 }
 
 /** True if a start must replace the VM's process. A kernel panic is reported instead, so that it can be examined. */

@@ -119,7 +119,7 @@ function manualCheck({ step, evidence }: ClassifiedStep): string {
     const detail = 'detail' in evidence.seen ? evidence.seen.detail : 'it is not as this step leaves it';
     return `the file that ${step.action.kind} of ${node} makes: ${detail}; move it away if it is not wanted`;
   }
-  return `whether a QEMU with -uuid ${uuid} is running here or on the host or container where it started. Stop it, then run recover --accept`;
+  return `whether a QEMU with -uuid ${uuid} is running here or on the host or container where it started. Stop it, then run recover --accept in this lab`;
 }
 
 interface RecoveryContext {

@@ -20,7 +20,7 @@ export const archiveWarningTexts = {
   project_exported: () =>
     "a step with run_on: control copied the manifest's directory to ~/paddock-project. The archive therefore contains the manifest and files such as .env. Check them for passwords before you share it",
   control_key_not_replaced: (f: OnNode & Caused, run: CommandFormatter) => {
-    const cause = f.causes.length === 0 ? '' : `: ${describeCauses(f)}`;
+    const cause = f.causes.length === 0 ? '' : `: ${describeCauses(f, run)}`;
     return `the guest still accepts the control key that is in the archive${cause}. To replace it, run ${run(['up', f.node])}`;
   },
 };

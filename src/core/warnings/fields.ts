@@ -1,5 +1,6 @@
 // Fields that several warnings share.
 import { describeFailures } from '../errors/catalog.ts';
+import type { CommandFormatter } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 
 export interface OnNode {
@@ -11,6 +12,6 @@ export interface Caused {
   readonly causes: readonly Failure[];
 }
 
-export function describeCauses({ causes }: Caused): string {
-  return describeFailures(causes);
+export function describeCauses({ causes }: Caused, run: CommandFormatter): string {
+  return describeFailures(causes, run);
 }

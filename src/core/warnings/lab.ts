@@ -14,7 +14,7 @@ export const labWarningTexts = {
     `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
   outside_project: (f: { lab: string; owner: string; convertFrom: string | null }, run: CommandFormatter) =>
     `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.convertFrom === null ? '' : `. For a lab from this project, run: ${run(['init', '--from', f.convertFrom])}`}`,
-  ssh_config_not_updated: (f: Caused) => `ssh configuration: ${describeCauses(f)}`,
+  ssh_config_not_updated: (f: Caused, run: CommandFormatter) => `ssh configuration: ${describeCauses(f, run)}`,
 
   state_not_durable: describeCauses,
   /** `problem` says what is wrong with the state. */
@@ -22,10 +22,10 @@ export const labWarningTexts = {
   logs_not_truncated: describeCauses,
   manifest_not_saved: () => 'could not save the manifest for this operation',
   operation_not_archived: () => 'could not archive the finished operation',
-  base_image_not_stored: (f: Caused & { image: string }) =>
-    `the lab has no copy of its base image ${f.image}: ${describeCauses(f)}`,
-  lab_image_used: (f: Caused & { image: string }) =>
-    `using the lab's own copy of ${shortImageName(f.image)}: ${f.causes.length === 0 ? 'it is not in the image cache' : describeCauses(f)}`,
+  base_image_not_stored: (f: Caused & { image: string }, run: CommandFormatter) =>
+    `the lab has no copy of its base image ${f.image}: ${describeCauses(f, run)}`,
+  lab_image_used: (f: Caused & { image: string }, run: CommandFormatter) =>
+    `using the lab's own copy of ${shortImageName(f.image)}: ${f.causes.length === 0 ? 'it is not in the image cache' : describeCauses(f, run)}`,
   template_not_saved: (f: { problem: string }) => `the lab was not saved as a template: ${f.problem}`,
   snapshot_lost_nodes: (f: { snapshot: string; nodes: readonly string[] }) =>
     `snapshot ${f.snapshot} can no longer restore ${f.nodes.join(', ')}`,
@@ -47,7 +47,8 @@ export const labWarningTexts = {
   disks_detached: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) =>
     `${f.paths.join(', ')}: detached and retained. To reattach a disk, list it in vm_disks and run ${run(['reload', f.node])}`,
 
-  project_tools_unknown: (f: Caused) => `skipping the tools that the manifest may need: ${describeCauses(f)}`,
+  project_tools_unknown: (f: Caused, run: CommandFormatter) =>
+    `skipping the tools that the manifest may need: ${describeCauses(f, run)}`,
   kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),
   guests_emulated: (f: { problem: KvmProblem | null; detail: string }) => describeEmulation(f.problem, f.detail),
   forwarding_prohibited: (_: object) =>

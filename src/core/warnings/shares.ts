@@ -19,7 +19,7 @@ export const shareWarningTexts = {
       recreate: `Make the directory writable for that user, or give it your uid with ${run(['recreate', ...f.nodes])}, which erases the root disk`,
       manifest: 'Set node_admin_uid: host before you create the lab',
     };
-    const fallback = f.causes.length === 0 ? '' : `. virtiofs cannot be used (${describeCauses(f)})`;
+    const fallback = f.causes.length === 0 ? '' : `. virtiofs cannot be used (${describeCauses(f, run)})`;
     return `9p maps no user IDs, so the login user of ${f.nodes.join(', ')} may be unable to write to your files. ${remedies[f.remedy]}${fallback}`;
   },
   share_takes_host_uid: (f: { nodes: readonly string[]; uid: number; hostUid: number }) =>

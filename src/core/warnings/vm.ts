@@ -32,7 +32,8 @@ export const vmWarningTexts = {
   not_suspended: (f: OnNode, run: CommandFormatter) => `not suspended. To boot it, run ${run(['start', f.node])}`,
   host_cpu_changed: (f: OnNode & { from: string; to: string }, run: CommandFormatter) =>
     `the host CPU or kernel changed from ${f.from} to ${f.to} since the memory was saved, so the guest may use CPU features that are now missing. If programs crash, run ${run(['restart', f.node])}`,
-  saved_memory_left: (f: Caused) => `could not delete the saved memory: ${describeCauses(f)}`,
+  saved_memory_left: (f: Caused, run: CommandFormatter) =>
+    `could not delete the saved memory: ${describeCauses(f, run)}`,
   sync_failed: (f: { timedOut: boolean }) =>
     `sync ${f.timedOut ? 'timed out' : 'failed'} in the guest, so saved or detached disks may lack recent writes`,
 };

@@ -95,7 +95,7 @@ export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): 
 
 /** Only a new node takes the uid that writing through 9p needs. */
 function describeChangeTo9p({ resources }: EnginePorts, record: NodeRecord): string {
-  const change = 'on the share, and apply that with reload --shares';
+  const change = 'on the share, and apply that with reload --shares in this lab';
   const { uid } = loginIds(record);
   if (!hasWritableShare(record.spec) || uid === resources.uid()) return change;
   return `${change}. The share then becomes read-only, unless uid ${uid} may write to the directory or you recreate the node`;

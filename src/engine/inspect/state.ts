@@ -34,7 +34,7 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
   if (!scan.ok) return unmodified;
   if (!scan.value.unlisted.some(({ identity }) => identity !== null)) {
     if (!scan.value.isOutdated || !unmodified.ok) return unmodified;
-    const note = 'the state is an outdated copy. To update it, run recover --adopt';
+    const note = 'the state is an outdated copy. To update it, run recover --adopt in this lab';
     return ok({ ...unmodified.value, state: scan.value.state, note });
   }
   const { isForeign, isOutdated } = scan.value;

@@ -221,7 +221,7 @@ describe('a protected node', () => {
       const words = refused.answer.failures?.map(({ message }) => message) ?? [];
       expect(words[0]).toMatch(/Restore the manifest entry, .* or destroy the node\. Destroy is blocked for node-1$/u);
       expect(words[1]).toMatch(
-        /vm_protect: false in the manifest and run up in this lab, or run unprotect in this lab$/u,
+        /vm_protect: false in the manifest and run paddock up, or run paddock unprotect [\w -]+$/u,
       );
       expect((await cli.run('destroy node-1 --yes')).answer).toMatchObject({ reason: 'node_protected', next: [] });
       cli.manifests.set('paddock.yml', lab.replace('vm_protect: true', 'vm_protect: false'));

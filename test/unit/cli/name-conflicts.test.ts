@@ -43,7 +43,7 @@ const cases: readonly Case[] = [
     hosts: ['meta node-1', '-', node2],
     line: 'up meta',
     message:
-      'node meta: the name node-1 belongs to node-1 until that node is destroyed. Choose another name in the manifest, or destroy node-1 first',
+      'node meta: the name node-1 belongs to node-1 until that node is destroyed. Choose another name in the manifest, or first run paddock destroy node-1',
     next: ['paddock destroy node-1'],
     names: { meta: ['node-1'], 'node-2': [] },
   },
@@ -52,7 +52,7 @@ const cases: readonly Case[] = [
     hosts: ['meta web', 'node-1 | vm_skip: true', node2],
     line: 'reload meta',
     message:
-      'node meta: the name web belongs to node-1 until that node is destroyed. Choose another name in the manifest, or destroy node-1 first',
+      'node meta: the name web belongs to node-1 until that node is destroyed. Choose another name in the manifest, or first run paddock destroy node-1',
     next: ['paddock destroy node-1'],
     names: { meta: ['web'], 'node-2': [] },
   },

@@ -19,7 +19,9 @@ test.each([
   const cli = await editedLab((text) => text.replace('nodename: node-1', entry));
   const { answer: plan } = await cli.run('plan');
   expect(plan.blocked.map(({ reason }) => reason).toSorted()).toEqual(['address_taken', 'nodes_removed']);
-  expect(JSON.stringify(plan)).not.toContain('paddock destroy');
+  expect(JSON.stringify(plan, (key, value) => (key === 'message' ? undefined : value))).not.toContain(
+    'paddock destroy',
+  );
   for (const line of ['up', 'up node-1', `up ${newName}`, 'recreate --yes']) {
     const { exit, answer } = await cli.run(line);
     expect([exit, answer.next], line).toEqual([4, []]);

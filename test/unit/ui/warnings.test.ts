@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { failure } from '../../../src/core/errors/result.ts';
+import { traits } from '../../../src/core/traits.ts';
 import { warning } from '../../../src/core/warnings/catalog.ts';
 import { failureJson } from '../../../src/ui/errors.ts';
 import { toDisplayEvent, warningsJson } from '../../../src/ui/warnings.ts';
@@ -64,4 +65,14 @@ test('no warning spells out a command without the formatter', () => {
   const found = readdirSync(directory).map((file) => readFileSync(new URL(file, directory), 'utf8').match(spelledOut));
   expect(found.length).toBeGreaterThan(1);
   expect(found.flat().filter(Boolean)).toEqual([]);
+});
+
+test('no error message spells out a command on the lab without the formatter', () => {
+  const directory = new URL('../../../src/core/errors/', import.meta.url);
+  const names = Object.keys(traits).filter((name) => ['lab', 'nodes'].includes(traits[name].changes));
+  const spelledOut = new RegExp(`\\b(?:[Rr]un|[Uu]se|confirm with) (?:paddock )?(?:${names.join('|')})\\b.*`, 'gu');
+  // Explanations and rules belong to no lab.
+  const general = /^ {4}(?:explanation|details):.*(?:\n {6}.*)*/gmu;
+  const sources = readdirSync(directory).map((file) => readFileSync(new URL(file, directory), 'utf8'));
+  expect(sources.join('').replace(general, '').match(spelledOut)).toBeNull();
 });

@@ -219,7 +219,7 @@ export async function queryLiveImage(
   { target, file, command }: { readonly target: VmTarget; readonly file: string; readonly command: string },
 ): Promise<Result<LiveImage>> {
   if (await hasReleasedDisks(client, qmpTimeoutMs)) {
-    const detail = 'it is paused after an interrupted save or resume. Run start first';
+    const detail = 'it is paused after an interrupted save or resume. Run start in this lab first';
     return fail(failure('vm_refused', { node: target.name, command, detail }));
   }
   const request = { node: target.name, timeoutMs: qmpTimeoutMs, arguments: { flat: true } };

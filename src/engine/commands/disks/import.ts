@@ -131,7 +131,7 @@ function findMismatch({ record, diskUuid }: AuthorizedImport, source: DiskFileIn
   if (source.virtualSizeBytes > disk.virtualSizeBytes) {
     const needed = formatSize(Math.ceil(source.virtualSizeBytes / 2 ** 20) * 2 ** 20);
     const setting = isRoot ? 'vm_disk' : 'the size of the disk in vm_disks';
-    return `it has ${displaySize(source.virtualSizeBytes)} and the disk only ${displaySize(disk.virtualSizeBytes)}. Set ${setting} to ${needed} or more, then run resize`;
+    return `it has ${displaySize(source.virtualSizeBytes)} and the disk only ${displaySize(disk.virtualSizeBytes)}. Set ${setting} to ${needed} or more, then run resize in this lab`;
   }
   if (!isRoot) return null;
   if (!source.hasBootRecord) return 'it has no boot record, so it is not a root disk';

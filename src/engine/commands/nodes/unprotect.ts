@@ -98,7 +98,7 @@ async function findPersistentDisk(
   if (!known.includes(path)) return fail(failure('unknown_disk', { node, path, known }));
   // The rollback or the cleanup of an unfinished change spares only persistent disks.
   if (phase !== 'committed' || state.replacements[node] !== undefined || state.operation !== null) {
-    const problem = `an earlier command has not finished. Run up with persistent: true for disk ${path} of ${node} first`;
+    const problem = `an earlier command has not finished. Run up in this lab with persistent: true for disk ${path} of ${node} first`;
     return fail(failure('usage_error', { problem }));
   }
   const disk = persistentDisks(record).find((each) => each.path === path);

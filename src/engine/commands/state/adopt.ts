@@ -303,5 +303,5 @@ function adoptionReport({
 }
 
 function missingDirectoryHint({ made: identity }: OrphanedNode): string {
-  return `its node directory is missing. Restore the directory, or copy its disks from /proc/PID/fd (Linux only) while it is running and then run stop --force ${identity?.name ?? ''}`;
+  return `its node directory is missing. Restore the directory, or copy its disks from /proc/PID/fd (Linux only) while it is running and then run stop --force ${identity?.name ?? ''} in this lab`;
 }

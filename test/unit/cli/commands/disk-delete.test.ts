@@ -69,7 +69,7 @@ test('a retry after a kill at any point deletes the same disk and keeps the olde
 });
 
 test.each([
-  ['persistent: true', 'remove it from vm_disks and reload meta'],
+  ['persistent: true', 'remove it from vm_disks and run paddock reload meta'],
   ['persistent: false', 'it is deleted when the node is destroyed'],
 ])('refuses to delete an attached disk, %s', async (persistent, words) => {
   const cli = modelCli();

@@ -88,6 +88,13 @@ it('asks for the original manifest of a lab that has nodes, as after an import',
   expect(await json('empty', '--lab demo ansible all -m ping')).toMatchObject({ reason: 'not_created', ...advice });
 });
 
+it('names the lab in the advice to destroy a renamed node', async () => {
+  await storeLab('.paddock-labs/web', { hasVms: false });
+  writeFileSync(at('web/paddock.yml'), twoNodes.replace('node-1', 'db'));
+  for (const line of ['plan', 'plan --json', 'up --json'])
+    expect((await run('web', `--lab web ${line}`)).stdout, line).toContain('paddock --lab web destroy node-1');
+});
+
 describe('lab selection', () => {
   it.each([
     ['first', 'status', {}, 'default'],

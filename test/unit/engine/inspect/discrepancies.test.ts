@@ -24,7 +24,7 @@ test('the advice for a VM that exited during a resize is not to run up', async (
   } as const;
   // The shutdown may have come from a stop that could not be recorded.
   expect(describeDiscrepancy(record, gone, seen)).toMatch(
-    /^stopped by its guest, with no recorded stop request\. To start it again, run up$/u,
+    /^stopped by its guest, with no recorded stop request\. To start it again, run up in this lab$/u,
   );
   expect(describeDiscrepancy(record, gone, { ...seen, lacksDisks: true })).not.toContain('start it');
   expect(describeDiscrepancy(record, gone, { ...seen, shutdownRequested: true })).toMatch(
@@ -32,7 +32,7 @@ test('the advice for a VM that exited during a resize is not to run up', async (
   );
   const sizes = { cpus: 2, memoryBytes: 2 ** 28, rootDiskBytes: 2 ** 30, disks: {} };
   const open = beginResize(record, sizes, { startDue: true });
-  expect(describeDiscrepancy(open, gone, seen)).toMatch(/\. To start it again, run resize$/u);
+  expect(describeDiscrepancy(open, gone, seen)).toMatch(/\. To start it again, run resize in this lab$/u);
 });
 
 test.each([

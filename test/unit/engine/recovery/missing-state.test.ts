@@ -136,7 +136,7 @@ test.each([0, 1])(
     const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500 }) });
     cli.manifests.set('paddock.yml', manifest);
     expect((await cli.run('status')).answer).toMatchObject({
-      note: 'the state does not list meta; meta has more than one directory. To compare them, run recover --adopt',
+      note: 'the state does not list meta; meta has more than one directory. To compare them, run recover --adopt in this lab',
     });
     const { exit, answer } = await cli.run('recover --adopt --yes');
     expect([exit, answer.reason, answer.next]).toEqual([4, 'adoption_conflict', []]);

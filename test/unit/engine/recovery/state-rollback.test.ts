@@ -145,7 +145,7 @@ test('a rollback is reported even if none of its nodes remain', async () => {
   expect((await ended.run('destroy --yes')).exit).toBe(0);
   const cli = rollBackState(ended, older);
   expect((await cli.run('status')).answer).toMatchObject({
-    note: 'the state is an outdated copy. To update it, run recover --adopt',
+    note: 'the state is an outdated copy. To update it, run recover --adopt in this lab',
     nodes: [],
   });
   expect((await cli.run('recover --adopt --yes')).exit).toBe(0);
