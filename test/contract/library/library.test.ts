@@ -24,6 +24,7 @@ describe('openLab', () => {
     const lab = await paddock.openLab({ ...host, manifest, temporary: true });
     expect((await lab.plan()).nodes).toMatchObject([{ name: 'db', outcome: 'create' }]);
     expect((await lab.status()).nodes).toEqual([]);
+    expect((await lab.status({ check: true })).nodes).toEqual([]);
     await Promise.all([lab.dispose(), lab.dispose()]);
     await expect(lab.plan()).rejects.toMatchObject(usageError);
     await expect(paddock.openLab({ ...host, temporary: true, signal: AbortSignal.abort('why') })).rejects.toMatchObject(

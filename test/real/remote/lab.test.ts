@@ -222,7 +222,8 @@ test('the library runs a temporary lab and its clone on the server', async () =>
       const { stdout } = await copy.node('solo').exec(['cat'], { input: 'echoed' });
       const asked = [];
       const declined = await lab.destroy({ approve: ({ lines }) => asked.push(lines[0]) < 0 }).catch((error) => error.reason);
-      console.log(JSON.stringify({ stdout, declined, asked, server: (await copy.status()).server }));
+      const { server, nodes } = await copy.status({ check: true });
+      console.log(JSON.stringify({ stdout, declined, asked, server, healthy: nodes[0].healthy }));
       await Promise.all([copy.dispose(), lab.dispose()]);
     })()`;
   const { stdout, stderr } = await hosts.start(['node', '-e', script]).finished;
@@ -231,6 +232,7 @@ test('the library runs a temporary lab and its clone on the server', async () =>
     stdout: 'echoed',
     declined: 'declined',
     asked: [expect.stringContaining(' on server')],
+    healthy: true,
     server: 'server',
   });
   expect(hosts.vms()).toHaveLength(2);
