@@ -40,10 +40,10 @@ export const snapshotTexts = {
     purpose: 'restore' | 'copy';
   }>({
     class: 'conflict',
-    message: (f) =>
+    message: (f, run) =>
       f.purpose === 'copy'
         ? `snapshot ${f.snapshot} cannot be copied, because it has destroyed or recreated nodes: ${f.nodes.join(', ')}. Save a new snapshot, or omit --snapshot to copy the lab as it is now`
-        : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? 'Use disk restore to rewind a reattached persistent disk' : 'Name the other nodes to restore only them'}`,
+        : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? `To rewind a reattached persistent disk, run ${run(['disk', 'restore', 'NODE', 'DISK', 'SNAPSHOT'])}` : 'Name the other nodes to restore only them'}`,
     next: (f) => {
       if (f.purpose === 'copy') return [['snapshot', 'list']];
       return [f.intact.length === 0 ? ['disk', 'list'] : ['snapshot', 'restore', f.snapshot, ...f.intact]];
