@@ -1,8 +1,7 @@
 // Errors for plans that a command may not apply. The planner chooses the suggested commands.
 import type { NodeName } from '../base/primitives.ts';
-import { type Change, changesFor, hasChange } from '../plan/changes.ts';
+import { type Change, changesFor, hasChange, type NodeChange } from '../plan/changes.ts';
 import { commandArguments } from '../plan/command.ts';
-import type { PlanNode } from '../plan/model.ts';
 import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
 import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { describeFieldChange, originalManifestAdvice } from './hints.ts';
@@ -24,7 +23,12 @@ interface RefusedNodes {
   readonly overrides?: readonly OmittedOverride[];
 }
 
-type RefusalCause = Pick<PlanNode, 'name' | 'action' | 'changes'> & { readonly isBlocked: boolean };
+interface RefusalCause {
+  readonly name: NodeName;
+  readonly action: string;
+  readonly changes: readonly NodeChange[];
+  readonly isBlocked: boolean;
+}
 
 interface RefusedChanges extends RefusedNodes {
   readonly causes: readonly RefusalCause[];

@@ -130,7 +130,7 @@ test('a VM with an unreadable node.json is matched to its directory and can be s
   if (failed === undefined) throw new Error('up was not refused');
   const { message, next } = describeFailure(failed);
   expect([message, next]).toEqual([
-    expect.stringMatching(/^nodes\/meta-.*, its node\.json is unreadable\).*stop meta$/u),
+    expect.stringMatching(/^nodes\/meta-.*, its node\.json is unreadable\).*stop meta in this lab$/u),
     [['status']],
   ]);
   expect(message).not.toContain('without a directory');
