@@ -1,7 +1,7 @@
 #!/bin/bash
 # Without KVM or HVF, the API server gets too little CPU time to start. This script reduces the work beside it.
 set -euo pipefail
-[ "$(systemd-detect-virt)" = qemu ] || exit 0
+[ "$PADDOCK_ACCELERATOR" = tcg ] || exit 0
 
 # Go programs wake up thousands of times per second. Containers inherit the two settings that prevent this.
 for directory in /etc/systemd/system/{containerd,kubelet}.service.d; do

@@ -60,6 +60,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
     variables: {
       ...labVariables({ ...provisioning, nodes: actualNodes(context) }, site.name),
       PADDOCK_STEP: step.name,
+      PADDOCK_ACCELERATOR: site.machine?.accelerator ?? '',
       PADDOCK_INTERFACE: (await findPrivateInterface(context, site, readsInterface)) ?? '',
       ...variables,
       ...literalVariables(step.nodeEnv?.get(site.name) ?? {}),
