@@ -58,6 +58,8 @@ connect_to_node() {
     case " 22 $paddock_port $paddock_guest_ports " in *" ${paddock_asked_port:-22} "*) ;; *) return 0 ;; esac
   fi
   [ -z "$paddock_asked_port" ] || keep -o "Port=$paddock_asked_port"
+  # Naming a default algorithm turns off the warning about a server without post-quantum key exchange.
+  keep -o KexAlgorithms=+curve25519-sha256@libssh.org
   keep -o "User=$paddock_user" -- "$paddock_address"
   # OpenSSH uses the first value of each option.
   eval "exec ssh $paddock_options -o ForwardAgent=no -o \"ControlPath=\$paddock_control_path\" $paddock_kept \"\$@\""

@@ -165,11 +165,13 @@ install_client_config() {
     host_line="$host_line ${rest%%,*}"
     rest=${rest#*,}
   done
+  # Naming a default algorithm turns off the warning about a peer without post-quantum key exchange.
   settings="  IdentityFile $ssh_dir/paddock_control
   UserKnownHostsFile $ssh_dir/paddock_known_hosts
   GlobalKnownHostsFile none
   StrictHostKeyChecking yes
   UpdateHostKeys no
+  KexAlgorithms +curve25519-sha256@libssh.org
   User $user
 "
   port_finder_config "$ssh_dir" "$user" "$routes" Match

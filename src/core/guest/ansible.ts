@@ -1,7 +1,7 @@
 // Generates Ansible's inventories, which route each managed host to its node.
 import { Document, Scalar, visit } from 'yaml';
 import { blockedByDefault, blockedRoute, loopbackRoute } from './ansible-routes.ts';
-import { type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
+import { quietKeyExchange, type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
 
 /** A host of the user's inventory that Paddock manages. */
 export interface AnsibleHost {
@@ -97,7 +97,7 @@ export function hostVariables(
 ): Variables {
   // Without an entry, Ansible would dial the inventory address on the real network.
   if (connection === null) return { ...blockedRoute, ansible_host: address };
-  const route = sshRoute(connection, files);
+  const route = `${sshRoute(connection, files)} -o ${quietKeyExchange.join('=')}`;
   return {
     ...loopbackRoute,
     // Playbooks use ansible_host as the address between nodes. SSH dials ansible_ssh_host.

@@ -59,6 +59,13 @@ const keepAlive = ['-o', 'ServerAliveInterval=15', '-o', 'ServerAliveCountMax=4'
 export const fastKeyExchange = ['-o', 'KexAlgorithms=-sntrup*'] as const;
 
 /**
+ * OpenSSH 10.1 and later warn about a server without post-quantum key exchange, unless KexAlgorithms is set. This value
+ * equals the default. WarnWeakCrypto would need IgnoreUnknown for older versions, and since only the first IgnoreUnknown
+ * counts, either the user's or Paddock's would be lost. The log level ERROR also hides the warning.
+ */
+export const quietKeyExchange = ['KexAlgorithms', '+curve25519-sha256@libssh.org'] as const;
+
+/**
  * Arguments for ssh. The user's configuration, agent and known hosts are ignored. Commands time out on a dead
  * connection, but login shells do not.
  */
@@ -292,6 +299,7 @@ function hostBlock(host: SshConfigHost, files: SshFiles): string {
     ['User', host.user],
     ...options,
     ['AddKeysToAgent', 'no'],
+    quietKeyExchange,
     ...loopbackOverrides.filter(([name]) => options.every(([given]) => given !== name)),
   ];
   return [`Host ${host.names.join(' ')}`, ...lines.map(([name = '', value = '']) => `  ${name} ${value}`), ''].join(

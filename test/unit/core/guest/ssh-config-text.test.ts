@@ -34,6 +34,7 @@ Host meta pg.lab 10.10.10.10
   ControlPath none
   ForwardAgent no
   AddKeysToAgent no
+  KexAlgorithms +curve25519-sha256@libssh.org
   ProxyCommand none
   RemoteCommand none
   AddressFamily inet
