@@ -43,6 +43,7 @@ import {
   deleteFile,
   isUsablePrefix,
   listFiles,
+  hasIdle,
   hasLoginSlot,
   newSocketPath,
   type PooledConnection,
@@ -284,8 +285,8 @@ export async function queryPooled(
 }
 
 /**
- * Runs a `betweenListings` script over a new login, and leaves that connection in the pool for the next command.
- * Returns the output without the listings.
+ * Runs a `betweenListings` script over a new login, and leaves that connection in the pool for the next command, unless
+ * the pool has an equivalent connection. Returns the output without the listings.
  */
 export async function runAndKeepLogin(
   deps: ConnectionDependencies,
@@ -298,8 +299,9 @@ export async function runAndKeepLogin(
   const session = await runSession(deps, socket, requestFor({ ...target, control: { socket, mode: 'open' } }));
   const hasEnded = session.ok && session.value.exitStatus !== sshErrorStatus;
   const listing = hasEnded ? splitListings(session.value.stdout).listing : null;
-  if (listing === null) await close(deps, socket);
-  else await release(deps, prefix, { socket, stamp: loginFingerprint(deps, target, listing) });
+  const stamp = listing === null ? null : loginFingerprint(deps, target, listing);
+  if (stamp === null || hasIdle(prefix, stamp)) await close(deps, socket);
+  else await release(deps, prefix, { socket, stamp });
   if (listing !== null) await closeSpares(deps, prefix);
   return withoutListings(session);
 }
@@ -383,6 +385,8 @@ interface Probe {
   /** A shell script that is safe to repeat. */
   readonly script: string;
   readonly timeoutMs: number;
+  /** A shorter timeout that ends with the first line of output. */
+  readonly silenceMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -420,7 +424,9 @@ async function reuseIdle(deps: GuestDependencies, probe: Probe): Promise<ProbeRe
   if (idle === null) return null;
   if (takeRecentListing(deps, idle.socket) && probe.acceptsListing === true)
     return { result: ok({ exitStatus: 0, stdout: '', stderr: '' }), connection: idle };
-  const probed = await runProbe(deps, { ...probe, timeoutMs: reuseTimeoutMs }, { socket: idle.socket, mode: 'reuse' });
+  // A busy guest that has begun to answer would take even longer for a new login.
+  const limits = { silenceMs: reuseTimeoutMs, timeoutMs: checkTimeoutMs };
+  const probed = await runProbe(deps, { ...probe, ...limits }, { socket: idle.socket, mode: 'reuse' });
   if (probed.connection?.stamp === idle.stamp) return probed;
   if (probed.connection !== null) putSpare(idle.socket);
   return null;
@@ -443,6 +449,7 @@ async function runProbe(
   const session = await runSession(deps, socket, {
     ...sshRequest(deps, target, withLoginFiles(probe.script)),
     timeoutMs: probe.timeoutMs,
+    silenceMs: probe.silenceMs,
     maxStdoutBytes: maxProbeOutputBytes,
     signal: probe.signal,
   });
@@ -456,22 +463,33 @@ async function runProbe(
   return { result, connection: null };
 }
 
-type SessionRequest = ProgramRequest & { readonly signal: AbortSignal };
+type SessionRequest = ProgramRequest & { readonly signal: AbortSignal; readonly silenceMs?: number | undefined };
 
 /** Runs ssh with a control socket. A timeout or an abort also closes the connection. */
 async function runSession(
   deps: GuestDependencies,
   socket: string,
-  request: SessionRequest,
+  { silenceMs, ...request }: SessionRequest,
 ): Promise<Result<ProgramOutput>> {
   const timeout = new AbortController();
-  const cancelTimeout = startActiveTimeout(request.timeoutMs, globalThis, () => {
-    timeout.abort();
-  });
+  const abortAfter = (ms: number): (() => void) =>
+    startActiveTimeout(ms, globalThis, () => {
+      timeout.abort();
+    });
+  const cancelTimeout = abortAfter(request.timeoutMs);
+  const endSilence = silenceMs === undefined ? null : abortAfter(silenceMs);
   const signal = AbortSignal.any([request.signal, timeout.signal]);
   const result = await closeOnAbort(deps, socket, signal, () =>
-    runSsh(deps, { ...request, timeoutMs: request.timeoutMs + controlTimeoutMs, signal }),
-  ).finally(cancelTimeout);
+    runSsh(deps, {
+      ...request,
+      ...(endSilence && { onLine: endSilence }),
+      timeoutMs: request.timeoutMs + controlTimeoutMs,
+      signal,
+    }),
+  ).finally(() => {
+    cancelTimeout();
+    endSilence?.();
+  });
   if (!timeout.signal.aborted) return result;
   const outcome = { exitStatus: null, signal: null, timedOut: true, stderr: '' };
   return fail(failure('command_failed', { command: { name: 'ssh', argv: ['ssh', ...request.arguments], ...outcome } }));

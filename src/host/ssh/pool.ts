@@ -31,6 +31,10 @@ export function takeIdle(prefix: string): PooledConnection | null {
   return null;
 }
 
+export function hasIdle(prefix: string, stamp: string): boolean {
+  return listFiles(prefix, '.idle').some((path) => fieldsOf(prefix, path)[1] === stamp);
+}
+
 /** Offers a connection to later commands. Returns false if the pool is full or the connection has closed. */
 export function putIdle(prefix: string, { socket, stamp }: PooledConnection): boolean {
   if (listFiles(prefix, '.idle').length >= maxIdleConnections) return false;

@@ -54,11 +54,19 @@ function testsForEveryServer() {
     await copy.check('purge --yes');
   });
 
-  // An up that corrects the guest's clock adds a connection. A pause or a busy host can make that necessary.
-  test('exec and up share a connection', { retry: 3 }, async () => {
+  test('exec and up share a connection', async () => {
     const first = await connection();
     await lab.check('up');
     expect(first).toMatch(/ 22$/u);
+    expect(await connection()).toBe(first);
+  });
+
+  test('an up that corrects the clock leaves the connections as they were', async () => {
+    const first = await connection();
+    await shell('sudo date -s @$(($(date +%s) - 60))');
+    const before = poolFiles();
+    expect((await lab.json('up meta')).nodes[0].repairs).toEqual([expect.stringMatching(/^time: /u)]);
+    expect(poolFiles()).toEqual(before);
     expect(await connection()).toBe(first);
   });
 
