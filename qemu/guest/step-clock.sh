@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Usage: step-clock.sh SECONDS
+# Usage: step-clock.sh SECONDS [HOST_TIME]
 # Corrects the clock of a guest that was paused or booted with the wrong time.
 set -u
-step_clock "$1" || {
+step_clock "$@" || {
   echo 'the clock cannot be set' >&2
   exit 1
 }

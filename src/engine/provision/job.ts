@@ -23,6 +23,7 @@ const pollMs = 1000;
 const cancelTimeoutMs = 60_000;
 
 export async function executeJob(context: JobContext, job: Job): Promise<JobOutcome> {
+  await context.clocks.catchUp(context.state, job);
   if (context.run.signal.aborted) return { job, status: job.step === null ? 'open' : 'absent', failures: [] };
   const output = new StepOutput(context, job);
   const outcome =

@@ -17,6 +17,7 @@ import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
+import type { StepClocks } from './clocks.ts';
 import type { RoundPayloads } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
 import { guestTarget, sshEndpoint } from '../runtime/context.ts';
@@ -32,6 +33,7 @@ export interface JobContext {
   readonly run: Selection & { readonly secrets: Secrets; readonly signal: AbortSignal };
   /** As of the commit that began the job. */
   readonly state: LabState;
+  readonly clocks: StepClocks;
   readonly payloads: RoundPayloads;
 }
 

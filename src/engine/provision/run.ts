@@ -24,6 +24,7 @@ import type { GuestInfo } from '../../ports/guest.ts';
 import { withLock } from '../runtime/lock.ts';
 import { defaultParallel } from '../runtime/parallel.ts';
 import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { StepClocks } from './clocks.ts';
 import { type BootedGuests, waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
 import { RoundPayloads } from './payloads.ts';
@@ -66,14 +67,17 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
   let lastRoundAt: string | undefined;
   let outcomes: readonly JobOutcome[] = [];
   const booted = new Map<Uuid, GuestInfo>();
+  const clocks = new StepClocks(ports, run.signal);
   let round = planRound(ports, state, { run, tally, outcomes, booted });
   if (round.kind === 'stop' && recordManifestChanges(state, run) === state)
     return { state, tally, failures: round.failures };
   for (;;) {
     if (round.kind === 'cloud_init') {
+      const askedAt = ports.clock.now();
       const answers = await waitForCloudInit(ports, round.records, run.signal);
       if (!answers.ok) return { state, tally, failures: answers.failures };
       for (const [uuid, info] of answers.value) booted.set(uuid, info);
+      clocks.addAnswers(round.records, answers.value, askedAt);
     }
     const advanced = await advance(ports, { run, tally, outcomes, booted });
     if (!advanced.ok)
@@ -93,7 +97,7 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     }
     if (round.jobs.some((job) => isRetry(job, tally))) await ports.clock.sleep(retryDelayMs, run.signal);
     lastRoundAt = ports.clock.now();
-    const context = { ports, run, state, payloads: new RoundPayloads(ports) };
+    const context = { ports, run, state, clocks, payloads: new RoundPayloads(ports) };
     const limit = pLimit(run.parallel ?? parallelJobs(ports, round.jobs));
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
     await context.payloads.close();

@@ -1,4 +1,4 @@
-// Finds the nodes for the user's own Ansible command, and checks their logins afterwards.
+// Finds the nodes for the user's own Ansible command, corrects their clocks, and checks their logins afterwards.
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -8,6 +8,7 @@ import { isRunning } from '../../../core/provision/progress.ts';
 import type { NodeRecord } from '../../../core/state/model.ts';
 import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
 import type { AnsibleTargets } from '../../../ports/provision.ts';
+import { catchUpClock } from '../../inspect/clocks.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
 import { nodesWithList } from '../../inspect/network.ts';
 import { registrationStatus } from '../../inspect/state.ts';
@@ -65,6 +66,8 @@ export async function findTargets(
     };
   });
   await finishSkippedWork(ports, state, running, signal);
+  const withoutFaults = running.filter((record) => vmRefusals({ record }, 'script').length === 0);
+  await Promise.all(withoutFaults.map((record) => catchUpClock(ports, record, { signal })));
   return ok({
     hosts,
     facts: commandFacts(created, ports.identifiers.sha256),

@@ -3,9 +3,11 @@ import pLimit from 'p-limit';
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { ProvisionCommand } from '../../../core/guest/commands.ts';
+import { isClockOff } from '../../../core/guest/results.ts';
 import { sshErrorStatus } from '../../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../../core/report/reports.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../../ports/guest.ts';
+import { catchUpClock } from '../../inspect/clocks.ts';
 import { warnAboutLockouts } from '../../inspect/lockout.ts';
 import { waitForCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -102,11 +104,12 @@ async function provisionNode(
   const node = target.name;
   // A guest that does not answer is not waited for. The login of the script reports it.
   const checked = await guest.check(target, signal);
-  if (checked.ok && checked.value.isCloudInitRunning) {
+  if (checked.ok && (checked.value.isCloudInitRunning || isClockOff(checked.value))) {
     const state = await store.read();
     const records = state.ok ? [state.value?.nodes[node] ?? []].flat() : [];
     const waited = await waitForCloudInit(ports, records, signal);
     if (!waited.ok) return { exitStatus: null, timedOut: false, failure: waited.failures[0] ?? null };
+    await Promise.all(records.map((record) => catchUpClock(ports, record, { signal })));
   }
   const startMs = clock.monotonicMs();
   const exit = await guest.provision(target, { script, sudo, timeoutSeconds, signal, onOutput });
