@@ -67,6 +67,7 @@ const furtherCases = [
   'contract/host/provision/tree',
   // contract/host/ssh: guest and session
   'contract/host/ssh/banner',
+  'contract/host/ssh/reuse',
   'contract/host/ssh/ssh-options',
   // contract/host/state/store: commit-faults, file-store and upgrade
   'contract/host/state/store/damaged',
@@ -138,6 +139,7 @@ const guestTests = [
   'real/commands/vm-faults',
   'real/compat/copies',
   'real/compressed-image',
+  'real/guest/clock',
   'real/guest/data-disks',
   'real/guest/shares',
   'real/library/clone',
@@ -145,7 +147,7 @@ const guestTests = [
   'real/package/archive',
   'real/recovery/crash-points',
   'real/remote/lab',
-  'real/upgrade-0.6',
+  'real/upgrade-0.7',
   'wide/debian/settings',
   'stock/closed-node',
 ];

@@ -6,6 +6,7 @@ export const releases = {
   '0.4.0': { commit: 'cbc4bea0c192c92f88997c649ef2a6bbadd7ced4', fixtures: '0.4' },
   '0.5.0': { commit: 'b01ef6769bc8e90a603924b50b4c36e51e67f17e', fixtures: '0.5' },
   '0.6.0': { commit: '3c6bed87b3345f19308776e2bc24ba546332dac7', fixtures: '0.6' },
+  '0.7.0': { commit: 'c23b5597e88777f676d27caad38fea21cadc195a', fixtures: '0.7' },
 } as const;
 
 export type Version = keyof typeof releases;

@@ -9,7 +9,17 @@ import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab
 const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
-const manifests = ['defaults', 'images', 'variables', 'lab', 'named-hosts', 'networks', 'closed', 'real-servers'];
+const manifests = [
+  'defaults',
+  'images',
+  'variables',
+  'lab',
+  'named-hosts',
+  'networks',
+  'closed',
+  'real-servers',
+  'list',
+];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {
   const args = ['-f', manifestPath(name), '--home', temporaryDirectory('paddock-compat-')];
