@@ -1,7 +1,7 @@
 // The interface through which the engine runs commands in guests and manages SSH keys.
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
-import type { GuestScript } from '../core/guest/commands.ts';
+import type { GuestScript } from '../core/guest/scripts.ts';
 import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';

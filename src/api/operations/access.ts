@@ -2,7 +2,7 @@
 import { basename, join, resolve } from 'node:path';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { CopyRequest } from '../../core/guest/commands.ts';
+import type { CopyRequest } from '../../core/guest/copy.ts';
 import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
 import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
 import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';

@@ -2,7 +2,7 @@
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
-import { parseCopyRequest } from '../../core/guest/commands.ts';
+import { parseCopyRequest } from '../../core/guest/copy.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';

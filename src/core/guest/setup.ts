@@ -23,7 +23,7 @@ import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { guestSshPorts, withSshPort } from '../state/ssh-ports.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
-import { filesChecksumCommand, filesListCommand } from './commands.ts';
+import { filesChecksumCommand, filesListCommand } from './check.ts';
 import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';

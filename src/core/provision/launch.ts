@@ -1,7 +1,7 @@
 // The protocol of run-step.sh, and the variables that it gives to every step.
 import type { NodeName } from '../base/primitives.ts';
 import type { Failure, Result } from '../errors/result.ts';
-import { findFullMountPoint } from '../guest/commands.ts';
+import { findFullMountPoint } from '../guest/copy.ts';
 import type { Provisioning, Variables } from './model.ts';
 import { newline, payloadFile, quote, sequence } from './quote.ts';
 

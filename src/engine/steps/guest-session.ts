@@ -1,6 +1,6 @@
 // Runs work in a guest under a watchdog, which aborts the work early if the VM hangs, stalls or halts.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import type { GuestScript } from '../../core/guest/commands.ts';
+import type { GuestScript } from '../../core/guest/scripts.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { routineCheckScript } from '../../core/guest/commands.ts';
+import { routineCheckScript } from '../../core/guest/check.ts';
 import { readLoginRefusal } from '../../core/guest/lockout.ts';
 import { splitListings, splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
 import { classifySshFailure, type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';

@@ -16,7 +16,7 @@ import {
   parseStagedUpload,
   replaceCommand,
   unpackCommand,
-} from '../../core/guest/commands.ts';
+} from '../../core/guest/copy.ts';
 import { absoluteGuestPath, classifySshFailure, scpArgv, type ScpCopy, sshArgv } from '../../core/guest/ssh.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { CopyOptions, GuestTarget } from '../../ports/guest.ts';

@@ -5,16 +5,15 @@ import { userInfo } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import { basename } from 'node:path/posix';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { guestCheckCommand, parseGuestCheck } from '../../core/guest/check.ts';
 import {
-  guestCheckCommand,
   type GuestScript,
   guestScripts,
   provisionCommand,
-  parseGuestCheck,
   scriptCommand,
   scriptEnd,
   scriptHeader,
-} from '../../core/guest/commands.ts';
+} from '../../core/guest/scripts.ts';
 import { interpreterOf } from '../../core/guest/interpreter.ts';
 import { readLoginRefusal, readSudoRefusal } from '../../core/guest/lockout.ts';
 import {

@@ -1,7 +1,7 @@
 // Waits until a booting guest accepts an SSH login, and optionally runs a script in that same session.
 import { existsSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/commands.ts';
+import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/check.ts';
 import type { Lockout } from '../../core/guest/lockout.ts';
 import { withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest, ReadyWait } from '../../ports/guest.ts';

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const ids = `${process.getuid()}:${process.getgid()}`;

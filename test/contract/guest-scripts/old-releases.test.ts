@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { startMirror } from '../../fakes/image-mirror.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';

@@ -2,7 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { guestScripts, parseGuestCheck, routineCheckScript } from '../../../src/core/guest/commands.ts';
+import { parseGuestCheck, routineCheckScript } from '../../../src/core/guest/check.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { cloudInitFiles } from '../../../src/core/guest/cloud-init.ts';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const login = 'ssh-ed25519 AAAANEW';

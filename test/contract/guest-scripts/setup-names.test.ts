@@ -13,7 +13,8 @@ import {
 import { hostname, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { filesChecksumCommand, filesListCommand, guestScripts } from '../../../src/core/guest/commands.ts';
+import { filesChecksumCommand, filesListCommand } from '../../../src/core/guest/check.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { needs } from '../../setup/needs.ts';
 
 const shippedPath = join(process.cwd(), 'qemu/guest');

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { nicFilesRevision } from '../../../src/core/guest/nics.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';

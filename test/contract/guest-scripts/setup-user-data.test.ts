@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, w
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { needs } from '../../setup/needs.ts';
 
 const shippedPath = join(process.cwd(), 'qemu/guest');

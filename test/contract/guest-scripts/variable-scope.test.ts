@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, group = '']) => group);

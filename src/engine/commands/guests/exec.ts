@@ -2,7 +2,7 @@
 import pLimit from 'p-limit';
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import type { ProvisionCommand } from '../../../core/guest/commands.ts';
+import type { ProvisionCommand } from '../../../core/guest/scripts.ts';
 import { isClockOff } from '../../../core/guest/results.ts';
 import { sshErrorStatus } from '../../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../../core/report/reports.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { bsdtarSendArgv } from '../../../../src/core/guest/commands.ts';
+import { bsdtarSendArgv } from '../../../../src/core/guest/copy.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import type { AttachRequest, ProgramRequest } from '../../../../src/ports/host.ts';

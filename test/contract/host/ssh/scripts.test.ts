@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { guestScripts } from '../../../../src/core/guest/commands.ts';
+import { guestScripts } from '../../../../src/core/guest/scripts.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { runGuestScript } from '../../../../src/host/ssh/exec.ts';
 import type { ScriptResult, ScriptRequest } from '../../../../src/ports/guest.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseCopyRequest } from '../../../../src/core/guest/commands.ts';
+import { parseCopyRequest } from '../../../../src/core/guest/copy.ts';
 import { scpArgv } from '../../../../src/core/guest/ssh.ts';
 import type { Uuid } from '../../../../src/core/base/primitives.ts';
 

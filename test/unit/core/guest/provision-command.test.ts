@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { provisionCommand } from '../../../../src/core/guest/commands.ts';
+import { provisionCommand } from '../../../../src/core/guest/scripts.ts';
 
 const runner = '#!/bin/sh\n# what it is for\nset -u\n# why\nexit 0\n';
 

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseScriptOutput } from '../../../../src/core/guest/results.ts';
-import { splitSessionOutput, scriptCommand, scriptHeader } from '../../../../src/core/guest/commands.ts';
+import { splitSessionOutput } from '../../../../src/core/guest/check.ts';
+import { scriptCommand, scriptHeader } from '../../../../src/core/guest/scripts.ts';
 import { fastShell } from '../../../../src/core/guest/shell.ts';
 
 describe('scriptCommand', () => {

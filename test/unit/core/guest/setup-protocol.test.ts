@@ -7,7 +7,7 @@ import {
   renderSetupInput,
   unfinishedStages,
 } from '../../../../src/core/guest/setup.ts';
-import { filesChecksumCommand, parseGuestCheck } from '../../../../src/core/guest/commands.ts';
+import { filesChecksumCommand, parseGuestCheck } from '../../../../src/core/guest/check.ts';
 import { guestStages } from '../../../../src/core/state/model.ts';
 import type { SpecHash } from '../../../../src/core/base/primitives.ts';
 import { testUuid } from '../../../fakes/model-document.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { failure, ok } from '../../../../src/core/errors/result.ts';
-import { parseGuestCheck } from '../../../../src/core/guest/commands.ts';
+import { parseGuestCheck } from '../../../../src/core/guest/check.ts';
 import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/spec/shares.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';

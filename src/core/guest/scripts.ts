@@ -1,0 +1,107 @@
+// Paddock's guest scripts, and the commands that run a script in a guest.
+import { fastShell } from './shell.ts';
+
+/** set-up-system.sh and the files of its parts. */
+const systemScripts = [
+  'set-up-system',
+  'boot-seed',
+  'system-identity',
+  'boot-root-shell',
+  'system-root-shell',
+  'boot-route',
+  'system-route',
+] as const;
+
+/**
+ * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of
+ * these files from `qemu/guest`. All files but the last only define functions.
+ */
+export const guestScripts = {
+  'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
+  report: ['report'],
+  'find-lockout': ['find-lockout'],
+  'online-cpus': ['online-cpus'],
+  'online-memory': ['online-memory'],
+  'grow-disks': ['grow-disks'],
+  'step-clock': ['clock', 'step-clock'],
+  reseed: ['entropy', 'reseed'],
+  'shut-down': ['shut-down'],
+  'saved-shares': ['set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
+  'set-up': [
+    'set-up-report',
+    'clock',
+    'entropy',
+    ...systemScripts,
+    'set-up-names',
+    'boot-nics',
+    'set-up-nics',
+    'set-up-accounts',
+    'set-up-subordinate-ids',
+    'set-up-control',
+    'set-up-keys',
+    'set-up-disown',
+    'set-up-look',
+    'set-up-options',
+    'set-up-mount',
+    'set-up-detached',
+    'set-up-check',
+    'set-up-disks',
+    'share-guards',
+    'set-up-shares',
+    'set-up-cloud-init',
+    'set-up-user-data',
+    'set-up',
+  ],
+  // Only functions, for the boot hook.
+  disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
+  'old-releases': ['set-up-report', 'old-releases'],
+  nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
+  system: ['set-up-report', ...systemScripts],
+  'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
+} as const satisfies { readonly [script: string]: readonly string[] };
+
+export type GuestScript = keyof typeof guestScripts;
+
+/** Lets the guest verify that a script arrived intact before running it. */
+interface ScriptHeader {
+  /** The timeout for the script. Waiting for a previous script has a separate timeout of the same length. */
+  readonly limitSeconds: number;
+  readonly scriptBytes: number;
+  /** The hash of the script and its input, in lower-case hex. */
+  readonly sha256: string;
+}
+
+/** Appended to every script, so that the shell does not execute the input that follows in the same file. */
+export const scriptEnd = '\nexit\n';
+
+/** The guest command that runs a script from stdin as root. `runner` is the text of run-script.sh. */
+export function scriptCommand(runner: string, args: readonly string[]): readonly string[] {
+  return ['sudo', '-n', ...fastShell(withoutComments(runner), args)];
+}
+
+/** The first line of input for run-script.sh. */
+export function scriptHeader({ limitSeconds, scriptBytes, sha256 }: ScriptHeader): string {
+  return `${limitSeconds} ${scriptBytes} ${sha256}\n`;
+}
+
+export interface ProvisionCommand {
+  readonly sudo: boolean;
+  readonly timeoutSeconds: number;
+}
+
+/**
+ * The guest command that runs a user's script from stdin. `runner` is the text of run-provision.sh. With `sudo`, the
+ * runner itself is root, because it must be able to kill the script.
+ */
+export function provisionCommand(
+  runner: string,
+  { sudo, timeoutSeconds, scriptBytes }: ProvisionCommand & { readonly scriptBytes: number },
+): readonly string[] {
+  const args = ['sh', '-c', withoutComments(runner), 'paddock', String(timeoutSeconds), String(scriptBytes)];
+  return sudo ? ['sudo', '-n', ...args] : args;
+}
+
+/** Keeps commands short, because small SSH servers accept only a few thousand characters. */
+export function withoutComments(runner: string): string {
+  return runner.replaceAll(/^#.*\n/gmu, '');
+}
