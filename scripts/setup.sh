@@ -71,6 +71,9 @@ need_test_packages() {
   need openssl openssl
   need fdisk sfdisk
   need uidmap newuidmap
+  need busybox busybox
+  need mksh lksh
+  need openssh-sftp-server /usr/lib/openssh/sftp-server
   need btrfs-progs mkfs.btrfs
   need postgresql-client psql
   # Debian 12 and Ubuntu 22.04 include virtiofsd in QEMU's packages.

@@ -2,9 +2,9 @@
 # shellcheck shell=dash
 # Usage: run-step.sh start|follow|cancel ID [AFTER]
 # Runs or follows one attempt of a provisioning step. The host passes this file to `sh -c` without its comments.
-# For `start`, stdin is the line `SECONDS BYTES BLOCKS REST KEY first|again public|secret`, one line of shell text that
-# launches the step, and BYTES bytes that the launch text finds in the file $1. $2 is a newline. BLOCKS and REST give the
-# same size in blocks of 64 KiB and remaining bytes.
+# For `start`, stdin is the line `SECONDS BYTES BLOCKS REST KEY first|again public|secret [internal]`, one line of shell
+# text that launches the step, and BYTES bytes that the launch text finds in the file $1. $2 is a newline. BLOCKS and REST
+# give the same size in blocks of 64 KiB and remaining bytes. An `internal` step runs no code of the user.
 # The step's output goes to stdout. A line of stderr is `paddock-step: OUTCOME`:
 #   exit STATUS, late, cancelled   the step ended
 #   absent                         the attempt never started, and now never will
@@ -16,7 +16,7 @@
 # The file ID is the evidence. Its lock is held while the step runs, which continues if the connection drops. The file
 # KEY names the step's latest attempt, in case the host loses its state.
 # Global SUDO_UID: set by sudo, and only read.
-# Global FIXED_ADDRESSES: set by the host if address space randomization is off, and only read.
+# Global FIXED_ADDRESSES: set by the host if address space randomization is off. Cleared if it can stay off.
 # Global PADDOCK_LAUNCH: set only in the environment of the step's first process.
 # Global PRINTER: the process that prints the step's output, if there is one.
 # Global REPLY: the result of read_outcome and read_centiseconds.
@@ -39,8 +39,9 @@ main() {
 
 start() {
   local id="$1" record="$STEPS_DIR/$1" output="$STEPS_DIR/$1.out"
-  local limit bytes blocks rest key order privacy launch earlier
-  if ! read -r limit bytes blocks rest key order privacy || ! IFS= read -r launch; then exit 1; fi
+  local limit bytes blocks rest key order privacy internal launch earlier
+  if ! read -r limit bytes blocks rest key order privacy internal || ! IFS= read -r launch; then exit 1; fi
+  [ -z "$internal" ] || FIXED_ADDRESSES=''
   if [ "$order" = first ] && [ -s "$STEPS_DIR/$key" ]; then
     read -r earlier <"$STEPS_DIR/$key"
     read_outcome "$STEPS_DIR/$earlier"

@@ -81,6 +81,7 @@ export function createAdapters(
     templates: createTemplateStore({ folder: layout.cache, processes }, env),
     guest: createGuest({
       programs,
+      processes,
       clock,
       keysDirectory: layout.absolute(labDirectories.keys),
       socketPrefix(uuid) {

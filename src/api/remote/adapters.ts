@@ -86,6 +86,7 @@ export function createSessionPorts(
   const clock = createClock();
   const guest = createGuest({
     programs: createPrograms(),
+    processes: system.createProcesses(),
     clock,
     keysDirectory: layout.absolute(labDirectories.keys),
     socketPrefix: (uuid) => clientSocket(uuid.slice(0, 8)),

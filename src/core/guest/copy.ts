@@ -1,6 +1,7 @@
 // The arguments of `paddock cp`, and the commands that it runs on the host and in a guest.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
-import { withoutComments } from './scripts.ts';
+import { compactScript } from './scripts.ts';
+import { fastShell } from './shell.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
 
 /** A copy between the host and one node. Paths are as typed, without the `NODE:` prefix. */
@@ -57,73 +58,73 @@ export interface DirectoryCopy {
   readonly preserve: boolean;
 }
 
-/** The guest command that unpacks a directory. `unpacker` is the text of unpack-folder.sh. */
+/** The guest command that unpacks a directory. `unpacker` is the text of copy-upload-directory. */
 export function unpackCommand(unpacker: string, copy: DirectoryCopy): readonly string[] {
   const { source, destination, preserve } = copy;
   const name = source.split('/').findLast((part) => part !== '') ?? '.';
   // The owner needs write access to fill the directory.
   const mode = (0o700 | (copy.mode & (preserve ? 0o777 : 0o755))).toString(8);
   const args = [guestPath(destination), name, mode, preserve ? 'keep' : 'new'];
-  return ['sh', '-c', withoutComments(unpacker), 'paddock', ...args];
+  return fastShell(compactScript(unpacker), args);
 }
 
-export interface FileReplacement {
-  /** Absolute paths of host files. */
-  readonly sources: readonly string[];
-  /** The guest path as the user typed it. */
-  readonly destination: string;
-  /** An unused name for the temporary directory. */
-  readonly stage: string;
-}
-
-/** `replacer` is the text of replace-files.sh, which describes the actions. */
-export function replaceCommand(
-  replacer: string,
-  action: 'prepare' | 'new' | 'keep' | 'discard',
-  { sources, destination, stage }: FileReplacement,
+/** The guest command that receives files. `receiver` is the text of copy-upload-files. `mode` is that of the first file. */
+export function receiveCommand(
+  receiver: string,
+  { sources, destination, mode, preserve }: Omit<DirectoryCopy, 'source'> & Pick<CopyRequest, 'sources'>,
 ): readonly string[] {
-  const names = sources.map((path) => path.slice(path.lastIndexOf('/') + 1));
-  return ['sh', '-c', withoutComments(replacer), 'paddock', action, guestPath(destination), stage, ...names];
+  const name = sources.length === 1 ? (sources[0]?.split('/').at(-1) ?? '') : '';
+  const args = [guestPath(destination), name, (0o700 | (mode & 0o755)).toString(8), preserve ? 'keep' : 'new'];
+  return fastShell(compactScript(receiver), args);
 }
 
-/** Parses the output of `prepare`: the sources to replace, and where to upload them. Null if there are none. */
-export function parseStagedUpload(
-  stdout: string,
-  { sources, destination, stage }: FileReplacement,
-): Pick<CopyRequest, 'sources' | 'destination'> | null {
-  const [, place] = /^paddock-stage (\w+)$/mu.exec(stdout) ?? [];
-  if (place === undefined) return null;
-  const path = guestPath(destination);
-  const directory = place === 'inside' ? `${path}/` : path.slice(0, path.lastIndexOf('/') + 1);
-  return {
-    sources: sources.filter((_, index) => stdout.includes(`paddock-blocked ${index}\n`)),
-    destination: `${directory}${stage}/`,
-  };
+interface TarUpload extends Pick<DirectoryCopy, 'source' | 'preserve'> {
+  readonly stage: string;
+  readonly headerBytes: number;
 }
+
+const listedNames = ['--no-recursion', '--null', '-T', '-'];
 
 /**
- * Arguments for GNU tar to stream a directory to the `reader` command, and to fail if the reader fails. Unlike scp, tar
- * preserves symbolic links and can copy a link to a directory.
+ * Arguments for sh to stream a directory through GNU tar to the `reader` command, and to fail if the reader fails. Unlike
+ * scp, tar preserves symbolic links and can copy a link to a directory. tar replaces the shell, so it dies with Paddock.
+ * Stdin is the `stagedHeader`, and then the names of the entries, each followed by NUL. After the start of a name, the
+ * component `.` stands for the stage.
  */
 export function tarSendArgv(
-  { source, preserve }: Pick<DirectoryCopy, 'source' | 'preserve'>,
+  { source, preserve, stage, headerBytes }: TarUpload,
   reader: { readonly argv: readonly string[]; readonly cwd: string },
 ): readonly string[] {
-  const filter = `cd ${remoteCommand([reader.cwd])} && exec ${remoteCommand(reader.argv)} >/dev/null`;
+  const filter = `cd ${remoteCommand([reader.cwd])} && { cat <&3; cat; } | ${remoteCommand(reader.argv)} >/dev/null`;
   // BusyBox applies a directory's read-only mode before it extracts the contents.
   const modes = preserve ? [] : ['--mode=u+w'];
-  return ['-C', source, ...modes, '-I', filter, '-c', '-f', '-', '.'];
+  const rename = String.raw`--transform=s,/\.(/|$),/${stage}\1,xS`;
+  const script = `header=$(${readBytes(headerBytes)}); exec tar "$@" 3<<END\n$header\nEND`;
+  return ['-c', script, 'paddock', '-C', source, ...modes, rename, '-I', filter, '-c', '-f', '-', ...listedNames];
 }
 
 /**
  * Arguments for sh to do the same with bsdtar, the tar of macOS. Exits with 2 if either side of the pipe fails. The GNU
  * format leaves out extended attributes and sparse file maps, which BusyBox cannot read.
  */
-export function bsdtarSendArgv(source: string, reader: readonly string[]): readonly string[] {
+export function bsdtarSendArgv({ source, stage, headerBytes }: TarUpload, reader: readonly string[]): readonly string[] {
+  const options = remoteCommand(['-s', `,/[.]/,/${stage}/,S`, '-s', `,/[.]$,/${stage},S`, ...listedNames]);
   // COPYFILE_DISABLE omits the `._` files that hold macOS metadata.
-  const pack = 'COPYFILE_DISABLE=1 tar -c -f - --format gnutar -C "$source" . 3>&- || echo failed >&3';
+  const tar = `COPYFILE_DISABLE=1 tar -c -f - --format gnutar -C "$source" ${options}`;
+  const pack = `${readBytes(headerBytes)}; ${tar} 3>&- || echo failed >&3`;
   const script = `source=$1; shift; result=$({ { ${pack}; } | "$@" >/dev/null 3>&-; } 3>&1) && [ -z "$result" ] || exit 2`;
   return ['-c', script, 'paddock', source, ...reader];
+}
+
+/** Leaves the rest of a pipe unread. */
+function readBytes(count: number): string {
+  return `dd bs=1 count=${count} 2>/dev/null`;
+}
+
+/** Prints `SIZE PATH` for each file that a download of these absolute paths reads. */
+export function fileSizesCommand(sources: readonly string[], recursive: boolean): readonly string[] {
+  const depth = recursive ? [] : ['-maxdepth', '0'];
+  return ['find', '-L', ...sources, ...depth, '-type', 'f', '-exec', 'stat', '-Lc', '%s %n', '{}', '+'];
 }
 
 /**
@@ -137,12 +138,14 @@ export function isFileChangedWarning(line: string): boolean {
 const genericTarErrors =
   /^tar: (?:Child returned status|Error is not recoverable|Exiting with failure status|-: (?:Wrote only|Cannot write))/u;
 
+const stageInPath = /\/\.paddock-(?:[\da-f]{12}|copy-[\w-]+(?:\/files(?=\/))?)(?=\/)/gu;
+
 /** The last lines of stderr, without the generic lines that tar prints after every failure. */
 export function summarizeCopyError(stderr: string): string {
   // scp has read text as the length of an SFTP packet.
   if (stderr.includes('Received message too long'))
     return 'a start-up file of the login shell, such as ~/.bashrc, prints text, which breaks SFTP. Make it print only in interactive shells';
-  const lines = stderr.trim().split(/\r?\n/u);
+  const lines = stderr.replaceAll(stageInPath, '').trim().split(/\r?\n/u);
   return lines
     .filter((line) => !genericTarErrors.test(line))
     .slice(-3)

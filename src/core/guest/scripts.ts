@@ -13,7 +13,7 @@ const systemScripts = [
 ] as const;
 
 /**
- * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of
+ * The scripts that Paddock runs in a guest. They need a POSIX shell with `local`. Each is the concatenation of
  * these files from `qemu/guest`. All files but the last only define functions.
  */
 export const guestScripts = {
@@ -58,6 +58,10 @@ export const guestScripts = {
   nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
   system: ['set-up-report', ...systemScripts],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
+  'copy-step-file': ['copy-stage', 'copy-replace', 'copy-owner', 'copy-step-file'],
+  'copy-step-directory': ['copy-stage', 'copy-commit', 'copy-unpack', 'copy-owner', 'copy-step-directory'],
+  'copy-upload-files': ['copy-stage', 'copy-replace', 'copy-commit', 'copy-upload-files'],
+  'copy-upload-directory': ['copy-stage', 'copy-commit', 'copy-unpack', 'copy-upload-directory'],
 } as const satisfies { readonly [script: string]: readonly string[] };
 
 export type GuestScript = keyof typeof guestScripts;
@@ -102,6 +106,11 @@ export function provisionCommand(
 }
 
 /** Keeps commands short, because small SSH servers accept only a few thousand characters. */
-export function withoutComments(runner: string): string {
+function withoutComments(runner: string): string {
   return runner.replaceAll(/^#.*\n/gmu, '');
+}
+
+/** Also removes indentation and empty lines, so the script must not have them in its strings. */
+export function compactScript(script: string): string {
+  return script.replaceAll(/^ *(?:(?:#.*)?\n)?/gmu, '');
 }

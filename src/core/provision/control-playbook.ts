@@ -1,5 +1,4 @@
 // The shell text that launches a playbook step on the control node.
-import { extractCommand } from './copy-command.ts';
 import { type FactOwner, gatheredFact } from './facts.ts';
 import type { Variables } from './model.ts';
 import { quote } from './quote.ts';
@@ -50,6 +49,15 @@ export function controlPlaybookCommand({ files, scripts, nodes, args, extraVars,
   commands.push(`{ ${run}; paddock_status=$?; echo; cat "$paddock_work/report" 2>/dev/null; exit $paddock_status; }`);
   return `paddock_vars=; ${commands.join(' && ')}`;
 }
+
+/**
+ * Unpacks the payload into `$to`. GNU tar would otherwise replace a link to a directory, and change the attributes of
+ * existing directories.
+ */
+const extractCommand = [
+  'case $(tar --version 2>&1) in *GNU*) keep="--keep-directory-symlink --no-overwrite-dir" ;; *) keep= ;; esac',
+  'mkdir -p -- "$to" && tar $keep --no-same-permissions -x -o -m -C "$to" -f "$1"',
+].join('; ');
 
 function write(files: Variables, prefix: string): readonly string[] {
   return Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${prefix}${quote(name)}`);

@@ -43,6 +43,8 @@ export interface StepLaunch {
   readonly sudo: boolean;
   /** Runs `command` in a Bash login shell, in which `$0` is also the payload. */
   readonly login?: true;
+  /** `command` runs no code of the user, so it needs no address space randomization; see `fastShell`. */
+  readonly isInternal?: true;
   readonly timeoutSeconds: number;
   /** Identifies the step in the guest. */
   readonly key: string;
@@ -60,6 +62,7 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
   // mksh calculates with 32 bits.
   const size = [payloadBytes, Math.floor(payloadBytes / blockBytes), payloadBytes % blockBytes];
   const header = [timeoutSeconds, ...size, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
+  if (launch.isInternal === true) header.push('internal');
   const assignments = Object.entries(launch.variables).map(
     ([name, value]) => `${name === 'PATH' ? 'paddock_path' : `export ${name}`}=${quote(value)}; `,
   );

@@ -35,15 +35,6 @@ export function copyOptions({ exclude, fileMode, owner }: CopyOptions): CopyOpti
   };
 }
 
-/**
- * If true, the guest sets modes or owners after it has unpacked a directory. The payload is then an archive with these
- * members: `tree` is the archive of the directory, and `directories`, `files` and `links` list its entries, each
- * followed by NUL.
- */
-export function setsAttributes({ fileMode, owner }: CopyOptions): boolean {
-  return fileMode !== undefined || owner !== undefined;
-}
-
 export function runsOnControl({ action }: { readonly action: ProvisionStep['action'] | StepAction }): boolean {
   return action.kind === 'playbook' && action.runOn === 'control';
 }

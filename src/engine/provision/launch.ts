@@ -2,7 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { controlPlaybookCommand } from '../../core/provision/control-playbook.ts';
-import { copyCommand } from '../../core/provision/copy-command.ts';
+import { copyCommand, copyScript } from '../../core/provision/copy-command.ts';
 import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
 import { labVariables, type Payload, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
@@ -38,7 +38,7 @@ export interface JobContext {
 }
 
 type NewJob = Job & { readonly step: ProvisionStep };
-type Content = Pick<StepLaunch, 'command' | 'payload'> & Partial<Pick<StepLaunch, 'variables' | 'sudo'>>;
+type Content = Pick<StepLaunch, 'command' | 'payload'> & Partial<Pick<StepLaunch, 'variables' | 'sudo' | 'isInternal'>>;
 
 /** `site` is the node in which the step runs. */
 export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRecord): Promise<Result<StepLaunch>> {
@@ -101,7 +101,9 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
       const payload = await openPayload(context, job.step);
       const id = context.ports.identifiers.sha256(JSON.stringify([job.step.name, action.to])).slice(0, 16);
       if (!payload.ok) return payload;
-      return ok({ command: copyCommand(action, id, payload.value.sizeBytes), payload: payload.value });
+      const script = await context.ports.guest.readScript(copyScript(action));
+      const command = copyCommand(script, action, id, payload.value.sizeBytes);
+      return ok({ command, payload: payload.value, isInternal: true });
     }
     case 'playbook':
       return controlPlaybook(context, job, { playbook: action.path, site });

@@ -1,7 +1,8 @@
 // Streams a listed tree: a file as its bytes, and a directory as a tar archive.
-import { basename } from 'node:path';
+import { randomUUID } from 'node:crypto';
+import { basename, dirname } from 'node:path';
+import { stagedHeader, stageName } from '../../core/guest/staged-archive.ts';
 import { payloadChunkBytes } from '../../core/provision/launch.ts';
-import { setsAttributes } from '../../core/provision/trees.ts';
 import { type TarEntry, tarBlocks } from '../archive/tar-stream.ts';
 import { type Listing, readData, UnusableFile } from './tree.ts';
 
@@ -19,18 +20,37 @@ export async function packTree(listing: Listing): Promise<TreeStream> {
   return { sizeBytes, read: () => inEqualChunks(read()) };
 }
 
+/** The directory of a `copy` becomes the input of copy-unpack.sh. */
 async function packDirectory(listing: Listing): Promise<TreeStream> {
-  const tree = await archiveOf(() => tarEntries(listing));
-  if (!setsAttributes(listing.tree)) return tree;
-  // These are the members that `setsAttributes` describes. The output of `tar -t` is ambiguous for names with line breaks.
-  const list = (name: string, ...types: readonly TarEntry['type'][]): TarEntry => {
-    const names: string[] = [];
-    for (const entry of tarEntries(listing)) if (types.includes(entry.type ?? 'File')) names.push(`${entry.name}\0`);
-    const bytes = Buffer.from(names.join(''));
-    return { name, sizeBytes: bytes.length, chunks: [bytes] };
+  if (listing.tree.source === 'project') return archiveOf(() => tarEntries(listing));
+  const stage = stageName(randomUUID());
+  const relative = (name: string): string => (name === '.' || name.startsWith('./') ? name : `./${name}`);
+  const directories: string[] = [];
+  const parents = new Set<string>();
+  for (const { name, type } of tarEntries(listing)) {
+    if (type === 'Directory') directories.push(relative(name.slice(0, -1)));
+    else parents.add(relative(dirname(name)));
+  }
+  const lists = { stage, directories, parents: [...parents] };
+  const header = Buffer.from(stagedHeader(lists, (text) => Buffer.byteLength(text)));
+  const archive = await archiveOf(() => inStages(tarEntries(listing), stage));
+  return {
+    sizeBytes: header.length + archive.sizeBytes,
+    async *read() {
+      yield header;
+      yield* archive.read();
+    },
   };
-  const lists = [list('directories', 'Directory'), list('files', 'File', 'Link'), list('links', 'SymbolicLink')];
-  return archiveOf(() => [...lists, { name: 'tree', sizeBytes: tree.sizeBytes, chunks: tree.read() }]);
+}
+
+/** tar creates the stages, because they are missing parents. */
+function* inStages(entries: Iterable<TarEntry>, stage: string): Generator<TarEntry> {
+  const staged = (name: string): string => `${dirname(name)}/${stage}/${basename(name)}`;
+  for (const entry of entries) {
+    const { name, type, linkpath = '' } = entry;
+    if (type === 'Directory') yield entry;
+    else yield { ...entry, name: staged(name), ...(type === 'Link' && { linkpath: staged(linkpath) }) };
+  }
 }
 
 /** The guest needs the size first, so the headers are encoded once without the data. */

@@ -1,44 +1,47 @@
 // Copies files between the host and a guest for `paddock cp`.
 import { randomUUID } from 'node:crypto';
-import { constants, type Stats, statSync } from 'node:fs';
-import { access, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { statSync } from 'node:fs';
+import { basename, join, normalize } from 'node:path';
 import { all, fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   bsdtarSendArgv,
   summarizeCopyError,
-  type CopyRequest,
   type DirectoryCopy,
   findFullMountPoint,
   freeSpaceCommand,
   tarSendArgv,
   isFileChangedWarning,
-  parseStagedUpload,
-  replaceCommand,
+  fileSizesCommand,
+  receiveCommand,
   unpackCommand,
 } from '../../core/guest/copy.ts';
 import { absoluteGuestPath, classifySshFailure, scpArgv, type ScpCopy, sshArgv } from '../../core/guest/ssh.ts';
-import { describePathError } from '../../core/spec/host-tools.ts';
+import { stageName } from '../../core/guest/staged-archive.ts';
 import type { CopyOptions, GuestTarget } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
-import { errorCode } from '../files/fs.ts';
+import { type IsComplete, stageDownload } from '../files/staged-download.ts';
 import { anyExitStatus } from '../system/exec.ts';
-import { type ConnectionDependencies, queryPooled } from './connections.ts';
+import { type ConnectionDependencies, queryPooled, runPooled } from './connections.ts';
+import { checkCopyPaths } from './copy-paths.ts';
 import {
   checkTimeoutMs,
   toLoginFailure,
-  readGuestScript,
+  assembleScript,
+  relaySsh,
   runSsh,
   sessionTimeoutMs,
   sshFiles,
   sshRequest,
 } from './exec.ts';
+import { listUpload } from './upload-list.ts';
 
+const listTimeoutMs = 300_000;
+const maxOutputLength = 4096;
 const interrupted = fail(failure('interrupted', { command: 'cp', leaves: 'copied' }));
 
 /**
  * Uploads directories with tar, which preserves symlinks and special files. Everything else uses scp, so a download
- * never creates links on the host.
+ * never creates links on the host. Each file is written under a temporary path, and renamed once it is complete.
  */
 export async function copyFiles(
   deps: ConnectionDependencies,
@@ -59,7 +62,7 @@ export async function copyFiles(
   }
   const others = sources.filter((path) => directories.every(({ source }) => source !== path));
   if (others.length > 0) {
-    const copy = direction === 'to_node' ? uploadFiles : copyByScp;
+    const copy = direction === 'to_node' ? uploadFiles : download;
     results.push(await copy(deps, target, { ...options, sources: others }));
   }
   const combined = all(results);
@@ -76,7 +79,10 @@ async function uploadDirectory(
   target: GuestTarget,
   copy: DirectoryCopy & { readonly signal: AbortSignal },
 ): Promise<Result<void>> {
-  const unpacker = await readGuestScript(deps, 'unpack-folder');
+  const unpacker = await assembleScript(deps, 'copy-upload-directory');
+  const stage = stageName(randomUUID());
+  const { stdin, headerBytes, problems } = listUpload(copy.source, stage);
+  const upload = { ...copy, stage, headerBytes };
   const session = {
     command: unpackCommand(unpacker, copy),
     isInternal: true,
@@ -84,12 +90,10 @@ async function uploadDirectory(
     connectTimeoutSeconds: 15,
   };
   const reader = { argv: ['ssh', ...sshArgv(target, sshFiles, session)], cwd: deps.keysDirectory };
-  const version = await deps.programs.run({ executable: 'tar', arguments: ['--version'], timeoutMs: checkTimeoutMs });
-  if (version.ok && version.value.stdout.startsWith('bsdtar')) {
-    const pipeline = { executable: 'sh', arguments: bsdtarSendArgv(copy.source, reader.argv), cwd: reader.cwd };
-    return runCopyProgram(deps, target, { ...pipeline, signal: copy.signal, isSuccess: (status) => status === 0 });
-  }
-  const tar = { executable: 'tar', packages: 'tar', arguments: tarSendArgv(copy, reader), signal: copy.signal };
+  const tar = { executable: 'tar', packages: 'tar', arguments: ['--version'], timeoutMs: checkTimeoutMs };
+  const version = await deps.programs.run(tar);
+  if (!version.ok) return version;
+  const isBsd = version.value.stdout.startsWith('bsdtar');
   let onlyChangeWarnings = true;
   // tar exits with 1 if a file changed while it was read.
   // That warning alone is accepted. There may be one per file, so lines are checked without being stored.
@@ -97,63 +101,113 @@ async function uploadDirectory(
     // Other lines come from the guest's start-up files.
     if (line.includes('tar: ')) onlyChangeWarnings &&= isFileChangedWarning(line);
   };
-  return runCopyProgram(deps, target, {
-    ...tar,
+  const sent = await runCopyProgram(deps, target, {
+    executable: 'sh',
+    arguments: isBsd ? bsdtarSendArgv(upload, reader.argv) : tarSendArgv(upload, reader),
+    cwd: reader.cwd,
+    stdin,
+    signal: copy.signal,
     onLine,
     isSuccess: (status) => status === 0 || (status === 1 && onlyChangeWarnings),
   });
+  return sent.ok && problems.length > 0 ? copyFailure(target, 2, summarizeCopyError(problems.join('\n'))) : sent;
 }
 
-/** Looking for blocked targets costs a login. It precedes scp only for a read-only source, where they are likely. */
+/** A session in the guest holds the stage while scp fills it, and deletes the stage if this process dies. */
 async function uploadFiles(
   deps: ConnectionDependencies,
   target: GuestTarget,
   options: CopyOptions,
 ): Promise<Result<void>> {
-  const looksFirst = options.sources.some(
-    (path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o200) === 0,
-  );
-  let copied = looksFirst ? await uploadOverBlocked(deps, target, options) : null;
-  copied ??= await copyByScp(deps, target, options);
-  if (!looksFirst && !copied.ok && isCopyFailure(copied))
-    copied = (await uploadOverBlocked(deps, target, options)) ?? copied;
-  return !copied.ok && isCopyFailure(copied) ? explainFullDisk(deps, target, options, copied) : copied;
+  const { sources, signal } = options;
+  const mode = statSync(sources[0] ?? '', { throwIfNoEntry: false })?.mode ?? 0;
+  const command = receiveCommand(await assembleScript(deps, 'copy-upload-files'), { ...options, mode });
+  const output = { stdout: '', stderr: '' };
+  let upload: Promise<Result<void>> | undefined;
+  let answer: (text: string) => void;
+  const finalInput = new Promise<string>((resolve) => {
+    answer = resolve;
+  });
+  const send = async (destination: string): Promise<Result<void>> => {
+    const sent = await copyByScp(deps, target, { ...options, destination });
+    // Deleting the stage frees the disk again.
+    const result = !sent.ok && isCopyFailure(sent) ? await explainFullDisk(deps, target, options, sent) : sent;
+    answer(sent.ok ? 'commit\n' : '');
+    return result;
+  };
+  const addError = (text: string): void => {
+    output.stderr = (output.stderr + text).slice(-maxOutputLength);
+  };
+  const exit = await runPooled(deps, target, {
+    signal,
+    streams: 'piped',
+    onError: addError,
+    run: (connected) =>
+      relaySsh(deps, {
+        ...sshRequest(deps, connected, command),
+        keepsStdinOpen: true,
+        stdin: '',
+        finalInput,
+        timeoutMs: sessionTimeoutMs,
+        signal,
+        onOutput({ from, text }) {
+          if (from === 'stderr') addError(text);
+          else if (output.stdout.length < maxOutputLength) output.stdout += text;
+          const end = output.stdout.indexOf('\0');
+          if (end !== -1) upload ??= send(output.stdout.slice(0, end));
+          return Promise.resolve();
+        },
+      }),
+  });
+  const sent = await upload;
+  if (signal.aborted) return interrupted;
+  if (sent?.ok === false) return sent;
+  if (!exit.ok) return exit;
+  return exit.value === 0 && sent !== undefined ? sent : toCopyFailure(target, { ...output, exitStatus: exit.value });
 }
 
 function isCopyFailure({ failures }: Failed): boolean {
   return failures.some(({ reason }) => reason === 'copy_failed');
 }
 
-/**
- * scp cannot open a read-only file or a running program, so such a target is replaced by a rename. Returns null,
- * having copied nothing, if there is no such target.
- */
-async function uploadOverBlocked(
+async function download(deps: ConnectionDependencies, target: GuestTarget, request: CopyOptions): Promise<Result<void>> {
+  const resolved = await resolveSources(deps, target, request);
+  if (!resolved.ok) return resolved;
+  const options = { ...request, sources: resolved.value };
+  const isIntoDirectory = selectDirectory(options.destination).length > 0;
+  const results: Result<void>[] = [];
+  const problems = await stageDownload(options.destination, {
+    programs: deps.programs,
+    processes: deps.processes,
+    preserve: options.preserve,
+    async receive(destination) {
+      const copied = await copyByScp(deps, target, { ...options, destination });
+      results.push(copied);
+      if (copied.ok) return () => true;
+      return isCopyFailure(copied) ? compareSizes(deps, target, { ...options, destination }, isIntoDirectory) : null;
+    },
+  });
+  if (problems.length > 0) results.push(copyFailure(target, 1, summarizeCopyError(problems.join('\n'))));
+  return results.find((result) => !result.ok) ?? ok(undefined);
+}
+
+/** scp continues after an unreadable file, and does not say which files are complete. Their sizes in the guest do. */
+async function compareSizes(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  options: CopyOptions,
-): Promise<Result<void> | null> {
-  const replacer = await readGuestScript(deps, 'replace-files');
-  const files = { ...options, stage: `.paddock-${randomUUID()}` };
-  const prepared = await runSsh(deps, {
-    ...sshRequest(deps, target, replaceCommand(replacer, 'prepare', files)),
-    signal: options.signal,
-    timeoutMs: sessionTimeoutMs,
-  });
-  const staged = prepared.ok ? parseStagedUpload(prepared.value.stdout, files) : null;
-  if (staged === null) return null;
-  const uploaded = await copyByScp(deps, target, { ...options, ...staged });
-  const move = options.preserve ? 'keep' : 'new';
-  const command = replaceCommand(replacer, uploaded.ok ? move : 'discard', { ...files, sources: staged.sources });
-  const moved = await runCopyProgram(deps, target, {
-    ...sshRequest(deps, target, command),
-    // The temporary directory is also deleted after Ctrl-C.
-    signal: uploaded.ok ? options.signal : AbortSignal.timeout(checkTimeoutMs),
-    isSuccess: (status) => status === 0,
-  });
-  if (!uploaded.ok) return uploaded;
-  const sources = options.sources.filter((path) => !staged.sources.includes(path));
-  return moved.ok && sources.length > 0 ? copyByScp(deps, target, { ...options, sources }) : moved;
+  { sources, destination, recursive, signal }: CopyOptions,
+  isIntoDirectory: boolean,
+): Promise<IsComplete | null> {
+  if (sources.length === 1 && !recursive) return null;
+  const request = sshRequest(deps, target, fileSizesCommand(sources, recursive));
+  const listed = await runSsh(deps, { ...request, signal, timeoutMs: listTimeoutMs });
+  if (!listed.ok) return null;
+  const sizes = new Map<string, number>();
+  for (const [, size, path = ''] of listed.value.stdout.matchAll(/^(\d+) (.*)$/gmu)) {
+    for (const source of sources.filter((each) => `${path}/`.startsWith(each.replace(/\/?$/u, '/'))))
+      sizes.set(join(destination, isIntoDirectory ? basename(source) : '', path.slice(source.length)), Number(size));
+  }
+  return (path, sizeBytes) => sizes.get(normalize(path)) === sizeBytes;
 }
 
 /** On a terminal, scp prints its own progress and errors. Otherwise its output appears only in a failure. */
@@ -162,10 +216,8 @@ async function copyByScp(
   target: GuestTarget,
   options: CopyOptions,
 ): Promise<Result<void>> {
-  const resolved = await resolveGuestPaths(deps, target, options);
-  if (!resolved.ok) return resolved;
   const showProgress = options.progress === 'auto' && deps.terminal.stdout;
-  const copy: ScpCopy = { ...resolved.value, progress: showProgress };
+  const copy: ScpCopy = { ...options, progress: showProgress };
   const scp = { executable: 'scp', packages: 'openssh-client', cwd: deps.keysDirectory, signal: options.signal };
   const argv = scpArgv(target, sshFiles, copy);
   if (!showProgress)
@@ -177,25 +229,20 @@ async function copyByScp(
 }
 
 /** The SFTP server resolves even `~/` against its working directory, which a start-up file may have changed. */
-async function resolveGuestPaths(
+async function resolveSources(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  options: CopyOptions,
-): Promise<Result<CopyOptions>> {
-  const { sources, destination, signal } = options;
-  const isUpload = options.direction === 'to_node';
-  if ((isUpload ? [destination] : sources).every((path) => path.startsWith('/'))) return ok(options);
+  { sources, signal }: CopyOptions,
+): Promise<Result<readonly string[]>> {
+  if (sources.every((path) => path.startsWith('/'))) return ok(sources);
   const result = await queryPooled(deps, target, { script: 'pwd', signal });
   if (!result.ok) return signal.aborted ? interrupted : result;
   const home = result.value.stdout.replace(/\n$/u, '');
   if (result.value.exitStatus !== 0 || !home.startsWith('/')) return toCopyFailure(target, result.value);
-  const resolve = (path: string): string => absoluteGuestPath(path, home);
-  return ok(
-    isUpload ? { ...options, destination: resolve(destination) } : { ...options, sources: sources.map(resolve) },
-  );
+  return ok(sources.map((path) => absoluteGuestPath(path, home)));
 }
 
-interface CopyProgram extends Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'onLine'> {
+interface CopyProgram extends Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'onLine' | 'stdin'> {
   readonly signal: AbortSignal;
   readonly isSuccess: (exitStatus: number) => boolean;
 }
@@ -248,58 +295,4 @@ async function explainFullDisk(
       : each,
   );
   return { ...failed, failures };
-}
-
-interface PathProblem {
-  readonly path: string;
-  readonly problem: string;
-}
-
-/** Checks the host paths of a copy before connecting, and reports all problems at once. */
-export async function checkCopyPaths(
-  copy: Pick<CopyRequest, 'direction' | 'sources' | 'destination'> & { readonly recursive: boolean },
-): Promise<Result<void>> {
-  const problems =
-    copy.direction === 'to_node'
-      ? await Promise.all(copy.sources.map((path) => checkSource(path, copy)))
-      : [await checkDestination(copy)];
-  const failures = problems.flatMap((each) => (each === null ? [] : [failure('path_unusable', each)]));
-  return failures.length > 0 ? fail(...failures) : ok(undefined);
-}
-
-async function checkSource(path: string, { recursive }: { readonly recursive: boolean }): Promise<PathProblem | null> {
-  const stats = await statWithAccess(path, constants.R_OK);
-  if ('problem' in stats) return stats;
-  if (stats.isDirectory())
-    return recursive ? null : { path, problem: 'is a directory. Use the recursive option (-r) to copy directories' };
-  // Reading a pipe could block forever.
-  return stats.isFile() ? null : { path, problem: 'is not a regular file or a directory' };
-}
-
-/** An existing destination must be writable. A new one needs a writable parent directory. */
-async function checkDestination({
-  sources,
-  destination: path,
-}: Pick<CopyRequest, 'sources' | 'destination'>): Promise<PathProblem | null> {
-  const needsDirectory = sources.length > 1 || path.endsWith('/');
-  const existing = await statWithAccess(path, constants.W_OK);
-  if (!('problem' in existing)) {
-    return needsDirectory && !existing.isDirectory() ? { path, problem: 'is not a directory' } : null;
-  }
-  if (needsDirectory || existing.code !== 'ENOENT') return existing;
-  const directory = dirname(path);
-  const parent = await statWithAccess(directory, constants.W_OK | constants.X_OK);
-  if ('problem' in parent) return parent;
-  return parent.isDirectory() ? null : { path: directory, problem: 'is not a directory' };
-}
-
-async function statWithAccess(path: string, mode: number): Promise<Stats | (PathProblem & { readonly code: string })> {
-  try {
-    const stats = await stat(path);
-    await access(path, mode);
-    return stats;
-  } catch (error) {
-    const code = errorCode(error);
-    return { path, problem: describePathError(code), code };
-  }
 }

@@ -45,12 +45,13 @@ import type {
   ScriptResult,
   ScriptRequest,
 } from '../../ports/guest.ts';
-import type { Clock, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
+import type { Clock, Processes, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
 import { anyExitStatus, isExecutable } from '../system/exec.ts';
 import { readBanner } from './banner.ts';
 
 export interface GuestDependencies {
   readonly programs: Programs;
+  readonly processes: Processes;
   readonly clock: Clock;
   /** The absolute path of the directory with the login key and known_hosts. */
   readonly keysDirectory: string;

@@ -3,6 +3,7 @@ import { fail, type Failure, failure, ok, type Result } from '../../core/errors/
 import { readSudoRefusal } from '../../core/guest/lockout.ts';
 import { listLoginFiles, splitLoginFiles } from '../../core/guest/login-files.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { compactScript } from '../../core/guest/scripts.ts';
 import { fastShell } from '../../core/guest/shell.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import { parseStepEnd, renderStepInput, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
@@ -21,7 +22,7 @@ export async function runStepInGuest(
   { id, work, signal, onOutput, onFailedLogin }: StepRequest,
 ): Promise<Result<StepEnd>> {
   const launch = typeof work === 'string' ? null : work;
-  const runner = (await readGuestScript(deps, 'run-step')).replaceAll(/^ *(?:#.*\n)?/gmu, '');
+  const runner = compactScript(await readGuestScript(deps, 'run-step'));
   // Root can follow and stop a step of any user.
   const sudo = launch?.sudo === false ? [] : ['sudo', '-n'];
   const command = [...sudo, ...fastShell(runner, [typeof work === 'string' ? work : 'start', id, listLoginFiles])];

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { checkCopyPaths } from '../../../../src/host/ssh/copy.ts';
+import { checkCopyPaths } from '../../../../src/host/ssh/copy-paths.ts';
 import { createScriptFiles } from '../../../../src/host/files/scripts.ts';
 
 let directory: string;

@@ -1,0 +1,68 @@
+# shellcheck shell=dash
+# Unpacks a directory from stdin into the working directory. The input is the line `STAGE BYTES`, BYTES bytes of shell
+# text that sets the two lists below, and a tar archive that has every entry but the directories in a stage.
+# Global DIRECTORIES: the directories of the archive, as shell words.
+# Global PARENTS: the directories that have a stage, as shell words.
+# Global SAVED: an archive of directory attributes to restore, in Base64.
+SAVED=''
+
+read_header() {
+  local name bytes text
+  read -r name bytes && text=$(dd bs="$bytes" count=1 iflag=fullblock 2>/dev/null) && eval "$text" || exit
+  begin_copy "$name"
+}
+
+# unpack keep|new [COMMAND...]: `keep` preserves times and modes. The command runs before the files get their names.
+unpack() {
+  local keep="$1" gnu='' times=-m is_update='' status
+  shift
+  eval "record_stages . $PARENTS"
+  # The nodes of a step get the same archive, so they take turns in a share. The step's timeout limits the wait.
+  until attempt mkdir "$STAGE" || [ "$REPLY" = "${REPLY%File exists}" ]; do sleep 1; done
+  trap 'eval "list_stages $PARENTS" | xargs -0r rm -rf; end_unpack' EXIT
+  eval "has_files $PARENTS" && is_update=yes
+  # GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories.
+  case $(tar --version 2>&1) in *GNU*) gnu='--keep-directory-symlink --no-overwrite-dir' ;; esac
+  [ "$keep" = new ] || { umask 0 && times=''; }
+  # shellcheck disable=SC2086  # lists of options
+  tar $gnu $times --no-same-permissions -x -o -f -
+  status=$?
+  [ -z "$gnu" ] || eval "open_directories $keep . $PARENTS"
+  [ "$status" = 0 ] || exit "$status"
+  "$@" || exit
+  # ext4 would otherwise write each file separately when it replaces another.
+  [ -z "$is_update" ] || sync -f . 2>/dev/null
+  eval "commit_stages $PARENTS" || exit
+  trap - EXIT
+  end_unpack
+}
+
+end_unpack() {
+  rm -rf "$STAGE" "$JOURNAL" 2>/dev/null
+  [ -z "$SAVED" ] || printf '%s\n' "$SAVED" | base64 -d | tar -xpof -
+}
+
+has_files() {
+  local directory file
+  for directory; do
+    for file in "$directory"/*; do [ ! -f "$file" ] || return 0; done
+  done
+  return 1
+}
+
+# open_directories keep|new DIRECTORY...: GNU tar has set their final times and modes, which can be read-only.
+open_directories() {
+  local keep="$1" directory is_closed=''
+  shift
+  for directory; do [ -w "$directory" ] && [ -w "$directory/$STAGE" ] || is_closed=yes; done
+  [ "$keep$is_closed" != new ] || return 0
+  SAVED=$(list_own . "$@" | tar -cf - --no-recursion --null -T - | base64)
+  [ -z "$is_closed" ] || { list_own . "$@" && list_own "$STAGE" "$@"; } | xargs -0r chmod u+w
+}
+
+# list_own NAME DIRECTORY...: prints each DIRECTORY/NAME that belongs to the user.
+list_own() {
+  local name="$1" directory
+  shift
+  for directory; do [ ! -O "$directory/$name" ] || printf '%s\0' "$directory/$name"; done
+}
