@@ -1,4 +1,5 @@
 import { cacheSuites } from './groups/cache.ts';
+import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
 import { engineSuites } from './groups/engine.ts';
 import { clientSuites } from './groups/clients.ts';
@@ -15,6 +16,7 @@ const withoutGuests = [startupSuites, engineSuites];
 const withGuests = [
   upSuites,
   provisionSuites,
+  fileCopySuites,
   clientSuites,
   shareSuites,
   networkSuites,

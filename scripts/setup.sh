@@ -71,6 +71,7 @@ need_test_packages() {
   need openssl openssl
   need fdisk sfdisk
   need uidmap newuidmap
+  need acl setfacl
   need busybox busybox
   need mksh lksh
   need openssh-sftp-server /usr/lib/openssh/sftp-server

@@ -53,6 +53,8 @@ const furtherCases = [
   'contract/core/manifest/ansible',
   'contract/core/manifest/host-patterns',
   'contract/inventory/oracle',
+  // contract/guest-scripts/copy-failures and contract/host/provision/files
+  'contract/guest-scripts/copy-attributes',
   // contract/guest-scripts: setup-disks, setup-nics and run-step
   'contract/guest-scripts/apply-settings',
   'contract/guest-scripts/grow-disks',

@@ -107,7 +107,10 @@ export function tarSendArgv(
  * Arguments for sh to do the same with bsdtar, the tar of macOS. Exits with 2 if either side of the pipe fails. The GNU
  * format leaves out extended attributes and sparse file maps, which BusyBox cannot read.
  */
-export function bsdtarSendArgv({ source, stage, headerBytes }: TarUpload, reader: readonly string[]): readonly string[] {
+export function bsdtarSendArgv(
+  { source, stage, headerBytes }: TarUpload,
+  reader: readonly string[],
+): readonly string[] {
   const options = remoteCommand(['-s', `,/[.]/,/${stage}/,S`, '-s', `,/[.]$,/${stage},S`, ...listedNames]);
   // COPYFILE_DISABLE omits the `._` files that hold macOS metadata.
   const tar = `COPYFILE_DISABLE=1 tar -c -f - --format gnutar -C "$source" ${options}`;

@@ -26,7 +26,7 @@ interface Merge extends Download {
 const maxLinks = 40;
 const filesPerProgram = 200;
 /** After any other error, such as a full disk, writing in place could destroy the file. */
-const refusals = new Set(['EACCES', 'EPERM', 'EROFS', 'EBUSY', 'EINVAL', 'ENOENT', 'ENOTSUP']);
+const refusals = new Set(['EACCES', 'EPERM', 'EROFS', 'EBUSY', 'EINVAL', 'ENOENT', 'ENOTSUP', 'EXDEV']);
 
 // Paths below are Latin-1 strings, which keep the bytes of a name in any encoding.
 const bytes = (path: string): Buffer => Buffer.from(path, 'latin1');
@@ -41,18 +41,18 @@ export async function stageDownload(destination: string, download: Download): Pr
     const existing = await statIfPresent(fromText(destination));
     const isDirectory = existing?.isDirectory() === true;
     const target = await followLinks(fromText(destination));
+    const directory = isDirectory ? target : dirname(target);
     const receiveInto = async (stage: string): Promise<void> => {
       const path = `${stage}/${isDirectory ? 'files' : basename(target)}`;
       if (isDirectory) await fs.mkdir(bytes(path));
       const isComplete = await download.receive(toText(path));
       if (isComplete === null) return;
       const merge = { ...download, isComplete, problems };
-      await (isDirectory ? mergeEntries(merge, path, target) : mergeEntries(merge, stage, dirname(target)));
+      await mergeEntries(merge, isDirectory ? path : stage, directory, true);
     };
     // A path such as /dev/stdout can stand for a file that another process holds open.
     const isStream = existing?.isFile() === isDirectory || /^\/(?:dev\/(?:std|fd\/)|proc\/)/u.test(destination);
-    if (isStream || !(await withStage(download, isDirectory ? target : dirname(target), receiveInto)))
-      await download.receive(destination);
+    if (isStream || !(await withStage(download, directory, receiveInto))) await download.receive(destination);
   });
   return problems;
 }
@@ -84,81 +84,82 @@ async function openDirectories(path: string): Promise<void> {
     if (entry.isDirectory()) await openDirectories(`${path}/${entry.name}`);
 }
 
-async function mergeEntries(merge: Merge, source: string, directory: string): Promise<void> {
-  const [from, to] = await Promise.all([fs.stat(bytes(source)), fs.stat(bytes(directory))]);
-  const isAlike = from.dev === to.dev && (from.gid === to.gid || ((from.mode | to.mode) & 0o2000) === 0);
-  const files = new Map<string, Stats>();
-  const existing: string[] = [];
-  for (const name of await fs.readdir(bytes(source), 'latin1')) {
-    const [path, target] = [`${source}/${name}`, `${directory}/${name}`];
-    const stats = await fs.stat(bytes(path));
-    if (stats.isDirectory()) {
-      await collectProblem(merge.problems, target, () => mergeDirectory(merge, { path, stats }, target));
-    } else if (merge.isComplete(toText(path), stats.size)) {
-      files.set(name, stats);
-      if ((await statIfPresent(target))?.isFile() === true) existing.push(target);
-    }
-  }
-  await copyAttributes(merge, existing, source);
-  for (const [name, stats] of files) {
-    const [file, target] = [{ path: `${source}/${name}`, stats }, `${directory}/${name}`];
-    await collectProblem(merge.problems, target, () => installFile(merge, file, target, isAlike));
-  }
-}
-
 interface Received {
   readonly path: string;
   readonly stats: Stats;
+  readonly target: string;
 }
 
-async function mergeDirectory(merge: Merge, { path, stats }: Received, target: string): Promise<void> {
+/** `isAlike`: `source` has inherited the file system, the group and the default ACL of `directory`. */
+async function mergeEntries(merge: Merge, source: string, directory: string, isAlike: boolean): Promise<void> {
+  const files: Received[] = [];
+  for (const name of await fs.readdir(bytes(source), 'latin1')) {
+    const [path, target] = [`${source}/${name}`, `${directory}/${name}`];
+    const entry = { path, stats: await fs.stat(bytes(path)), target };
+    await collectProblem(merge.problems, target, async () => {
+      if (entry.stats.isDirectory()) return mergeDirectory(merge, entry, isAlike);
+      if (!merge.isComplete(toText(path), entry.stats.size)) return;
+      const real = await followLinks(target);
+      if (real === target) files.push(entry);
+      else await restage(merge, [{ ...entry, target: real }], dirname(real));
+    });
+  }
+  if (files.length > 0) await (isAlike ? installFiles(merge, files, source) : restage(merge, files, directory));
+}
+
+async function mergeDirectory(merge: Merge, { path, stats, target }: Received, isAlike: boolean): Promise<void> {
   const isReadOnly = (stats.mode & 0o700) !== 0o700;
   if (isReadOnly) await fs.chmod(bytes(path), stats.mode | 0o700);
-  await fs.mkdir(bytes(target), { recursive: true, mode: (stats.mode & 0o1777) | 0o700 });
-  await mergeEntries(merge, path, target);
+  const isNew = (await statIfPresent(target))?.isDirectory() !== true;
+  if (isNew) await fs.mkdir(bytes(target), (stats.mode & 0o1777) | 0o700);
+  await mergeEntries(merge, path, target, isAlike && isNew);
   if (merge.preserve) await attempt(() => fs.utimes(bytes(target), stats.atime, stats.mtime));
   if (isReadOnly) await attempt(() => fs.chmod(bytes(target), stats.mode));
 }
 
-/** `isAlike`: the file was created as it would have been beside its target. */
-async function installFile(merge: Merge, { path, stats }: Received, name: string, isAlike: boolean): Promise<void> {
-  const old = await statIfPresent(name);
-  const target = await followLinks(name);
-  if (old !== null) await fs.access(bytes(name), constants.W_OK);
-  const preserve = async (file: string): Promise<void> => {
-    if (!merge.preserve) return;
+/** Installs files through a stage in their own directory. */
+async function restage(merge: Merge, files: readonly Received[], directory: string): Promise<void> {
+  const isStaged = await withStage(merge, directory, async (stage) => {
+    const moved: Received[] = [];
+    for (const file of files) {
+      const path = `${stage}/${basename(file.target)}`;
+      await write(file.path, path, { mode: file.stats.mode });
+      await fs.unlink(bytes(file.path));
+      moved.push({ ...file, path });
+    }
+    await installFiles(merge, moved, stage);
+  });
+  if (isStaged) return;
+  for (const file of files) await collectProblem(merge.problems, file.target, () => installFile(merge, file));
+}
+
+async function installFiles(merge: Merge, files: readonly Received[], stage: string): Promise<void> {
+  const existing: string[] = [];
+  for (const { target } of files) if ((await statIfPresent(target))?.isFile() === true) existing.push(target);
+  await copyAttributes(merge, existing, stage);
+  for (const file of files) await collectProblem(merge.problems, file.target, () => installFile(merge, file));
+}
+
+/** An existing file keeps its owner and its hard links, even if it must be written in place for that. */
+async function installFile({ preserve }: Merge, { path, stats, target }: Received): Promise<void> {
+  const old = await statIfPresent(target);
+  if (old !== null) await fs.access(bytes(target), constants.W_OK);
+  const applyPreserve = async (file: string): Promise<void> => {
+    if (!preserve) return;
     await attempt(() => fs.chmod(bytes(file), stats.mode));
     await attempt(() => fs.utimes(bytes(file), stats.atime, stats.mtime));
   };
-  const replaceWith = (file: string): Promise<boolean> =>
-    attempt(async () => {
-      if (old !== null) {
-        await fs.chown(bytes(file), old.uid, old.gid);
-        await fs.chmod(bytes(file), old.mode);
-      }
-      await preserve(file);
-      await fs.rename(bytes(file), bytes(target));
-    });
-  const replaceWithCopy = async (): Promise<boolean> => {
-    let isReplaced = false;
-    await withStage(merge, dirname(target), async (stage) => {
-      const file = `${stage}/${basename(target)}`;
-      await write(path, file, { mode: stats.mode });
-      await copyAttributes(merge, old === null ? [] : [target], stage);
-      isReplaced = await replaceWith(file);
-    });
-    return isReplaced;
+  const replace = async (): Promise<void> => {
+    if (old !== null) {
+      await fs.chown(bytes(path), old.uid, old.gid);
+      await fs.chmod(bytes(path), old.mode);
+    }
+    await applyPreserve(path);
+    await fs.rename(bytes(path), bytes(target));
   };
-  if (old === null || (old.isFile() && old.nlink === 1)) {
-    const isReplaced = await (isAlike && target === name ? replaceWith(path) : replaceWithCopy()).catch((error) => {
-      // A bind mount has the device number of its source.
-      if (errorCode(error) !== 'EXDEV') throw error;
-      return replaceWithCopy();
-    });
-    if (isReplaced) return;
-  }
-  await overwrite(path, name, old);
-  await preserve(name);
+  if ((old === null || (old.isFile() && old.nlink === 1)) && (await attempt(replace))) return;
+  await overwrite(path, target, old);
+  await applyPreserve(target);
 }
 
 /** The target grows first, so a full disk leaves its old data. */
@@ -175,7 +176,10 @@ async function overwrite(path: string, target: string, old: Stats | null): Promi
 }
 
 function write(path: string, target: string, options: { start?: number; flags?: string; mode?: number }) {
-  return pipeline(createReadStream(bytes(path), { start: options.start ?? 0 }), createWriteStream(bytes(target), options));
+  return pipeline(
+    createReadStream(bytes(path), { start: options.start ?? 0 }),
+    createWriteStream(bytes(target), options),
+  );
 }
 
 /** Node.js cannot copy ACLs and SELinux labels. GNU cp can, and other versions refuse the options. */

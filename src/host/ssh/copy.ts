@@ -81,7 +81,7 @@ async function uploadDirectory(
 ): Promise<Result<void>> {
   const unpacker = await assembleScript(deps, 'copy-upload-directory');
   const stage = stageName(randomUUID());
-  const { stdin, headerBytes, problems } = listUpload(copy.source, stage);
+  const { stdin, headerBytes, problems } = listUpload(copy, stage);
   const upload = { ...copy, stage, headerBytes };
   const session = {
     command: unpackCommand(unpacker, copy),
@@ -170,7 +170,11 @@ function isCopyFailure({ failures }: Failed): boolean {
   return failures.some(({ reason }) => reason === 'copy_failed');
 }
 
-async function download(deps: ConnectionDependencies, target: GuestTarget, request: CopyOptions): Promise<Result<void>> {
+async function download(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  request: CopyOptions,
+): Promise<Result<void>> {
   const resolved = await resolveSources(deps, target, request);
   if (!resolved.ok) return resolved;
   const options = { ...request, sources: resolved.value };
@@ -242,7 +246,8 @@ async function resolveSources(
   return ok(sources.map((path) => absoluteGuestPath(path, home)));
 }
 
-interface CopyProgram extends Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'onLine' | 'stdin'> {
+interface CopyProgram
+  extends Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'onLine' | 'stdin'> {
   readonly signal: AbortSignal;
   readonly isSuccess: (exitStatus: number) => boolean;
 }

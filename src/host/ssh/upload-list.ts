@@ -1,5 +1,6 @@
 // Lists a directory for the tar process of an upload.
 import { type Dirent, readdirSync } from 'node:fs';
+import type { DirectoryCopy } from '../../core/guest/copy.ts';
 import { stagedHeader } from '../../core/guest/staged-archive.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import { errorCode } from '../files/fs.ts';
@@ -13,7 +14,7 @@ interface UploadList {
 }
 
 /** Names are read as Latin-1, which keeps the bytes of any encoding. */
-export function listUpload(source: string, stage: string): UploadList {
+export function listUpload({ source, preserve }: DirectoryCopy, stage: string): UploadList {
   const names: string[] = [];
   const parents: string[] = [];
   const problems: string[] = [];
@@ -27,7 +28,8 @@ export function listUpload(source: string, stage: string): UploadList {
       problems.push(`${path.toString()} ${describePathError(errorCode(error))}`);
       return;
     }
-    names.push(directory);
+    // GNU tar fails at the entry of another user's directory, such as /tmp. An archive without entries is not valid.
+    if (directory !== '.' || preserve || entries.length === 0) names.push(directory);
     const files = entries.filter((entry) => !entry.isDirectory());
     if (files.length > 0) {
       parents.push(directory);

@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { fastShell } from '../../../src/core/guest/shell.ts';
-import { copyCommand } from '../../../src/core/provision/copy-command.ts';
 import { parseStepEnd, renderStepInput } from '../../../src/core/provision/launch.ts';
 import { executeCommand, shellStep } from '../../../src/core/provision/shell-commands.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
+import { copyLaunch } from './copy-launch.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const success = { kind: 'exit', status: 0 };
@@ -40,8 +40,7 @@ function start({ payload, ...launch }, id = randomUUID()) {
 }
 
 const step = (command, kind = 'run') => shellStep({ kind, command });
-const copy = (mode, payload) =>
-  start({ command: copyCommand({ source: 'file', path: '/f', mode, to: 'f' }, 'id'), payload });
+const copy = (mode, payload) => start({ command: copyLaunch({ source: 'file', path: '/f', mode, to: 'f' }), payload });
 
 test('output through /dev/stderr and /dev/stdout arrives in order', () => {
   expect(start(step('echo 1; echo 2 >/dev/stderr; echo 3 >/dev/stdout; printf 4; exit 3'))).toEqual({
@@ -167,7 +166,7 @@ test.each([
 });
 
 test('a large file is moved to its place, and keeps the mode of the file that it replaces', () => {
-  const command = copyCommand({ source: 'file', path: '/f', mode: 0o644, to: 'd/f' }, 'id', 2 ** 30);
+  const command = copyLaunch({ source: 'file', path: '/f', mode: 0o644, to: 'd/f' }, 2 ** 30);
   for (const [payload, mode] of [
     ['first', 644],
     ['second', 640],

@@ -5,6 +5,7 @@ import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { createClock } from '../../../src/host/system/clock-ids.ts';
 import type { GuestDependencies } from '../../../src/host/ssh/exec.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
+import { createProcesses } from '../../../src/host/system/linux.ts';
 
 export const shippedScripts = join(process.cwd(), 'qemu/guest');
 
@@ -57,6 +58,7 @@ export function openScriptFixture(): ScriptFixture {
       run: (request) =>
         bounded.run({ ...request, executable: join(directory, 'bin', 'ssh'), env: { PATH: path, HOME: directory } }),
     },
+    processes: createProcesses(),
     clock: createClock(),
     keysDirectory: directory,
     scriptsDirectory: join(directory, 'scripts'),

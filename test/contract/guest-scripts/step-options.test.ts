@@ -6,7 +6,6 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
 import { readProvisioning } from '../../../src/api/provisioning.ts';
 import { ok } from '../../../src/core/errors/result.ts';
-import { copyCommand } from '../../../src/core/provision/copy-command.ts';
 import { renderStepInput } from '../../../src/core/provision/launch.ts';
 import { executeCommand, shellStep } from '../../../src/core/provision/shell-commands.ts';
 import { planNodeSteps } from '../../../src/core/provision/status.ts';
@@ -16,6 +15,7 @@ import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../unit/engine/lab.ts';
+import { copyLaunch } from './copy-launch.ts';
 import { packed } from '../host/provision/packed.ts';
 
 let cwd = '';
@@ -42,7 +42,7 @@ async function contentOf(provisioning, step) {
   const { action } = step;
   if (action.kind === 'script') return { command: executeCommand(action.bytes, step), payload: action.bytes };
   if (action.kind !== 'copy') return shellStep(action, step);
-  return { command: copyCommand(action, 'id'), payload: await packed(sentTree(provisioning, step)) };
+  return { command: copyLaunch(action), payload: await packed(sentTree(provisioning, step)) };
 }
 
 /** Evaluates the launch text as run-step.sh does. */

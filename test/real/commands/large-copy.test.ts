@@ -78,22 +78,22 @@ withRealQemu(() => {
       expect([await lab.guest('box', 'cat /data/large'), await leftovers()]).toEqual(['old\n', '']);
     });
 
-    test.each(['', ', mode: 0640'])(
-      'a directory needs room, but not beside the files that it replaces%s',
-      async (options) => {
-        const sum = writeRandomFile(join(lab.folder, 'tree/a b'), '17M');
-        useStep(`name: tight, copy: tree/, to: /mnt/tight${options}`);
-        await lab.check('up --no-provision');
-        await lab.guest(
-          'box',
-          'mkdir -p /mnt/tight; mount -t tmpfs -o size=24m none /mnt/tight; cd /mnt/tight; echo old >"a b"; dd if=/dev/zero of=other bs=1M count=15',
-        );
-        expect(await lab.run('up')).toMatchObject({ exit: 1, stderr: expect.stringContaining('no file was changed') });
-        expect(await lab.guest('box', 'cd /mnt/tight; cat "a b"; mv other "a b"')).toBe('old\n');
-        await lab.check('up');
-        expect(await lab.guest('box', 'md5sum <"/mnt/tight/a b"; umount /mnt/tight')).toBe(sum);
-      },
-    );
+    test.each(['', ', mode: 0640'])('a directory needs room beside the files that it replaces%s', async (options) => {
+      const sum = writeRandomFile(join(lab.folder, 'tree/a b'), '17M');
+      useStep(`name: tight, copy: tree/, to: /mnt/tight${options}`);
+      await lab.check('up --no-provision');
+      await lab.guest(
+        'box',
+        'mkdir -p /mnt/tight; mount -t tmpfs -o size=24m none /mnt/tight; cd /mnt/tight; echo old >"a b"; dd if=/dev/zero of=other bs=1M count=15',
+      );
+      expect(await lab.run('up')).toMatchObject({
+        exit: 1,
+        stderr: expect.stringContaining('No space left on device'),
+      });
+      expect(await lab.guest('box', 'cd /mnt/tight; cat "a b"; rm other')).toBe('old\n');
+      await lab.check('up');
+      expect(await lab.guest('box', 'md5sum <"/mnt/tight/a b"; umount /mnt/tight')).toBe(sum);
+    });
 
     test('a file that cannot fit on the root disk is refused before its transfer', async () => {
       sh('truncate -s 6G files/large');

@@ -14,12 +14,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { copyCommand } from '../../../../src/core/provision/copy-command.ts';
 import { renderStepInput } from '../../../../src/core/provision/launch.ts';
 import { inspectStepFile, inspectTree, readCertificates } from '../../../../src/host/provision/files.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
+import { copyLaunch } from '../../guest-scripts/copy-launch.ts';
 import { packed } from './packed.ts';
 
 const odd = `@-a 'b' "$(c)" é\n${'x'.repeat(120)}`;
@@ -55,7 +55,7 @@ function launch(command, variables = {}) {
 async function copy(name, source, to) {
   const path = at(name);
   writeFileSync(at('payload'), await packed({ subject: 'step a', path, source, excluded: [at('conf/secret')] }));
-  launch(copyCommand({ source, path, mode: 0o640, to }, 'id'));
+  launch(copyLaunch({ source, path, mode: 0o640, to }));
 }
 
 test.each([

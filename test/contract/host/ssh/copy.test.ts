@@ -7,6 +7,7 @@ import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { bsdtarSendArgv } from '../../../../src/core/guest/copy.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
+import { createProcesses } from '../../../../src/host/system/linux.ts';
 import type { AttachRequest, ProgramRequest } from '../../../../src/ports/host.ts';
 import { useDarwinTools } from '../../../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -27,12 +28,16 @@ function guest(exitStatus: number, stdout: 'terminal' | 'pipe', says = '') {
         if (request.arguments[0] !== '--version') ran.push(request);
         return Promise.resolve(ok({ exitStatus, stdout: says, stderr: 'scp: /x: No such file or directory\n' }));
       },
-      relay: () => Promise.resolve(ok(0)),
+      relay: async ({ onOutput, finalInput }) => {
+        await onOutput({ from: 'stdout', text: 'paddock: start\n/y/stage/f\0' });
+        return ok((await finalInput) === 'commit\n' ? 0 : 1);
+      },
       attach: (request) => {
         attached.push(request);
         return Promise.resolve(ok(exitStatus));
       },
     },
+    processes: createProcesses(),
     clock: createClock(),
     keysDirectory: '/keys',
     scriptsDirectory: join(process.cwd(), 'qemu/guest'),
@@ -75,13 +80,13 @@ describe('copy', () => {
       recursive: true,
     };
     expect(await port.copy(target, copy)).toEqual(ok(undefined));
-    expect(ran.map(({ executable }) => executable)).toEqual(['tar', 'scp']);
-    expect(ran[0]?.arguments.slice(0, 2)).toEqual(['-C', directory]);
-    expect(ran[0]?.arguments[4]).toMatch(/^cd '\/keys' && exec 'ssh' /);
-    expect(ran[0]?.arguments[4]).toContain("'\\''/y/'\\''");
-    expect(ran[1]?.arguments.slice(-2)).toEqual([file, '127.0.0.1:/y']);
+    expect(ran.map(({ executable }) => executable)).toEqual(['sh', 'scp']);
+    expect(ran[0]?.arguments.slice(3, 5)).toEqual(['-C', directory]);
+    expect(ran[0]?.arguments[8]).toMatch(/^cd '\/keys' && .* 'ssh' /);
+    expect(ran[0]?.arguments[8]).toContain("'\\''/y/'\\''");
+    expect(ran[1]?.arguments.slice(-2)).toEqual([file, '127.0.0.1:/y/stage/f']);
     await port.copy(target, { ...copy, destination: '' });
-    expect(ran[2]?.arguments[4]).toContain("'\\''.'\\''");
+    expect(ran[2]?.arguments[8]).toContain("'\\''.'\\''");
   });
 
   it.each([
@@ -98,7 +103,7 @@ describe('copy', () => {
     const copied = await port.copy(target, { ...options('auto'), direction: 'to_node', sources: ['/etc/passwd'] });
     const output = `scp: /x: No such file or directory${reported}`;
     expect(copied).toEqual(fail({ reason: 'copy_failed', node: 'meta', exitStatus: 1, output }));
-    expect(ran.map(({ executable }) => executable)).toEqual(['scp', 'ssh', 'ssh']);
+    expect(ran.map(({ executable }) => executable)).toEqual(['scp', 'ssh']);
   });
 
   it('shows progress on a terminal but not with JSON output', async () => {
@@ -121,6 +126,7 @@ describe('the bsdtar pipeline', () => {
     ['the reader fails', '.', 'cat; exit 1', 2],
   ])('reports that %s', (_, name, reader, status) => {
     const source = join(temporaryDirectory("paddock $it's-"), name);
-    expect(spawnSync('sh', bsdtarSendArgv(source, ['sh', '-c', reader])).status).toBe(status);
+    const argv = bsdtarSendArgv({ source, stage: 'stage', headerBytes: 1 }, ['sh', '-c', reader]);
+    expect(spawnSync('sh', argv, { input: '\n.\0' }).status).toBe(status);
   });
 });

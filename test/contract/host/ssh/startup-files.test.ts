@@ -1,6 +1,6 @@
 // The login shell of the simulated guest prints unfinished lines, also at its exit, and leaves the home directory.
 import { randomUUID } from 'node:crypto';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
@@ -20,7 +20,7 @@ beforeEach(() => {
   fixture = openScriptFixture();
   for (const path of ['home', 'elsewhere', 'var/cloud/data']) mkdirSync(at(path), { recursive: true });
   writeFileSync(at('var/cloud/data/instance-id'), `${target.uuid}\n`);
-  for (const name of ['run-step.sh', 'run-provision.sh', 'unpack-folder.sh'])
+  for (const name of readdirSync(shippedScripts).filter((each) => /^(?:run-step|run-provision|copy-)/u.test(each)))
     cpSync(join(shippedScripts, name), at(`scripts/${name}`));
   fixture.program(
     'ssh',
@@ -31,7 +31,7 @@ beforeEach(() => {
   const real = createPrograms();
   const redirect = (request) => ({
     ...request,
-    executable: request.executable === 'tar' ? 'tar' : at(`bin/${request.executable}`),
+    executable: ['tar', 'sh'].includes(request.executable) ? request.executable : at(`bin/${request.executable}`),
     env: { PATH: `${at('bin')}:${process.env['PATH']}` },
   });
   const programs = { run: (each) => real.run(redirect(each)), relay: (each) => real.relay(redirect(each)) };
@@ -83,9 +83,11 @@ test('scp gets absolute guest paths', async () => {
   fixture.program('scp', `printf '%s\\n' "$@" | sed -n 's/^127.0.0.1://p' >>${at('paths')}`);
   await copy({ sources: [at('bin/scp')], destination: '~/up' });
   await copy({ direction: 'from_node', sources: ['~/a', 'b/', '~', '~root', '/c'], destination: at('run') });
-  expect(readFileSync(at('paths'), 'utf8').replaceAll(at('home'), 'HOME')).toBe(
-    'HOME/up\nHOME/a\nHOME/b/\nHOME/.\nHOME/~root\n/c\n',
-  );
+  expect(
+    readFileSync(at('paths'), 'utf8')
+      .replaceAll(at('home'), 'HOME')
+      .replace(/\.paddock-\w+/u, 'STAGE'),
+  ).toBe('HOME/STAGE/up\nHOME/a\nHOME/b/\nHOME/.\nHOME/~root\n/c\n');
 });
 
 test('the marker is found across chunks, and only once', () => {
