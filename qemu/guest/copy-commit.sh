@@ -17,20 +17,19 @@ commit_stages() {
 
 list_stages() {
   local directory
-  for directory; do [ "$directory" = . ] || printf '%s\0' "$directory/$STAGE"; done
+  for directory; do [ "$directory" = . ] || print_path "$directory/$STAGE"; done
 }
 
 # Leaves the files that it cannot rename. cloud-init needs Python, which starts as slowly as about 20 small programs.
 rename_all() {
   local directory file
-  case ${KSH_VERSION:-} in *KSH\ R*)
+  if is_mksh; then
     for directory; do
       for file in "$directory/$STAGE"/*; do rename "$file" "$directory/${file##*/}"; done
       for file in "$directory/$STAGE"/.*; do rename "$file" "$directory/${file##*/}"; done
     done
     return
-    ;;
-  esac
+  fi
   [ $# -gt 10 ] && printf '%s\0' "$@" | python3 -ISc '
 import posix, sys
 stage = b"/%s/" % sys.argv[1].encode()

@@ -23,7 +23,7 @@ select_owner() {
 # chown_directories LIST: skips those that no longer exist.
 chown_directories() {
   # shellcheck disable=SC2016  # for the inner shell
-  xargs -0r sh -c 'for p; do [ ! -d "$p" ] || printf "%s\0" "$p"; done' sh <"$1" | xargs -0r chown -h "$OWNER" --
+  xargs -0r sh -c 'find "$@" -maxdepth 0 -type d -print0 2>/dev/null' sh <"$1" | xargs -0r chown -h "$OWNER" --
 }
 
 # Creates a directory and its parents. Only new directories get the owner.
@@ -31,6 +31,6 @@ create_directory() {
   [ ! -d "$1/" ] || return 0
   create_directory "${1%/*}"
   [ ! -d "$1" ] || return 0
-  mkdir -p "$1" && printf '%s\0' "$1" >>"$CREATED" || exit
+  mkdir -p "$1" && print_path "$1" >>"$CREATED" || exit
   [ -z "$OWNER" ] || chown "$OWNER" "$1" || exit
 }

@@ -29,10 +29,19 @@ begin_copy() {
   trap 'exit 1' HUP INT PIPE TERM
 }
 
+is_mksh() {
+  case ${KSH_VERSION:-} in *KSH\ R*) ;; *) return 1 ;; esac
+}
+
+# Adds a NUL. mksh starts a process for printf.
+print_path() {
+  if is_mksh; then print -rN -- "$1"; else printf '%s\0' "$1"; fi
+}
+
 # record_stages DIRECTORY...: a full root disk must not prevent a copy to another disk.
 record_stages() {
   local path
-  { for path; do printf '%s\0' "$PWD/$path"; done >>"$JOURNAL"; } 2>/dev/null
+  { for path; do print_path "$PWD/$path"; done >>"$JOURNAL"; } 2>/dev/null
 }
 
 # attempt COMMAND...: fails quietly if the command is not allowed. Ends the copy if the disk is at fault, because
@@ -49,7 +58,7 @@ attempt() {
 
 # rename_file FILE TARGET: mksh needs no process for this.
 rename_file() {
-  case ${KSH_VERSION:-} in *KSH\ R*) rename "$1" "$2" 2>/dev/null && return ;; esac
+  is_mksh && rename "$1" "$2" 2>/dev/null && return
   attempt mv -fT "$1" "$2"
 }
 

@@ -21,7 +21,7 @@ main() {
 
 list_missing() {
   local directory
-  for directory; do [ -e "$directory" ] || printf '%s\0' "$PWD/$directory" || return; done
+  for directory; do [ -e "$directory" ] || print_path "$PWD/$directory" || return; done
 }
 
 # A change of owner clears the set-user-ID bit, so the mode comes last.

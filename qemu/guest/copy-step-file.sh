@@ -15,7 +15,7 @@ main() {
   mode=${old% *}
   if [ -z "$old" ] || { [ "$mode" != "$fresh" ] && grep -qsxF "$mode $key" "$list"; }; then
     mode=$fresh
-    printf '%s\n' "$mode $key" >>"$list" || exit
+    if is_mksh; then print -r "$mode $key"; else printf '%s\n' "$mode $key"; fi >>"$list" || exit
   fi
   case $8$mode in
     exact*) mode=$fresh ;;

@@ -25,7 +25,7 @@ unpack() {
   case $(tar --version 2>&1) in *GNU*) gnu='--keep-directory-symlink --no-overwrite-dir' ;; esac
   [ "$keep" = new ] || { umask 0 && times=''; }
   # shellcheck disable=SC2086  # lists of options
-  tar $gnu $times --no-same-permissions -x -o -f -
+  buffered tar $gnu $times --no-same-permissions -x -o -f -
   status=$?
   [ -z "$gnu" ] || eval "open_directories $keep . $PARENTS"
   [ "$status" = 0 ] || exit "$status"
@@ -35,6 +35,11 @@ unpack() {
   eval "commit_stages $PARENTS" || exit
   trap - EXIT
   end_unpack
+}
+
+# buffered COMMAND...: each small read from the connection would wake the SSH server.
+buffered() {
+  if [ -f /proc/self/fd/0 ]; then "$@"; else dd bs=262144 iflag=fullblock 2>/dev/null | "$@"; fi
 }
 
 end_unpack() {
@@ -64,5 +69,5 @@ open_directories() {
 list_own() {
   local name="$1" directory
   shift
-  for directory; do [ ! -O "$directory/$name" ] || printf '%s\0' "$directory/$name"; done
+  for directory; do [ ! -O "$directory/$name" ] || print_path "$directory/$name"; done
 }

@@ -19,10 +19,10 @@ main() {
     [ ! -d "$to" ] || true >"$to" || exit
   fi
   if ! open_stage "$to$([ -n "$2" ] || echo "$STAGE")"; then
-    printf '%s\0' "$to"
+    print_path "$to"
     return
   fi
-  printf '%s\0' "$STAGE_PATH/${to##*/}"
+  print_path "$STAGE_PATH/${to##*/}"
   read -r answer && [ "$answer" = commit ] && cd -P "$STAGE_PATH" || exit
   commit_uploads "$4" "${to%/*}"
 }

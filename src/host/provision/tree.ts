@@ -1,6 +1,8 @@
-import { type BigIntStats, constants, type Dirent, fstatSync } from 'node:fs';
-import { lstat, open, readdir, readlink, realpath, stat } from 'node:fs/promises';
+import { type BigIntStats, closeSync, constants, type Dirent, fstatSync, lstatSync, openSync, read, readSync } from 'node:fs';
+import { readdir, readlink, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { compareText, displaySize } from '../../core/base/text.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import { ancestorsOf, errorCode, realPath } from '../files/fs.ts';
@@ -108,7 +110,8 @@ async function listChildren({ source, only }: FileTree, directory: TreeEntry): P
 
 async function readEntry({ tree, names }: Walk, name: string, location: string): Promise<TreeEntry | null> {
   const isInput = tree.source === 'input';
-  const own = await lstat(location, { bigint: true });
+  await shareEventLoop();
+  const own = lstatSync(location, { bigint: true });
   const target = own.isSymbolicLink() ? await readlink(location) : null;
   const path = target !== null && isInput ? await resolveLink(location) : location;
   const stats = path === location ? own : await stat(path, { bigint: true });
@@ -186,20 +189,32 @@ export async function* readData({ name, path, sizeBytes, inode }: TreeEntry): As
   const changed = (): Error =>
     new UnusableFile(`changed while ${name === '' ? 'it' : name} was read; run the command again`);
   const buffer = Buffer.allocUnsafe(Math.min(sizeBytes, readBytes));
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  await shareEventLoop();
+  const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
-    const before = fstatSync(file.fd, { bigint: true });
+    const before = fstatSync(file, { bigint: true });
     if (inodeOf(before) !== inode && Number(before.size) !== sizeBytes) throw changed();
     for (let offset = 0; offset < sizeBytes; ) {
-      const { bytesRead } = await file.read(buffer, 0, Math.min(buffer.length, sizeBytes - offset), offset);
+      const request = [file, buffer, 0, Math.min(buffer.length, sizeBytes - offset), offset] as const;
+      const bytesRead = sizeBytes <= readBytes ? readSync(...request) : (await promisify(read)(...request)).bytesRead;
       if (bytesRead === 0) throw changed();
       offset += bytesRead;
       yield buffer.subarray(0, bytesRead);
     }
     if (sizeBytes <= readBytes) return;
-    const after = fstatSync(file.fd, { bigint: true });
+    const after = fstatSync(file, { bigint: true });
     if (after.mtimeNs !== before.mtimeNs && after.size <= before.size) throw changed();
   } finally {
-    await file.close();
+    closeSync(file);
   }
+}
+
+const maxBlockingMs = 20;
+let sharedAtMs = 0;
+
+/** For a small file, the thread pool costs more than the system calls. They block instead, so other work needs a turn. */
+async function shareEventLoop(): Promise<void> {
+  if (performance.now() - sharedAtMs < maxBlockingMs) return;
+  await setImmediate();
+  sharedAtMs = performance.now();
 }

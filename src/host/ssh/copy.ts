@@ -177,7 +177,8 @@ async function download(
 ): Promise<Result<void>> {
   const resolved = await resolveSources(deps, target, request);
   if (!resolved.ok) return resolved;
-  const options = { ...request, sources: resolved.value };
+  // scp would take a final `..` for the name of the copy, and so leave the stage.
+  const options = { ...request, sources: resolved.value.map((path) => path.replace(/\/\.\.\/*$/u, '/../.')) };
   const isIntoDirectory = selectDirectory(options.destination).length > 0;
   const results: Result<void>[] = [];
   const problems = await stageDownload(options.destination, {

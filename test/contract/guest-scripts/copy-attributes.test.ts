@@ -1,6 +1,9 @@
 /** @module-tag root */
+import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { packed } from '../host/provision/packed.ts';
 import { openCopyFixture, toolSetNames } from './copy-fixture.ts';
+import { copyLaunch } from './copy-launch.ts';
 
 /** The SFTP server needs an account. */
 const user = 1;
@@ -103,4 +106,20 @@ test.each([
   const list = (side) => sh(`cd ${side}; find . -mindepth 1 -printf '%p %m %TY\\n' | sort`);
   expect(await copy(way, ['d', 'f'], { preserve: true })).toBeNull();
   expect(list('to')).toBe(list('from'));
+});
+
+test('a download of a parent directory copies its contents', async () => {
+  const { sh, copy } = openCopyFixture('GNU');
+  sh('mkdir from/d; echo new >from/f');
+  expect([await copy('from_node', ['d/..']), sh('diff -r from to || :')]).toEqual([null, '']);
+});
+
+test('several nodes copy the same payload into one directory', async () => {
+  const { at, sh } = openCopyFixture('BusyBox');
+  sh('for n in $(seq 20); do mkdir from/$n; seq 9000 >from/$n/f; done');
+  const tree = { path: at('from'), source: 'contents', excluded: [], to: 'to' };
+  writeFileSync(at('steps/payload'), await packed(tree));
+  writeFileSync(at('launch'), copyLaunch(tree));
+  const node = `{ bin/guest sh launch ${at('steps/payload')} '\n' || echo failed; } & `;
+  expect(sh(`${node.repeat(3)} wait; diff -r from to || :`)).toBe('');
 });
