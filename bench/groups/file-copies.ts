@@ -20,7 +20,7 @@ export function fileCopySuites(options: Options): Suite[] {
 
 /** The tree has 500 directories with ten files of 1,000 bytes each. QEMU's CPU time depends less on the host's load. */
 function fileCopies({ guestRounds }: Options): Measurement {
-  const plain = miniManifest(1);
+  const manifest = miniManifest(1).replace('vm_disk: 1GiB', 'vm_disk: 8GiB');
   return {
     groups: ['file-copies'],
     rounds: guestRounds,
@@ -30,8 +30,7 @@ function fileCopies({ guestRounds }: Options): Measurement {
       { name: `${name}, CPU time of QEMU`, series: `${series}.cpu` },
     ]),
     async open(subject) {
-      const lab = await openMiniLab(subject, { manifest: plain.replace('vm_disk: 1GiB', 'vm_disk: 8GiB') });
-      const manifest = readFileSync(lab.manifest, 'utf8');
+      const lab = await openMiniLab(subject, { manifest });
       writeTree(join(lab.folder, 'tree'));
       await run(lab, ['up']);
       const [{ pid }] = lab.vms();

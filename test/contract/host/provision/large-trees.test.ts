@@ -1,7 +1,6 @@
 // Large files in `copy` steps: stored digests, limits, and edits during a transfer.
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import fs from 'node:fs/promises';
+import fs, { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { checkSize, inspectTree, pack } from '../../../../src/host/provision/files.ts';
@@ -9,8 +8,8 @@ import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 
-const open = vi.fn(fs.open);
-replaceBuiltin([fs, { open }]);
+const open = vi.fn(fs.openSync);
+replaceBuiltin([fs, { openSync: open }]);
 
 let cwd = '';
 const sh = (script) => execFileSync('sh', ['-ec', `umask 022; ${script}`], { cwd });

@@ -12,7 +12,6 @@ import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { lab, reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 import { apply, statuses, withSteps } from '../../../unit/engine/provision/steps-lab.ts';
-import { copyLaunch } from '../../guest-scripts/copy-launch.ts';
 import { packed } from './packed.ts';
 
 let cwd = '';
@@ -32,10 +31,10 @@ async function read(...steps) {
 async function send(...steps) {
   const provisioning = await read(...steps);
   const [, step] = provisioning.steps;
-  const tree = sentTree(provisioning, step);
-  const unpack = tree.source === 'project' ? 'tar -xpf "$1" -C out' : copyLaunch({ ...step.action, to: 'out' });
-  const payload = join(temporaryDirectory('paddock-payload-'), 'payload');
-  sh(`rm -rf out; mkdir out; set -- ${payload} '\n'; cat >"$1"; umask 0; set +e; ${unpack}`, await packed(tree));
+  const payload = await packed(sentTree(provisioning, step));
+  const [line = '', stage = 'none', listBytes = 0] = /^(\.paddock-\w+) (\d+)\n/u.exec(payload.toString()) ?? [];
+  const archive = payload.subarray(line.length + Number(listBytes));
+  sh(`rm -rf out; mkdir out; tar -xpf - -C out --transform s,/${stage}/,/,`, archive);
   const files = sh("find out -printf '%p %m %n %l\\n' -type f -exec cksum {} + | sort");
   return { digest: step.digests.get('meta'), files };
 }
