@@ -18,7 +18,9 @@ export function copyCommand(script: string, copy: Copy, id: string, payloadBytes
   const destination = to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`;
   const details = source === 'file' ? fileArguments(copy, payloadBytes) : [fileMode?.toString(8) ?? '', source];
   const args = [id, owner, destination, ...details].map(quote).join(' ');
-  return `paddock_copy=${quote(compactScript(script))}; set -- ${payloadFile} ${args}; eval "$paddock_copy"`;
+  // The setsid of BusyBox starts its own shell instead of the guest's, which may rename files without a process.
+  const run = source === 'file' ? 'eval "$paddock_copy"' : 'exec /bin/sh -c "$paddock_copy" paddock "$@"';
+  return `paddock_copy=${quote(compactScript(script))}; set -- ${payloadFile} ${args}; ${run}`;
 }
 
 function fileArguments({ path, mode, to, fileMode }: Copy, payloadBytes: number): readonly string[] {
