@@ -55,6 +55,7 @@ test('running and suspended nodes of 0.7 keep their memory, list and log, and re
   await released('snapshot', 'save', 'warm');
   await inGuests(released, `echo edited >>note; ! ${fetchFile('hooks.corp.test')}`);
   const latest = await mark(released, 'latest');
+  await lab.check('status --check --exit-code');
   await released('suspend', 'suspended');
   const vms = lab.vms();
 
