@@ -163,7 +163,11 @@ async function uploadFiles(
   if (signal.aborted) return interrupted;
   if (sent?.ok === false) return sent;
   if (!exit.ok) return exit;
-  return exit.value === 0 && sent !== undefined ? sent : toCopyFailure(target, { ...output, exitStatus: exit.value });
+  if (exit.value === 0 && sent !== undefined) return sent;
+  // With an absolute path, the released reason code is copy_failed even for a wrong host key.
+  return options.destination.startsWith('/')
+    ? copyFailure(target, exit.value, summarizeCopyError(output.stderr))
+    : toCopyFailure(target, { ...output, exitStatus: exit.value });
 }
 
 function isCopyFailure({ failures }: Failed): boolean {
