@@ -13,6 +13,7 @@ import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
 import { requireOneLab } from './selection/ambiguity.ts';
+import { withExistingNodes } from './selection/missing-manifest.ts';
 import { requireOwnProject } from './selection/playbook-guard.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
 import { selectLab } from './selection/select-lab.ts';
@@ -53,11 +54,23 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
     selected: selected.value,
     openEvents: () => Promise.resolve({ emit: () => undefined }),
   };
-  if (selected.value.remote !== undefined) return readRemoteHosts(environment, selected.value, file);
+  const read = selected.value.remote === undefined ? readLocalHosts : readRemoteHosts;
+  const report = await read(environment, selected.value, file);
+  if (report.failures.length === 0) return report;
+  const failures = await withExistingNodes(report.failures, 'inventory', openContext(ok(null), environment));
+  return { ...report, failures };
+}
+
+async function readLocalHosts(
+  environment: Environment,
+  selected: SelectedLab,
+  file: string | null,
+): Promise<InventoryReport> {
+  const { env, cwd } = environment;
   const ports = composeReadOnly(environment);
   if (!ports.ok) return blockAll(ports.failures);
 
-  const state = await readOwnState(ports.value, selected.value, { env, cwd, file });
+  const state = await readOwnState(ports.value, selected, { env, cwd, file });
   const lab = state.ok ? state.value : null;
   const failures = state.ok ? [] : state.failures;
   const path = file ?? (lab === null ? null : await lastManifestPath(ports.value, cwd));
@@ -69,7 +82,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const { layout } = directory.value;
   const files = absoluteSshFiles(layout);
   // If the lab was applied from another file than the project's manifest, Ansible may be reading either of them.
-  const isAmbiguous = file === null && path !== null && selected.value.manifest !== null;
+  const isAmbiguous = file === null && path !== null && selected.manifest !== null;
   const hosts = await ansibleHosts(manifest.value.desired, lab);
   return { inventory: { lab: { hosts, files }, blocksOtherHosts: !state.ok || isAmbiguous }, failures };
 }

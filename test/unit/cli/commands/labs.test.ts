@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { readDynamicInventory } from '../../../../src/api/dynamic-inventory.ts';
 import { createStateStore } from '../../../../src/host/state/store.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
@@ -82,6 +83,10 @@ it('asks for the original manifest of a lab that has nodes, as after an import',
   const advice = { next: [], message: expect.stringContaining('meta, node-1') };
   for (const line of ['ansible all -m ping', 'inventory'])
     expect(await json('empty', `--lab demo ${line}`)).toMatchObject({ reason: 'manifest_not_found', ...advice });
+  const caller = { env: { HOME: at('.'), PADDOCK_LAB: 'demo' }, cwd: at('empty'), streams: process };
+  expect((await readDynamicInventory({ ...caller, signal: new AbortController().signal })).failures).toMatchObject([
+    { reason: 'manifest_not_found', existing: ['meta', 'node-1'] },
+  ]);
   await storeLab('.paddock', { hasVms: false });
   expect(await json('empty', 'validate')).toMatchObject({ next: ['paddock init'] });
   writeFileSync(at('empty/paddock.yml'), 'all: { hosts: { 10.10.10.20: { nodename: other } } }');
