@@ -139,7 +139,7 @@ export const guestTexts = {
     class: 'runtime',
     left: 'known',
     message: (f, run) =>
-      `node ${f.node}: the copy failed with exit status ${f.exitStatus}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C DESTINATION` : ''}`,
+      `node ${f.node}: the copy failed with exit status ${f.exitStatus}: ${f.output}${mayBeSymlinkError(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C EMPTY_DIRECTORY` : ''}`,
     explanation: 'A copy to or from the guest failed. Some files may have been copied.',
   }),
   script_unreadable: defineError<{ path: string; problem: string }>({
@@ -180,3 +180,8 @@ export const guestTexts = {
     explanation: 'A path has a character that an OpenSSH configuration cannot contain. Connect with paddock ssh.',
   }),
 };
+
+/** scp ends every failed download with the same line. On a full disk, tar would truncate the files that `cp` has kept. */
+function mayBeSymlinkError(output: string): boolean {
+  return /not a regular file|No such file.*Download of file/u.test(output);
+}

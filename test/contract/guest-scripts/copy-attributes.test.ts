@@ -1,6 +1,8 @@
 /** @module-tag root */
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { describeFailures } from '../../../src/core/errors/catalog.ts';
+import { failure } from '../../../src/core/errors/result.ts';
 import { packed } from '../host/provision/packed.ts';
 import { openCopyFixture, toolSetNames } from './copy-fixture.ts';
 import { copyLaunch } from './copy-launch.ts';
@@ -106,6 +108,18 @@ test.each([
   const list = (side) => sh(`cd ${side}; find . -mindepth 1 -printf '%p %m %TY\\n' | sort`);
   expect(await copy(way, ['d', 'f'], { preserve: true })).toBeNull();
   expect(list('to')).toBe(list('from'));
+});
+
+test.each([
+  ['ln -s missing link', true],
+  ['mkdir d; ln -s d link', true],
+  ['touch closed; chmod 600 closed', false],
+])('only a link makes a failed download suggest tar: %s', async (setup, suggestsTar) => {
+  const { sh, copy } = openCopyFixture('GNU', user);
+  sh(`cd from; ${setup}`);
+  const output = await copy('from_node', ['.']);
+  const message = describeFailures([failure('copy_failed', { node: 'db', exitStatus: 1, output })]);
+  expect(message.includes('tar -x'), message).toBe(suggestsTar);
 });
 
 test('a download of a parent directory copies its contents', async () => {
