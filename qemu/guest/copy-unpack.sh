@@ -1,10 +1,11 @@
 # shellcheck shell=dash
 # Unpacks a directory from stdin into the working directory. The input is the line `STAGE BYTES`, BYTES bytes of shell
 # text that sets the two lists below, and a tar archive that has every entry but the directories in a stage.
-# Global DIRECTORIES: the directories of the archive, as shell words.
+# Global DIRECTORIES: the directories of the archive, as shell words. An upload lists only the empty ones.
 # Global PARENTS: the directories that have a stage, as shell words.
 # Global SAVED: an archive of directory attributes to restore, in Base64.
-SAVED=''
+# Global CLOSED: the existing directories to make read-only again, each followed by NUL, in Base64.
+SAVED='' CLOSED=''
 
 read_header() {
   local name bytes text
@@ -21,14 +22,17 @@ unpack() {
   until attempt mkdir "$STAGE" || [ "$REPLY" = "${REPLY%File exists}" ]; do sleep 1; done
   trap 'eval "list_stages $PARENTS" | xargs -0r rm -rf; end_unpack' EXIT
   eval "has_files $PARENTS" && is_update=yes
-  # GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories.
-  case $(tar --version 2>&1) in *GNU*) gnu='--keep-directory-symlink --no-overwrite-dir' ;; esac
+  # GNU tar would otherwise replace a file or a link with a directory, and change the attributes of existing directories.
+  # Even with --no-overwrite-dir, it changes their modes while it fills them.
+  case $(tar --version 2>&1) in *GNU*) gnu='--keep-directory-symlink --keep-old-files' ;; esac
+  [ -z "$gnu" ] || eval "open_existing . $PARENTS"
   [ "$keep" = new ] || { umask 0 && times=''; }
   # shellcheck disable=SC2086  # lists of options
   buffered tar $gnu $times --no-same-permissions -x -o -f -
   status=$?
   [ -z "$gnu" ] || eval "open_directories $keep . $PARENTS"
   [ "$status" = 0 ] || exit "$status"
+  eval "require_directories $DIRECTORIES"
   "$@" || exit
   # ext4 would otherwise write each file separately when it replaces another.
   [ -z "$is_update" ] || sync -f . 2>/dev/null
@@ -44,7 +48,23 @@ buffered() {
 
 end_unpack() {
   rm -rf "$STAGE" "$JOURNAL" 2>/dev/null
-  [ -z "$SAVED" ] || printf '%s\n' "$SAVED" | base64 -d | tar -xpof -
+  [ -z "$SAVED" ] || printf '%s\n' "$SAVED" | base64 -d | tar -xpof - || return
+  [ -z "$CLOSED" ] || printf '%s\n' "$CLOSED" | base64 -d | xargs -0 chmod u-w
+}
+
+# tar silently skips an empty directory if a file has its name.
+require_directories() {
+  local directory
+  for directory; do [ -d "$directory" ] || mkdir "$directory" || exit; done
+}
+
+# open_existing DIRECTORY...: an earlier copy of a read-only directory must not block the next copy.
+open_existing() {
+  local directory
+  CLOSED=$(for directory; do
+    if [ -O "$directory/" ] && [ ! -w "$directory" ]; then print_path "$directory"; fi
+  done | base64)
+  [ -z "$CLOSED" ] || printf '%s\n' "$CLOSED" | base64 -d | xargs -0 chmod u+w
 }
 
 has_files() {

@@ -1,8 +1,9 @@
 # shellcheck shell=dash
-# Usage: copy-upload-directory.sh DESTINATION NAME MODE keep|new
+# Usage: copy-upload-directory.sh DESTINATION NAME MODE keep|new TIME
 # Receives a directory of `paddock cp`. As with scp, the target is DESTINATION/NAME if DESTINATION is a directory, and
 # otherwise DESTINATION. A DESTINATION with a trailing slash must exist.
-# A new directory gets MODE. Existing directories and symlinks to them keep their attributes.
+# A new directory gets MODE. Existing directories and symlinks to them keep their attributes. With `keep`, the target
+# gets the modification time TIME, in seconds, if it belongs to the user.
 
 main() {
   local target="$1"
@@ -15,7 +16,8 @@ main() {
   case $target in /*) ;; *) target=./$target ;; esac
   read_header
   [ -d "$target" ] || mkdir -m "$3" "$target" || exit
-  cd -P "$target" && unpack "$4"
+  cd -P "$target" && unpack "$4" || exit
+  [ "$4" = new ] || [ ! -O . ] || touch -d "@$5" .
 }
 
 main "$@"

@@ -54,6 +54,7 @@ export interface DirectoryCopy {
   readonly destination: string;
   /** Permission bits of the source. */
   readonly mode: number;
+  readonly modifiedMs: number;
   /** Keeps times and modes. */
   readonly preserve: boolean;
 }
@@ -64,14 +65,20 @@ export function unpackCommand(unpacker: string, copy: DirectoryCopy): readonly s
   const name = source.split('/').findLast((part) => part !== '') ?? '.';
   // The owner needs write access to fill the directory.
   const mode = (0o700 | (copy.mode & (preserve ? 0o777 : 0o755))).toString(8);
-  const args = [guestPath(destination), name, mode, preserve ? 'keep' : 'new'];
+  const args = [
+    guestPath(destination),
+    name,
+    mode,
+    preserve ? 'keep' : 'new',
+    String(Math.floor(copy.modifiedMs / 1000)),
+  ];
   return fastShell(compactScript(unpacker), args);
 }
 
 /** The guest command that receives files. `receiver` is the text of copy-upload-files. `mode` is that of the first file. */
 export function receiveCommand(
   receiver: string,
-  { sources, destination, mode, preserve }: Omit<DirectoryCopy, 'source'> & Pick<CopyRequest, 'sources'>,
+  { sources, destination, mode, preserve }: Omit<DirectoryCopy, 'source' | 'modifiedMs'> & Pick<CopyRequest, 'sources'>,
 ): readonly string[] {
   const name = sources.length === 1 ? (sources[0]?.split('/').at(-1) ?? '') : '';
   const args = [guestPath(destination), name, (0o700 | (mode & 0o755)).toString(8), preserve ? 'keep' : 'new'];

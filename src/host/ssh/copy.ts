@@ -69,9 +69,9 @@ export async function copyFiles(
   return combined.ok ? ok(undefined) : combined;
 }
 
-function selectDirectory(source: string): readonly Pick<DirectoryCopy, 'source' | 'mode'>[] {
+function selectDirectory(source: string): readonly Pick<DirectoryCopy, 'source' | 'mode' | 'modifiedMs'>[] {
   const stats = statSync(source, { throwIfNoEntry: false });
-  return stats?.isDirectory() === true ? [{ source, mode: stats.mode }] : [];
+  return stats?.isDirectory() === true ? [{ source, mode: stats.mode, modifiedMs: stats.mtimeMs }] : [];
 }
 
 async function uploadDirectory(

@@ -14,9 +14,10 @@ interface UploadList {
 }
 
 /** Names are read as Latin-1, which keeps the bytes of any encoding. */
-export function listUpload({ source, preserve }: DirectoryCopy, stage: string): UploadList {
+export function listUpload({ source }: DirectoryCopy, stage: string): UploadList {
   const names: string[] = [];
   const parents: string[] = [];
+  const empty: string[] = [];
   const problems: string[] = [];
   // Depth first, because GNU tar applies the mode of a directory as soon as the archive leaves it.
   const visit = (directory: string): void => {
@@ -28,8 +29,8 @@ export function listUpload({ source, preserve }: DirectoryCopy, stage: string): 
       problems.push(`${path.toString()} ${describePathError(errorCode(error))}`);
       return;
     }
-    // GNU tar fails at the entry of another user's directory, such as /tmp. An archive without entries is not valid.
-    if (directory !== '.' || preserve || entries.length === 0) names.push(directory);
+    names.push(directory);
+    if (entries.length === 0) empty.push(directory);
     const files = entries.filter((entry) => !entry.isDirectory());
     if (files.length > 0) {
       parents.push(directory);
@@ -39,7 +40,7 @@ export function listUpload({ source, preserve }: DirectoryCopy, stage: string): 
     for (const entry of entries) if (entry.isDirectory()) visit(`${directory}/${entry.name}`);
   };
   visit('.');
-  const header = stagedHeader({ stage, directories: [], parents }, (text) => text.length);
+  const header = stagedHeader({ stage, directories: empty, parents }, (text) => text.length);
   const stdin = Buffer.from(header + names.map((name) => `${name}\0`).join(''), 'latin1');
   return { stdin, headerBytes: header.length, problems };
 }

@@ -48,9 +48,7 @@ describe.each(toolSetNames)('with %s', (tools) => {
         chgrp 34 group; chgrp 35 .; chmod g+s . group; setfacl -dm u:12:r acl; setfacl -dm u:13:r .`);
       expect([await copy(way, ['f']), sh('stat -c %g to/f')]).toEqual([null, '35\n']);
       expect(await copy(way, ['.'])).toBeNull();
-      // Some versions of GNU tar clear the set-group-ID bit of an existing directory while they fill it.
-      if (tools === 'BusyBox' || way === 'from_node')
-        expect(sh('cd to; stat -c %g f group/f group/new/f plain/f')).toBe('35\n34\n34\n0\n');
+      expect(sh('cd to; stat -c %g f group/f group/new/f plain/f')).toBe('35\n34\n34\n0\n');
       expect(sh('cd to; getfacl -n f acl/f plain/f').match(/user:\d+/gu)).toEqual(['user:13', 'user:12']);
     });
   });
@@ -71,6 +69,24 @@ describe.each(toolSetNames)('with %s', (tools) => {
       sh(`echo new | tee from/f from/closed; echo older | tee to/f to/closed; chmod 666 to/f; ${setup}`);
       expect(await copy(way, ['closed', 'f'])).toContain('Permission denied');
       expect(sh('cd to; ls -A; cat closed f; stat -c "%a %u" f')).toBe('closed\nf\nolder\nnew\n666 0\n');
+    });
+
+    test.each(way === 'step' ? [false] : [false, true])(
+      'existing directories keep their modes and pass on their group, with preserve: %s',
+      async (preserve) => {
+        const { sh, copy } = openCopyFixture(tools, user);
+        sh(`mkdir from/own from/other to/own to/other; touch from/f from/own/f from/other/f
+          chown 0:34 to to/other; chown ${user}:34 to/own; chmod 2777 to to/*`);
+        expect(await copy(way, ['.'], { preserve })).toBeNull();
+        expect(sh('cd to; stat -c %a . own other; stat -c %g f */f')).toBe('2777\n'.repeat(3) + '34\n'.repeat(3));
+      },
+    );
+
+    test.each(['touch from/x/f', ':'])('a directory does not replace a file, after %s', async (setup) => {
+      const { sh, copy } = openCopyFixture(tools, user);
+      sh(`mkdir from/x; ${setup}; echo old >to/x`);
+      expect(await copy(way, ['.'])).toMatch(/\bx\b/u);
+      expect(sh('ls -A to; cat to/x')).toBe('x\nold\n');
     });
 
     test('a writable directory below an unwritable destination is filled', async () => {
@@ -120,6 +136,15 @@ test.each([
   const output = await copy('from_node', ['.']);
   const message = describeFailures([failure('copy_failed', { node: 'db', exitStatus: 1, output })]);
   expect(message.includes('tar -x'), message).toBe(suggestsTar);
+});
+
+test('GNU tar fills a read-only directory again', async () => {
+  const { sh, copy } = openCopyFixture('GNU', user);
+  for (const text of ['first', 'second']) {
+    sh(`mkdir -p from/closed; echo ${text} >from/closed/f; chmod 555 from/closed`);
+    expect(await copy('to_node', ['.'], { preserve: true })).toBeNull();
+    expect(sh('cd to/closed; ls -A; cat f; stat -c %a .')).toBe(`f\n${text}\n555\n`);
+  }
 });
 
 test('a download of a parent directory copies its contents', async () => {
