@@ -17,17 +17,41 @@ commit_stages() {
 
 list_stages() {
   local directory
-  for directory; do [ "$directory" = . ] || print_path "$directory/$STAGE"; done
+  for directory; do [ "$directory" = . ] || [ ! -d "$directory/$STAGE" ] || print_path "$directory/$STAGE"; done
+}
+
+# Sets $REPLY to shell words that select the missing directories among the same arguments.
+select_missing() {
+  local directory number=0
+  REPLY=''
+  for directory; do
+    number=$((number + 1))
+    [ -e "$directory" ] || REPLY="$REPLY \"\${$number}\""
+  done
+}
+
+# promote_stages SELECTION DIRECTORY...: a new directory that holds only its stage is replaced by that stage, which has
+# the same attributes. That takes two renames for any number of files, and needs mksh.
+promote_stages() {
+  local selection="$1" directory
+  shift
+  eval "set -- $selection"
+  for directory; do
+    rename "$directory/$STAGE" "$STAGE/$STAGE" 2>/dev/null || continue
+    rename "$STAGE/$STAGE" "$directory" 2>/dev/null || rename "$STAGE/$STAGE" "$directory/$STAGE" || exit
+  done
 }
 
 # Leaves the files that it cannot rename. cloud-init needs Python, which starts as slowly as about 20 small programs.
 rename_all() {
-  local directory file
+  local top="$PWD" directory file
   if is_mksh; then
+    # Short paths need no pattern matching, which is slow in mksh.
     for directory; do
-      for file in "$directory/$STAGE"/*; do rename "$file" "$directory/${file##*/}"; done
-      for file in "$directory/$STAGE"/.*; do rename "$file" "$directory/${file##*/}"; done
+      { [ -d "$top/$directory/$STAGE" ] && cd "$top/$directory/$STAGE"; } || continue
+      for file in * .*; do rename "./$file" "../$file"; done
     done
+    cd "$top" || exit
     return
   fi
   [ $# -gt 10 ] && printf '%s\0' "$@" | python3 -ISc '

@@ -32,7 +32,7 @@ set_attributes() {
   if [ -n "$OWNER" ]; then
     chown_directories "$new" && rm -f "$new" || return
     [ $# = 0 ] || printf "%s/$STAGE\\0" "$@" |
-      xargs -0 sh -c 'find "$@" ! -type d -exec chown -h -- "$0" {} +' "$OWNER" || return
+      xargs -0 sh -c 'find "$@" -exec chown -h -- "$0" {} +' "$OWNER" || return
   fi
   [ -z "$mode" ] || [ $# = 0 ] ||
     printf "%s/$STAGE\\0" "$@" | xargs -0 sh -c 'find "$@" -type f -exec chmod "$0" {} +' "$mode"

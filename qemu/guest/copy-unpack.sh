@@ -15,13 +15,14 @@ read_header() {
 
 # unpack keep|new [COMMAND...]: `keep` preserves times and modes. The command runs before the files get their names.
 unpack() {
-  local keep="$1" gnu='' times=-m is_update='' status
+  local keep="$1" gnu='' times=-m is_update='' new='' status
   shift
   eval "record_stages . $PARENTS"
   # The nodes of a step get the same archive, so they take turns in a share. The step's timeout limits the wait.
   until attempt mkdir "$STAGE" || [ "$REPLY" = "${REPLY%File exists}" ]; do sleep 1; done
   trap 'eval "list_stages $PARENTS" | xargs -0r rm -rf; end_unpack' EXIT
   eval "has_files $PARENTS" && is_update=yes
+  is_mksh && eval "select_missing $PARENTS" && new=$REPLY
   # GNU tar would otherwise replace a file or a link with a directory, and change the attributes of existing directories.
   # Even with --no-overwrite-dir, it changes their modes while it fills them.
   case $(tar --version 2>&1) in *GNU*) gnu='--keep-directory-symlink --keep-old-files' ;; esac
@@ -36,6 +37,7 @@ unpack() {
   "$@" || exit
   # ext4 would otherwise write each file separately when it replaces another.
   [ -z "$is_update" ] || sync -f . 2>/dev/null
+  [ -z "$new" ] || eval "promote_stages \"\$new\" $PARENTS"
   eval "commit_stages $PARENTS" || exit
   trap - EXIT
   end_unpack

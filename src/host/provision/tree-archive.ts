@@ -24,7 +24,6 @@ export async function packTree(listing: Listing): Promise<TreeStream> {
 async function packDirectory(listing: Listing): Promise<TreeStream> {
   if (listing.tree.source === 'project') return archiveOf(() => tarEntries(listing));
   const stage = stageName(randomUUID());
-  const relative = (name: string): string => (name === '.' || name.startsWith('./') ? name : `./${name}`);
   const directories: string[] = [];
   const parents = new Set<string>();
   for (const { name, type } of tarEntries(listing)) {
@@ -33,7 +32,7 @@ async function packDirectory(listing: Listing): Promise<TreeStream> {
   }
   const lists = { stage, directories, parents: [...parents] };
   const header = Buffer.from(stagedHeader(lists, (text) => Buffer.byteLength(text)));
-  const archive = await archiveOf(() => inStages(tarEntries(listing), stage));
+  const archive = await archiveOf(() => inStages(tarEntries(listing), stage, parents));
   return {
     sizeBytes: header.length + archive.sizeBytes,
     async *read() {
@@ -43,14 +42,19 @@ async function packDirectory(listing: Listing): Promise<TreeStream> {
   };
 }
 
-/** tar creates the stages, because they are missing parents. */
-function* inStages(entries: Iterable<TarEntry>, stage: string): Generator<TarEntry> {
+/** A stage has the mode of its directory, because it can replace that directory. */
+function* inStages(entries: Iterable<TarEntry>, stage: string, parents: ReadonlySet<string>): Generator<TarEntry> {
   const staged = (name: string): string => `${dirname(name)}/${stage}/${basename(name)}`;
   for (const entry of entries) {
     const { name, type, linkpath = '' } = entry;
     if (type === 'Directory') yield entry;
     else yield { ...entry, name: staged(name), ...(type === 'Link' && { linkpath: staged(linkpath) }) };
+    if (type === 'Directory' && parents.has(relative(name.slice(0, -1)))) yield { ...entry, name: `${name}${stage}/` };
   }
+}
+
+function relative(name: string): string {
+  return name === '.' || name.startsWith('./') ? name : `./${name}`;
 }
 
 /** The guest needs the size first, so the headers are encoded once without the data. */

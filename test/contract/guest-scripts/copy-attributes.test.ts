@@ -89,6 +89,15 @@ describe.each(toolSetNames)('with %s', (tools) => {
       expect(sh('ls -A to; cat to/x')).toBe('x\nold\n');
     });
 
+    test('new directories get the modes of their sources, and an empty directory that existed keeps its own', async () => {
+      const { sh, copy } = openCopyFixture(tools);
+      sh(
+        `mkdir -m 700 from/a from/old; mkdir -m 750 from/a/b; mkdir -m 711 to/old; touch from/a/f from/a/b/f from/old/f`,
+      );
+      expect(await copy(way, ['.'])).toBeNull();
+      expect(sh('diff -r from to; cd to; stat -c %a a a/b old')).toBe('700\n750\n711\n');
+    });
+
     test('a writable directory below an unwritable destination is filled', async () => {
       const { sh, copy } = openCopyFixture(tools, user);
       sh(`mkdir from/d to/d; echo new >from/d/f; chown 0 to; chown ${user} to/d`);
