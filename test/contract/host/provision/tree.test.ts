@@ -34,7 +34,7 @@ async function send(...steps) {
   const payload = await packed(sentTree(provisioning, step));
   const [line = '', stage = 'none', listBytes = 0] = /^(\.paddock-\w+) (\d+)\n/u.exec(payload.toString()) ?? [];
   const archive = payload.subarray(line.length + Number(listBytes));
-  sh(`rm -rf out; mkdir out; tar -xpf - -C out --transform s,/${stage}/,/,`, archive);
+  sh(`rm -rf out; mkdir out; tar -xpf - -C out --transform s,/${stage},,`, archive);
   const files = sh("find out -printf '%p %m %n %l\\n' -type f -exec cksum {} + | sort");
   return { digest: step.digests.get('meta'), files };
 }
