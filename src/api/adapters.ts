@@ -92,7 +92,7 @@ export function createAdapters(
       scriptsDirectory: join(assets, 'guest'),
       terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true },
     }),
-    stepHost: createStepHost(programs, env, layout, join(assets, 'ansible')),
+    stepHost: createStepHost(programs, env, layout, join(packageRoot(), 'ansible')),
     packages: createHostPackages({
       ...host,
       programs,

@@ -20,7 +20,7 @@ export interface StepHost {
   runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
   /** Runs the user's own command with the protection of a step. */
   runAnsible(command: AnsibleCommand): Promise<Result<{ readonly exitCode: number; readonly report: string }>>;
-  /** The files of qemu/ansible by name, for the control node. */
+  /** The files of ansible/ by name, for the control node. */
   readAnsibleScripts(): Promise<Variables>;
   /** Does nothing if the log cannot be written. */
   appendLog(path: string, text: string): void;

@@ -7,7 +7,7 @@ import type { Lab } from './open-lab.ts';
 import { spawnCommand } from './run-command.ts';
 import { until } from './until.ts';
 
-export const ansibleScripts = join(checkout, 'qemu', 'ansible');
+export const ansibleScripts = join(checkout, 'ansible');
 
 /** Writes text as it is, and other values as JSON. */
 export function writeProject(directory: string, files: object): void {

@@ -146,7 +146,7 @@ export async function openRemoteHosts({ packaged = false } = {}) {
 }
 
 function installCheckout(folder) {
-  for (const part of ['dist', 'qemu', 'vagrant', 'package.json'])
+  for (const part of ['dist', 'qemu', 'ansible', 'vagrant', 'package.json'])
     fs.cpSync(join(checkout, part), join(folder, 'paddock', part), { recursive: true });
   return (name) => `../paddock/dist/${name}.cjs`;
 }

@@ -48,7 +48,7 @@ export function prepareTestHost(folder: string, cache: string, options: HostOpti
     mounts.push(join(directory, name), `/etc/${name}`);
   }
   // The user may be unable to read the checkout.
-  for (const part of ['dist', 'qemu', 'package.json']) {
+  for (const part of ['dist', 'qemu', 'ansible', 'package.json']) {
     cpSync(join(checkout, part), join(directory, part), { recursive: true });
   }
   copyMiniImages(cache, join(directory, 'cache'));

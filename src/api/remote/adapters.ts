@@ -73,7 +73,7 @@ export function createClientPorts(
   return {
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     scripts: createScriptFiles(stdin),
-    stepHost: createStepHost(createPrograms(), env, layout, join(packageRoot(), 'qemu', 'ansible')),
+    stepHost: createStepHost(createPrograms(), env, layout, join(packageRoot(), 'ansible')),
   };
 }
 

@@ -9,7 +9,7 @@ const projectDirectory = 'paddock-project';
 interface ControlPlaybook {
   /** Written into the project. */
   readonly files: Variables;
-  /** The files of qemu/ansible, routes.sh and lab.yml. */
+  /** The files of ansible/, routes.sh and lab.yml. */
   readonly scripts: Variables;
   readonly nodes: readonly FactOwner[];
   readonly args: readonly string[];

@@ -1,4 +1,4 @@
-// Generates lab.yml, which describes the lab to the plugin in qemu/ansible, and the play that precedes a playbook step.
+// Generates lab.yml, which describes the lab to the plugin in ansible/, and the play that precedes a playbook step.
 import { loopbackRoute } from '../guest/ansible-routes.ts';
 import { type AnsibleHost, controlPath, hostVariables, renderYaml, userVariables } from '../guest/ansible.ts';
 import type { SshFiles } from '../guest/ssh.ts';
@@ -33,7 +33,7 @@ export function renderControlLab(settings: PluginSettings, routesFrom: string | 
   }));
 }
 
-/** `paddock_route` tells qemu/ansible/ssh.sh which node a host is. */
+/** `paddock_route` tells ansible/ssh.sh which node a host is. */
 function renderLab({ hosts, ...settings }: PluginSettings, variablesOf: (host: AnsibleHost) => object): string {
   const nodes = hosts.map((host) => ({
     key: host.hostKey,

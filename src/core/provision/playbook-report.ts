@@ -1,4 +1,4 @@
-// Reads the lines in which the plugin in qemu/ansible reports what Ansible did.
+// Reads the lines in which the plugin in ansible/ reports what Ansible did.
 import * as z from 'zod';
 
 const prefix = 'paddock-report: ';

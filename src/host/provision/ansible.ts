@@ -1,4 +1,4 @@
-// Runs Ansible on this machine with the protection in qemu/ansible, for a playbook step or for the user's own command.
+// Runs Ansible on this machine with the protection in ansible/, for a playbook step or for the user's own command.
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,7 @@ interface Dependencies {
   readonly programs: Programs;
   readonly env: HostEnvironment;
   readonly layout: Layout;
-  /** The path of qemu/ansible. */
+  /** The path of ansible/. */
   readonly scripts: string;
 }
 

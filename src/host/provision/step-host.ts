@@ -14,7 +14,7 @@ import { checkSize, pack, readRegularFile } from './files.ts';
 /** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
 const maxSecretBytes = 32 * 1024;
 
-/** `layout` locates the keys with which a playbook reaches the guests, and `scripts` is the path of qemu/ansible. */
+/** `layout` locates the keys with which a playbook reaches the guests, and `scripts` is the path of ansible/. */
 export function createStepHost(programs: Programs, env: HostEnvironment, layout: Layout, scripts: string): StepHost {
   return {
     readSecret: (source, directory) => readSecret(source, directory, env),

@@ -30,7 +30,7 @@ interface File {
 const omitted = 'dist/program.cache';
 
 export function readBuild(root: string): Build {
-  const files = ['package.json', ...listFiles(root, 'dist'), ...listFiles(root, 'qemu')]
+  const files = ['package.json', ...['dist', 'qemu', 'ansible'].flatMap((part) => listFiles(root, part))]
     .filter((name) => name !== omitted)
     .map((name) => readFile(root, name));
   const hash = createHash('sha256');

@@ -28,7 +28,7 @@ test('the archive holds the npm package and this Node.js with its license, reada
   expect(readdirSync(join(prefix, 'bin'))).toEqual(['paddock', 'paddock-inventory']);
   await execa('cmp', [process.execPath, runtime]);
   expect(readFileSync(join(root, 'runtime', 'LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/u);
-  for (const part of ['qemu', 'vagrant', 'schemas', 'docs']) {
+  for (const part of ['qemu', 'ansible', 'vagrant', 'schemas', 'docs']) {
     expect(listing(join(root, part))).toEqual(listing(join(checkout, part), normalMode));
   }
   expect(new Set(listing(prefix).map((line) => line.slice(0, 3)))).toEqual(new Set(['644', '755']));

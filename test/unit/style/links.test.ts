@@ -62,6 +62,6 @@ test('the test guide names existing tests for each directory of the source', () 
       entry.isDirectory() ? `${parent}/${entry.name}` : [],
     ),
   );
-  expect(pathsIn(1).sort()).toEqual([...directories, 'vagrant'].sort());
+  expect(pathsIn(1).sort()).toEqual([...directories, 'ansible', 'vagrant'].sort());
   expect(pathsIn(2).filter((path) => !existsSync(join(checkout, 'test', path)))).toEqual([]);
 });

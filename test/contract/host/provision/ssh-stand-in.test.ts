@@ -1,4 +1,4 @@
-// The real ssh resolves the options that qemu/ansible/ssh.sh passes on. With -G, it connects nowhere.
+// The real ssh resolves the options that ansible/ssh.sh passes on. With -G, it connects nowhere.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ const ssh = join(work, 'transport', 'ssh');
 const route =
   "paddock_options='-F none' paddock_port=22 paddock_address=10.10.10.10 paddock_user=dba paddock_socket=own";
 mkdirSync(join(work, 'transport'));
-symlinkSync(join(checkout, 'qemu/ansible/ssh.sh'), ssh);
+symlinkSync(join(checkout, 'ansible/ssh.sh'), ssh);
 writeFileSync(join(work, 'inventory-names'), '');
 writeFileSync(join(work, 'path'), `${process.env.PATH}\n`);
 writeFileSync(join(work, 'routes.sh'), `find_route() { ${route}; }\n`);
