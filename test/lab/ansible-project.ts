@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { checkout } from './checkout.ts';
 import { prepareCondaPackage } from './conda-package.ts';
@@ -19,15 +19,35 @@ export function writeProject(directory: string, files: object): void {
 }
 
 export const ansibleVersions = ['installed', 'current'] as const;
+export const allAnsibleVersions = [...ansibleVersions, 'unstable'] as const;
 
-/** The variables that select an Ansible. Both versions get the collections of the current one. */
-export function ansibleEnvironment(version: (typeof ansibleVersions)[number]) {
-  const bin = prepareCondaPackage('ansible', '13.4');
+/** The variables that select an Ansible. All versions get the collections of the current one. */
+export function ansibleEnvironment(version: (typeof allAnsibleVersions)[number]) {
+  const currentBin = prepareCondaPackage('ansible', '13.4');
+  const python = join(currentBin, 'python');
+  const bin = version === 'unstable' ? prepareUnstableAnsible(python) : currentBin;
   const findPackages = ['-c', 'import site; print(site.getsitepackages()[0], end="")'];
   return {
-    PATH: version === 'current' ? `${bin}:${process.env['PATH']}` : process.env['PATH'],
-    ANSIBLE_COLLECTIONS_PATH: execFileSync(join(bin, 'python'), findPackages, { encoding: 'utf8' }),
+    PATH: version === 'installed' ? process.env['PATH'] : `${bin}:${process.env['PATH']}`,
+    ANSIBLE_COLLECTIONS_PATH: execFileSync(python, findPackages, { encoding: 'utf8' }),
   };
+}
+
+/** The variables that select the installed Ansible with Debian's Mitogen. */
+export function mitogenEnvironment() {
+  return {
+    ...ansibleEnvironment('installed'),
+    ANSIBLE_STRATEGY: 'mitogen_linear',
+    ANSIBLE_STRATEGY_PLUGINS: '/usr/lib/python3/dist-packages/ansible_mitogen/plugins/strategy',
+  };
+}
+
+/** Unpacks Debian unstable's ansible-core into `.cache`, once. Returns the directory of its programs. */
+function prepareUnstableAnsible(python: string): string {
+  const root = join(checkout, '.cache', 'ansible-unstable');
+  const script = join(checkout, 'test', 'lab', 'unpack-unstable-ansible.sh');
+  if (!existsSync(root)) execFileSync('flock', [`${root}.lock`, 'sh', script, root, python], { timeout: 15 * 60_000 });
+  return join(root, 'bin');
 }
 
 const listener = `require('net').createServer((socket) => {

@@ -3,7 +3,13 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { ansibleEnvironment, ansibleVersions, openRealServers, writeProject } from '../../lab/ansible-project.ts';
+import {
+  ansibleEnvironment,
+  ansibleVersions,
+  mitogenEnvironment,
+  openRealServers,
+  writeProject,
+} from '../../lab/ansible-project.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { isFull } from '../../setup/sampling.ts';
 import { fullTest, sampleRows } from '../../setup/tiers.ts';
@@ -239,11 +245,7 @@ fullTest('synchronize stays in the lab under Mitogen', () => {
   // Mitogen does not support use_ssh_args.
   const tasks = rows.synchronize.tasks.with(2, { ...synchronize(), environment: { PATH: '/usr/bin:/bin' } });
   const row = { ...rows.synchronize, tasks, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
-  return expectRoute(['provision --step site', playbookCommand(row)], row, {
-    ...ansibleEnvironment('installed'),
-    ANSIBLE_STRATEGY: 'mitogen_linear',
-    ANSIBLE_STRATEGY_PLUGINS: '/usr/lib/python3/dist-packages/ansible_mitogen/plugins/strategy',
-  });
+  return expectRoute(['provision --step site', playbookCommand(row)], row, mitogenEnvironment());
 });
 
 test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node', async (version) => {
