@@ -58,6 +58,8 @@ need_test_packages() {
   need lsof lsof
   need libarchive-tools bsdtar
   need shellcheck shellcheck
+  need flake8 flake8
+  need mypy mypy
   need dosfstools fsck.fat
   need file file
   need fish fish

@@ -7,7 +7,16 @@ import { run } from '../lib/run.mjs';
 const logs = join(root, '.cache', 'verify');
 
 /** Scripts of package.json, slowest first. */
-const checks = ['lint', 'typecheck', 'directions', 'unused', 'shellcheck', 'format:check'];
+const checks = [
+  'lint',
+  'typecheck',
+  'directions',
+  'unused',
+  'shellcheck',
+  'typecheck:python',
+  'lint:python',
+  'format:check',
+];
 
 /** Runs two checks at a time, each as a stage of its own. */
 export async function runStaticChecks(env, stage) {
