@@ -1,7 +1,7 @@
 // Warns about playbook steps in which `hosts: all` includes the machine that runs Ansible.
-import { localNames } from '../convert/inventory/model.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
+import { localNames } from '../core/manifest/this-computer.ts';
 import { inventoriesInArguments } from '../core/provision/playbook-arguments.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 

@@ -1,11 +1,11 @@
 // Chooses the lab's login user, and the SSH settings of each node.
+import { localNames } from '../../core/manifest/this-computer.ts';
 import { userNamePattern } from '../../core/manifest/value-readers.ts';
 import { variables } from '../../core/manifest/variables.ts';
 import { standardSshPort } from '../../core/state/ssh-ports.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { mostCommon, type Options } from '../values.ts';
-import { localNames } from './model.ts';
 import type { RealHost } from './servers.ts';
 
 /** `remoteUsers` are those of the plays and of ansible.cfg, which apply to a host without a user of its own. */

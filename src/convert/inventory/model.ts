@@ -3,9 +3,6 @@ import { isImplicitGroup } from '../../core/state/groups.ts';
 import type { Location } from '../files.ts';
 import type { Options } from '../values.ts';
 
-/** Ansible knows the machine that it runs on by these names, also if no inventory lists it. */
-export const localNames: readonly string[] = ['localhost', '127.0.0.1', '::1'];
-
 export interface Group {
   readonly hosts: string[];
   readonly children: string[];

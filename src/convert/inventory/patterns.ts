@@ -1,5 +1,6 @@
 // Ansible's host patterns, as in `--limit`.
-import { type Inventory, localNames } from './model.ts';
+import { localNames } from '../../core/manifest/this-computer.ts';
+import type { Inventory } from './model.ts';
 
 /** An unlisted `localhost` is selected only by name, or without a pattern. */
 export function selectByPattern(inventory: Inventory, pattern: string): readonly string[] {
@@ -25,7 +26,11 @@ export function findUnknownTerm(inventory: Inventory, pattern: string): string |
 function termsOf({ hosts }: Inventory, pattern: string): readonly string[] {
   return pattern
     .split(/[,\s]/u)
-    .flatMap((part) => (hosts.has(withoutOperator(part)) ? part : part.split(/:(?![^[]*\])/u)))
+    .flatMap((part) =>
+      hosts.has(withoutOperator(part)) || localNames.includes(withoutOperator(part))
+        ? part
+        : part.split(/:(?![^[]*\])/u),
+    )
     .filter((term) => term !== '');
 }
 

@@ -1,9 +1,9 @@
 // Finds the plays and tasks of a playbook that concern this computer, and the users that they log in as.
+import { localNames } from '../../core/manifest/this-computer.ts';
 import type { YamlNode } from '../../core/manifest/yaml-tree.ts';
 import type { Location, ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
-import { localNames } from './model.ts';
 import type { AnsibleTask } from './tasks.ts';
 import { YamlSource } from './yaml.ts';
 

@@ -1,9 +1,10 @@
 // Decides which hosts of an inventory are Linux servers that need a node.
 import { describeForeignHost } from '../../core/manifest/foreign-hosts.ts';
+import { isLocalConnection, localNames } from '../../core/manifest/this-computer.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
-import { type Inventory, localNames } from './model.ts';
+import type { Inventory } from './model.ts';
 import type { VariableLookup } from './variables.ts';
 
 export interface RealHost {
@@ -70,7 +71,7 @@ export function findServers(hosts: readonly RealHost[], report: Reporter): reado
  * a machine behind a forward.
  */
 function isController({ key, target, port, variable }: RealHost): boolean {
-  if (/(?:^|\.)local$/u.test(variable('ansible_connection') ?? ''))
+  if (isLocalConnection(variable('ansible_connection')))
     return localNames.includes(key) || target === null || localNames.includes(target) || !target.includes('.');
   return localNames.includes(key) && (target === null || localNames.includes(target)) && port === 22;
 }

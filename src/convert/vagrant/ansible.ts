@@ -4,7 +4,8 @@ import { stringify } from 'yaml';
 import { shellQuote } from '../../core/base/text.ts';
 import { extractLimit } from '../../core/provision/playbook-arguments.ts';
 import type { FindingLevel } from '../../core/report/reports.ts';
-import { Inventory, localNames } from '../inventory/model.ts';
+import { isLocalConnection, localNames } from '../../core/manifest/this-computer.ts';
+import { Inventory } from '../inventory/model.ts';
 import { selectByPattern } from '../inventory/patterns.ts';
 import { readInventories } from '../inventory/sources.ts';
 import { addGeneratedInventory, connectionVariable } from './ansible-inventory.ts';
@@ -109,7 +110,9 @@ function selectHosts(
   const machines = names.filter((name) => selected.includes(keyOf(name)));
   const others = selected.filter((host) => !machines.map(keyOf).includes(host));
   const varsOf = (host: string): Options => inventory.hosts.get(host) ?? {};
-  const skipped = others.filter((host) => !localNames.includes(host) && varsOf(host)['ansible_connection'] === 'local');
+  const skipped = others.filter(
+    (host) => !localNames.includes(host) && isLocalConnection(varsOf(host)['ansible_connection']),
+  );
   if (skipped.length > 0) tell('behavior', `a step runs no plays for ${skipped.join(', ')}. Use localhost in them`);
   if (machines.some((name) => names.indexOf(name) > names.indexOf(machine.name)))
     tell('note', 'also reaches the later machines, because all nodes are up before the first step');
@@ -145,7 +148,7 @@ function readOwnInventory({ project, report }: MachineContext, options: Settings
     );
     const [name] = matches.find(([each]) => each === host) ?? matches[0] ?? [];
     if (name !== undefined && (lab.hostKeys.get(name) ?? host) === host) lab.hostKeys.set(name, host);
-    else if (!isLocalhost(host, vars) && vars['ansible_connection'] !== 'local') others.push(host);
+    else if (!isLocalhost(host, vars) && !isLocalConnection(vars['ansible_connection'])) others.push(host);
   }
   if (others.length > 0) tell(`playbooks reach each node under one name, and cannot reach ${others.join(', ')}`);
   return inventory;

@@ -1,19 +1,11 @@
 // Recognizes the inventory hosts that a Linux node with SSH cannot stand in for.
+import { isLocalConnection } from './this-computer.ts';
 
-const linuxConnections = [
-  'ssh',
-  'smart',
-  'paramiko',
-  'paramiko_ssh',
-  'libssh',
-  'mitogen_ssh',
-  'local',
-  'mitogen_local',
-];
+const linuxConnections = ['ssh', 'smart', 'paramiko', 'paramiko_ssh', 'libssh', 'mitogen_ssh'];
 
 /** Each test takes the name of a plugin, without its collection. */
 const foreignValues: Readonly<Record<string, (plugin: string) => boolean>> = {
-  ansible_connection: (plugin) => !linuxConnections.includes(plugin),
+  ansible_connection: (plugin) => !linuxConnections.includes(plugin) && !isLocalConnection(plugin),
   ansible_network_os: () => true,
   ansible_shell_type: (plugin) => plugin === 'powershell' || plugin === 'cmd',
   ansible_become_method: (plugin) => plugin === 'runas' || plugin === 'enable',

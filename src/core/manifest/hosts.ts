@@ -8,6 +8,7 @@ import { ipv4Octets } from '../spec/units.ts';
 import type { Notify } from './diagnostics.ts';
 import { describeForeignHost } from './foreign-hosts.ts';
 import type { Assignment, AssignmentOf, ConnectionAssignment, Group, HostEntry, Manifest } from './inventory.ts';
+import { isLocalConnection, localNames } from './this-computer.ts';
 import { isNodeName, nodeNameRule, showText } from './value-readers.ts';
 import type { VariableName } from './variables.ts';
 
@@ -123,9 +124,7 @@ function addressOf(hostKey: string, vars: HostVariables): string | null {
 /** A host with a lab address is a node even with a local connection: Pigsty runs Ansible on its first node. */
 export function isLocalMachine(hostKey: string, address: string | null, vars: HostVariables): boolean {
   if (address !== null && !address.startsWith('127.')) return false;
-  return (
-    ['localhost', '127.0.0.1', '::1'].includes(hostKey) || vars.connection('ansible_connection')?.value === 'local'
-  );
+  return localNames.includes(hostKey) || isLocalConnection(vars.connection('ansible_connection')?.value);
 }
 
 function addressHint(hostKey: string, vars: HostVariables): string {
