@@ -13,6 +13,7 @@ import { filePart, prepareProvisioning, type StepFile } from '../core/provision/
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
+import { readAnsiblePolicy } from './ansible-policy.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
 
@@ -38,18 +39,20 @@ export async function readProvisioning(
   if (ports.client !== undefined) return ports.client.loadProvisioning(env);
   const { desired, inventory } = manifest;
   const excluded = await findExcluded(ports, manifest);
-  const [files, certificates] = await Promise.all([
+  const [files, certificates, policy] = await Promise.all([
     readStepFiles(ports, manifest, excluded),
     readCaFiles(ports, manifest),
+    readAnsiblePolicy(ports.manifests, manifest),
   ]);
-  if (!files.ok || !certificates.ok)
-    return fail(...[files, certificates].flatMap((each) => (each.ok ? [] : each.failures)));
+  if (!files.ok || !certificates.ok || !policy.ok)
+    return fail(...[files, certificates, policy].flatMap((each) => (each.ok ? [] : each.failures)));
   const { sha256 } = ports.identifiers;
   return ok(
     prepareProvisioning(desired, {
       files: files.value,
       certificates: certificates.value,
       inventory,
+      policy: policy.value,
       excluded,
       env,
       sha256,

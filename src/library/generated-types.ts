@@ -174,6 +174,15 @@ export interface ManifestVariables {
   readonly vm_address?: string;
   /** Inventories for paddock ansible and ansible-playbook, if Ansible has none. Valid only in all.vars. Default: none. */
   readonly vm_inventory?: OneOrMany<string>;
+  /** Rules for the Ansible commands and playbook steps: local_tasks, skip and overrides. Valid only in all.vars. Default: all tasks run. */
+  readonly vm_ansible?: {
+    /** true, false, or the tasks and roles that may act on this computer */
+    readonly local_tasks?: readonly (string | number)[] | boolean | string | number;
+    /** names of tasks and roles to skip, with * for any text */
+    readonly skip?: readonly (string | number)[] | boolean | string | number;
+    /** directory whose files replace those of the project */
+    readonly overrides?: string;
+  };
   readonly [name: string]: unknown;
 }
 

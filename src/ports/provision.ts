@@ -3,7 +3,7 @@ import type { Result } from '../core/errors/result.ts';
 import type { AnsibleHost } from '../core/guest/ansible.ts';
 import type { FactScope } from '../core/provision/facts.ts';
 import type { Payload, StepEnd } from '../core/provision/launch.ts';
-import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
+import type { AnsiblePolicy, InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
 import type { FileTree } from '../core/provision/trees.ts';
 import type { RelayRequest } from './host.ts';
 
@@ -34,6 +34,7 @@ export interface AnsibleTargets {
   readonly hosts: readonly AnsibleHost[];
   /** The inventory names of the machines that the playbook must not reach. */
   readonly blockedHosts: readonly string[];
+  readonly policy?: AnsiblePolicy | undefined;
   readonly facts: FactScope;
 }
 

@@ -236,6 +236,8 @@ export interface Layout {
   readonly cache: string;
   /** Resolves a path that the state stores relative to the lab directory. */
   absolute(relative: string): string;
+  /** The directories that can hold the sockets of any of the user's labs. */
+  readonly runtimeDirectories: readonly string[];
   /** The longest socket path that this host allows, in bytes. */
   readonly socketPathLimit: number;
   /** Their length is independent of the lab's path, but a long XDG_RUNTIME_DIR can exceed `socketPathLimit`. */

@@ -113,7 +113,7 @@ function clientStepHost(
     pack: (tree) => fetchPayload({ client, signal: operation }, home, tree),
     checkSize: (tree) => ask(client.call('checkSize', tree)),
     requireAnsible: () => ansible,
-    async runPlaybook({ inventory: _, blockedHosts: _blocked, signal, onOutput, ...request }) {
+    async runPlaybook({ inventory: _, blockedHosts: _blocked, policy: _policy, signal, onOutput, ...request }) {
       const id = playbooks.size;
       playbooks.set(id, onOutput);
       const cancel = (): void => {

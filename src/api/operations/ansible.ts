@@ -9,6 +9,7 @@ import { accessOf } from '../../core/spec/nics.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
+import { readAnsiblePolicy } from '../ansible-policy.ts';
 import { userHome } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
@@ -81,6 +82,9 @@ export async function runAnsible(
   const manifest = await loadOwnManifest(file, context, lab);
   if (!manifest.ok) return manifest;
   const { desired, inventory } = manifest.value;
+  const ports = context.readOnlyPorts();
+  const policy = ports.ok ? await readAnsiblePolicy(ports.value.manifests, manifest.value) : ports;
+  if (!policy.ok) return policy;
   const nodes = desired.nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
   const targets = await lab.findTargets({ command: program, nodes });
   if (!targets.ok) return targets;
@@ -93,6 +97,7 @@ export async function runAnsible(
   const ended = await lab.stepHost.runAnsible({
     ...{ program, arguments: args, cwd, signal, inventory, hosts: targets.value.hosts, facts: targets.value.facts },
     blockedHosts: desired.skipped.map(({ hostKey }) => hostKey),
+    policy: policy.value,
     inventories: convertedInventories(manifest.value, context),
     output: terminal ? 'terminal' : capture,
   });

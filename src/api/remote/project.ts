@@ -134,7 +134,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
           options.every((option) => option === '--become' || option.startsWith('--limit=')) &&
           Object.keys(variables).every((name) => Object.hasOwn(step.env, name)),
       );
-      const { nodes, blockedHosts } = granted(provisioning, 'a playbook');
+      const { nodes, blockedHosts, policy } = granted(provisioning, 'a playbook');
       if (!peers.every((peer) => nodes.some(({ hostKey }) => hostKey === peer))) refuse('the facts of another host');
       const cancel = new AbortController();
       const run = async (): ReturnType<ProjectFunctions['runPlaybook']> => {
@@ -144,6 +144,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
           ...{
             inventory,
             blockedHosts,
+            policy,
             peers,
             facts,
             arguments: args,

@@ -93,7 +93,7 @@ export interface ProjectFunctions extends Pick<ClientProject, 'loadProvisioning'
   checkSize(tree: FileTree): Promise<Result<void>>;
   runPlaybook(
     id: number,
-    request: Omit<PlaybookRequest, 'inventory' | 'blockedHosts' | 'signal' | 'onOutput'>,
+    request: Omit<PlaybookRequest, 'inventory' | 'blockedHosts' | 'policy' | 'signal' | 'onOutput'>,
   ): Promise<Result<StepEnd>>;
   cancelPlaybook(id: number): void;
   /** Reads the script of `provision --script`. */

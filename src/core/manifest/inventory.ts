@@ -334,7 +334,7 @@ export function readVars(entries: ReadonlyMap<string, YamlEntry>, owner: VarsOwn
     } else if (name === 'vm_provision' && !owner.isAll) {
       const place = 'all.vars, as one list for the lab. Use hosts in a step to select nodes';
       report(failure('misplaced_variable', { at: locate(key.offset), subject, variable: name, place }));
-    } else if ((name === 'vm_cache' || name === 'vm_inventory') && !owner.isAll) {
+    } else if (['vm_cache', 'vm_inventory', 'vm_ansible'].includes(name) && !owner.isAll) {
       const place = 'all.vars, because it applies to the whole lab';
       report(failure('misplaced_variable', { at: locate(key.offset), subject, variable: name, place }));
     } else if (name !== 'admin_ip' || owner.isAll) {

@@ -1,7 +1,7 @@
 // The resolved manifest: the desired lab after inheritance, defaults and validation.
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
-import type { GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
+import type { AnsibleOptions, GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
 import type { ImageUrls } from '../image/selector.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
@@ -24,6 +24,8 @@ export interface ResolvedLab {
   readonly cache?: true;
   /** `vm_inventory`, as written. Never hashed or empty. */
   readonly inventories?: readonly string[];
+  /** `vm_ansible`, as written. Never hashed or empty. */
+  readonly ansible?: AnsibleOptions;
   /** The normalized value of `--image`, which has replaced the default image. */
   readonly imageOverride?: string;
   /** Never hashed. Absent if no `vm_image` has a URL. */

@@ -3,6 +3,7 @@ import { hasInternet, writeAccess } from '../spec/nics.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
+import { writeAnsibleOptions } from './ansible-readers.ts';
 import { writeImage } from './image-readers.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { writeNic } from './nic-readers.ts';
@@ -28,6 +29,7 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
     vm_network: runtime.network,
     ...(lab.cache && { vm_cache: true }),
     ...(lab.inventories && { vm_inventory: lab.inventories.map(locate) }),
+    ...(lab.ansible && { vm_ansible: writeAnsibleOptions(lab.ansible, locate) }),
     ...(lab.steps && { vm_provision: writeSteps(lab.steps, locate) }),
   };
   const lines = [

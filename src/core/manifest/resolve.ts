@@ -92,6 +92,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
     })),
   };
   const steps = resolveSteps(globalAssignment(manifest, 'vm_provision')?.value ?? [], members, report);
+  const ansible = globalAssignment(manifest, 'vm_ansible')?.value ?? {};
   const inventories = globalAssignment(manifest, 'vm_inventory')?.value ?? [];
   return {
     envelope: {
@@ -108,6 +109,7 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
     ...(steps.length > 0 && { steps }),
     ...(globalAssignment(manifest, 'vm_cache')?.value === true && { cache: true }),
     ...(inventories.length > 0 && { inventories }),
+    ...(Object.keys(ansible).length > 0 && { ansible }),
     ...collectImageUrls(managed.map(({ vars }) => vars.get('vm_image')?.value)),
     notices: notices(),
   };

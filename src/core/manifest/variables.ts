@@ -3,6 +3,7 @@ import { packageHosts } from '../network/package-hosts.ts';
 import { nicsLimit } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import { bytesPerUnit } from '../spec/units.ts';
+import { ansibleExample, ansibleSchema, readAnsibleOptions } from './ansible-readers.ts';
 import {
   anyText,
   boolean,
@@ -481,6 +482,18 @@ export const variables = {
     example: '[inventories/production]',
     default: [],
     change: 'none',
+  }),
+  vm_ansible: variable(valueType(readAnsibleOptions, ansibleSchema), {
+    help: 'Rules for the Ansible commands and playbook steps: local_tasks, skip and overrides. Valid only in all.vars.',
+    details: [
+      'local_tasks is true, false, or the tasks and roles that may act on this computer. Listed tasks run unconfined.',
+      'skip names the tasks and roles that never run. In both lists, * stands for any text.',
+      'overrides is a directory, relative to the manifest, that mirrors the project: with lab/, lab/group_vars/all/vault.yml replaces group_vars/all/vault.yml.',
+    ],
+    example: ansibleExample,
+    defaultHelp: 'all tasks run',
+    change: 'none',
+    changeHelp: 'the next run of Ansible uses it; no step runs again, but cached playbook steps no longer match',
   }),
 };
 

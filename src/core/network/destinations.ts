@@ -106,6 +106,17 @@ function matchesName({ host }: Rule, name: string): boolean {
   return end === undefined ? name === host : name.length >= host.length && name.startsWith(start) && name.endsWith(end);
 }
 
+/** The equivalent of `matchesName`, as an expression for the whole name that Python can also read. */
+function nameExpression({ host }: Rule): string {
+  const guard = host.endsWith('*') ? `(?!.*${objectStorePattern.source})` : '';
+  return `${guard}${host.replaceAll('.', '\\.').replace('*', '[a-z0-9_.-]+')}`;
+}
+
+/** A rule for a program on the host. `name` is a regular expression, and null stands for all ports. */
+export type DownloadRule =
+  | { readonly name: string; readonly ports: readonly number[] }
+  | { readonly network: string; readonly ports: readonly number[] | null };
+
 function matchesWebPort(rule: Rule, port: number): boolean {
   return rule.port === undefined ? webPorts.includes(port) : rule.port === port;
 }
@@ -153,6 +164,22 @@ export class AllowList {
     return ipaddr.IPv4.isValidFourPartDecimal(host)
       ? this.allowsAddress(host, port ?? null)
       : this.allowsName(host, port);
+  }
+
+  /** On the host, the gateway's address is the loopback address. */
+  downloadRules(): readonly DownloadRule[] {
+    const names = [...new Set(this.#names.map(({ port }) => port))].map((port) => ({
+      name: this.#names
+        .filter((rule) => rule.port === port)
+        .map(nameExpression)
+        .join('|'),
+      ports: port === undefined ? [...webPorts] : [port],
+    }));
+    const networks = this.#networks.map(({ host, port, range }) => ({
+      network: host === gatewayAddress ? '127.0.0.1/32' : `${range[0].toString()}/${range[1]}`,
+      ports: port === undefined ? null : [port],
+    }));
+    return [...names, ...networks];
   }
 
   /** The names that the list itself spells out for this port. */

@@ -152,10 +152,25 @@ export interface Provisioning {
   readonly inventory: InventorySource;
   /** The inventory names of the skipped hosts, except those that stand for the machine that runs Ansible. */
   readonly blockedHosts: readonly string[];
+  readonly policy?: AnsiblePolicy | undefined;
   /** Never sent as part of a directory: the secret files of all steps, the lab directory and the image cache. */
   readonly excluded: readonly string[];
   /** Passwords in the host's proxy variables, to be masked. */
   readonly proxyPasswords: readonly string[];
+}
+
+/** `vm_ansible`. The lists hold names of tasks and roles, with `*`. */
+export interface AnsibleOptions {
+  /** False is an empty list. */
+  readonly localTasks?: true | readonly string[];
+  readonly skip?: readonly string[];
+  readonly overrides?: string;
+}
+
+/** `vm_ansible` as a run needs it. `overrides` is absolute. */
+export interface AnsiblePolicy extends AnsibleOptions {
+  /** `vm_internet` by inventory name, which also decides the downloads of local tasks. */
+  readonly internet: ReadonlyMap<string, boolean | readonly string[]>;
 }
 
 export interface ProvisionedHost extends InternetAccess {

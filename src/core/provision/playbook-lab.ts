@@ -2,6 +2,8 @@
 import { loopbackRoute } from '../guest/ansible-routes.ts';
 import { type AnsibleHost, controlPath, hostVariables, renderYaml, userVariables } from '../guest/ansible.ts';
 import type { SshFiles } from '../guest/ssh.ts';
+import { AllowList, type DownloadRule } from '../network/destinations.ts';
+import type { AnsiblePolicy, Variables } from './model.ts';
 
 export interface PluginSettings {
   readonly hosts: readonly AnsibleHost[];
@@ -14,18 +16,37 @@ export interface PluginSettings {
   readonly step: { readonly limit: string } | null;
   /** A play for a node runs there even if its variables select a local connection. */
   readonly confinesPlays: boolean;
+  readonly policy: AnsiblePolicy | undefined;
+  /** The manifest's directory. */
+  readonly project: string;
 }
 
-export function renderHostLab(settings: PluginSettings, files: SshFiles): string {
-  return renderLab(settings, (host) => ({ ...hostVariables(host, files), ansible_ssh_extra_args: '' }));
+export interface HostPaths {
+  /** New passwords derive from the user's one seed, so that a clone or a cached lab gets those that its disks have. */
+  readonly passwords: { readonly directory: string; readonly seedFile: string } | null;
+  /** No local task writes to these. */
+  readonly ownDirectories: readonly string[];
+}
+
+/** Returns the files for the plugin's working directory, by name. */
+export function renderHostLab(settings: PluginSettings, files: SshFiles, paths: HostPaths): Variables {
+  return renderLab({ ...settings, ...paths, onControlNode: false }, (host) => ({
+    ...hostVariables(host, files),
+    ansible_ssh_extra_args: '',
+  }));
 }
 
 /**
  * For a step on the control node. With `routesFrom`, the address of the control node, it also replaces the connection
  * variables of an inventory that the step adds.
  */
-export function renderControlLab(settings: PluginSettings, routesFrom: string | null): string {
-  return renderLab(settings, (host) => ({
+export function renderControlLab(settings: PluginSettings, routesFrom: string | null): Variables {
+  const { policy, project } = settings;
+  // Ansible runs in the node's copy of the project.
+  const overrides = policy?.overrides?.slice(project.length).replace(/^\/?/u, './');
+  const paths = { project: '.', passwords: null, ownDirectories: [] };
+  const moved = policy && { ...policy, ...(overrides !== undefined && { overrides }) };
+  return renderLab({ ...settings, ...paths, policy: moved, onControlNode: true }, (host) => ({
     ...(routesFrom !== null && controlRoute(host, routesFrom)),
     ...(host.connection && { ansible_control_path: controlPath(host.connection) }),
     ansible_host: host.address,
@@ -34,13 +55,43 @@ export function renderControlLab(settings: PluginSettings, routesFrom: string | 
 }
 
 /** `paddock_route` tells ansible/ssh.sh which node a host is. */
-function renderLab({ hosts, ...settings }: PluginSettings, variablesOf: (host: AnsibleHost) => object): string {
+function renderLab(
+  { hosts, policy, ...settings }: PluginSettings & HostPaths & { readonly onControlNode: boolean },
+  variablesOf: (host: AnsibleHost) => object,
+): Variables {
+  const { localTasks = null, skip = [], overrides = null } = policy ?? {};
+  const { downloadRules, indexes } = describeDownloads(policy);
   const nodes = hosts.map((host) => ({
     key: host.hostKey,
     names: [host.address, ...(host.name === undefined ? [] : [host.name])],
+    downloads: indexes.get(host.hostKey) ?? null,
     variables: { ...variablesOf(host), paddock_route: host.address, paddock_root_login: host.rootLogin },
   }));
-  return renderYaml({ ...settings, nodes });
+  return {
+    'lab.yml': renderYaml({ ...settings, localTasks, skip, overrides, downloadRules, nodes }),
+    // With this file, run-ansible.sh leaves the project's vault password to the plugin.
+    ...(overrides !== null && { 'vault-password': 'deferred\n' }),
+  };
+}
+
+/** Returns the distinct policies, and the index of each host's policy. */
+function describeDownloads(policy: AnsiblePolicy | undefined): {
+  readonly downloadRules: readonly (true | readonly DownloadRule[])[];
+  readonly indexes: ReadonlyMap<string, number>;
+} {
+  const downloadRules: (true | readonly DownloadRule[])[] = [];
+  const indexes = new Map<string, number>();
+  const keys: string[] = [];
+  for (const [hostKey, internet] of typeof policy?.localTasks === 'object' ? policy.internet : []) {
+    const allowed = internet === false ? [] : internet;
+    const key = JSON.stringify(allowed);
+    if (!keys.includes(key)) {
+      keys.push(key);
+      downloadRules.push(allowed === true || new AllowList(allowed).downloadRules());
+    }
+    indexes.set(hostKey, keys.indexOf(key));
+  }
+  return { downloadRules, indexes };
 }
 
 function controlRoute({ address, connection, rootLogin }: AnsibleHost, controlAddress: string): object {

@@ -5,6 +5,7 @@ import type { ResolvedLab } from '../manifest/model.ts';
 import { accessOf } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type {
+  AnsiblePolicy,
   FileProblem,
   InventorySource,
   LoadedAction,
@@ -44,13 +45,14 @@ export interface StepInputs {
   /** PEM text, by the path as written. */
   readonly certificates: ReadonlyMap<string, string>;
   readonly inventory: InventorySource;
+  readonly policy?: AnsiblePolicy | undefined;
   readonly excluded: readonly string[];
   readonly env: HostEnvironment;
   readonly sha256: Sha256;
 }
 
 export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provisioning {
-  const { env, inventory, excluded } = inputs;
+  const { env, inventory, policy, excluded } = inputs;
   return {
     steps: [settingsStep(lab, inputs), ...(lab.steps ?? []).map((step) => prepareStep(step, lab, inputs))],
     nodes: lab.nodes.map((node) => ({
@@ -63,6 +65,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
     groups: lab.groups,
     inventory,
     blockedHosts: lab.skipped.filter(({ isLocal }) => isLocal !== true).map(({ hostKey }) => hostKey),
+    ...(policy && { policy }),
     excluded,
     proxyPasswords: lab.nodes.some(({ settings }) => settings?.proxy === 'host') ? proxyPasswords(env) : [],
   };

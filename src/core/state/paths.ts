@@ -15,6 +15,8 @@ export const labDirectories = {
   keys: 'keys',
   /** Ansible's cached facts, on the machine that runs the playbooks. */
   facts: 'facts',
+  /** The files that Ansible's `password` lookup would have created in the project, on the same machine. */
+  passwords: 'passwords',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
   waiting: 'waiting',
 } as const;

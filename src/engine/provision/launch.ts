@@ -115,7 +115,7 @@ async function controlPlaybook(
   job: NewJob,
   { playbook, site }: { readonly playbook: string; readonly site: NodeRecord },
 ): Promise<Result<Content>> {
-  const { inventory, blockedHosts } = context.run.provisioning;
+  const { inventory, blockedHosts, policy } = context.run.provisioning;
   const { directory, path, text } = inventory;
   const payload = await openPayload(context, job.step);
   if (!payload.ok) return payload;
@@ -131,10 +131,19 @@ async function controlPlaybook(
   const options = playbookOptions(context, job);
   const args = ['-i', `./${manifest}`, ...stepArguments, ...options, ...playbooks, ...addedArguments];
   const step = { limit: extractLimit(options).limit ?? '' };
-  const lab = { hosts, skipped: blockedHosts, manifest, inventories: [], step, confinesPlays: false };
+  const lab = {
+    hosts,
+    skipped: blockedHosts,
+    manifest,
+    inventories: [],
+    step,
+    confinesPlays: false,
+    policy,
+    project: directory,
+  };
   const scripts = {
     ...(await context.ports.stepHost.readAnsibleScripts()),
-    'lab.yml': renderControlLab(lab, routesFrom),
+    ...renderControlLab(lab, routesFrom),
     'routes.sh': renderControlRoutes(hosts, site.address, guestNames(context.state)),
   };
   const nodes = factOwners(context, job);
@@ -184,6 +193,7 @@ export async function runPlaybookOnHost(
     inventory: run.provisioning.inventory,
     hosts: await ansibleHosts(context, step),
     blockedHosts: run.provisioning.blockedHosts,
+    policy: run.provisioning.policy,
     peers: findPeers(context, job),
     facts: { run: { digest: job.attempt.digest, at: ports.clock.now() }, nodes: factOwners(context, job) },
     ...playbookSettings(step),

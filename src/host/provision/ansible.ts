@@ -9,7 +9,12 @@ import type { StepEnd } from '../../core/provision/launch.ts';
 import { secretPatterns } from '../../core/provision/masking.ts';
 import type { Variables } from '../../core/provision/model.ts';
 import { extractLimit } from '../../core/provision/playbook-arguments.ts';
-import { type PluginSettings, renderFactsPlaybook, renderHostLab } from '../../core/provision/playbook-lab.ts';
+import {
+  type HostPaths,
+  type PluginSettings,
+  renderFactsPlaybook,
+  renderHostLab,
+} from '../../core/provision/playbook-lab.ts';
 import { renderHostRoutes } from '../../core/provision/playbook-routes.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
 import { labDirectories } from '../../core/state/paths.ts';
@@ -110,7 +115,7 @@ function run(
 
 async function withProtection(
   { layout, scripts }: Dependencies,
-  { inventory, hosts, blockedHosts: skipped, facts }: AnsibleTargets,
+  { inventory, hosts, blockedHosts: skipped, policy, facts }: AnsibleTargets,
   settings: Pick<PluginSettings, 'inventories' | 'step' | 'confinesPlays'>,
   work: (workspace: Workspace) => Promise<Result<number>>,
 ): Promise<{ readonly exit: Result<number>; readonly report: string }> {
@@ -122,7 +127,9 @@ async function withProtection(
     const files = absoluteSshFiles(layout);
     const manifest = inventory.path ?? join(directory, 'manifest.yml');
     if (inventory.path === null) await writeFile(manifest, inventory.text);
-    await writeFile(join(directory, 'lab.yml'), renderHostLab({ ...settings, hosts, skipped, manifest }, files));
+    const lab = { ...settings, hosts, skipped, manifest, policy, project: inventory.directory };
+    for (const [name, text] of Object.entries(renderHostLab(lab, files, hostPaths(layout))))
+      await writeFile(join(directory, name), text);
     await writeFile(join(directory, 'routes.sh'), renderHostRoutes(hosts, files));
     const cache = { saved: layout.absolute(labDirectories.facts), working: join(directory, 'facts') };
     const factCache = new FactCache(cache, facts);
@@ -147,6 +154,13 @@ async function withProtection(
   } finally {
     if (directory !== null) await rm(directory, { recursive: true, force: true, maxRetries: 3 });
   }
+}
+
+function hostPaths(layout: Layout): HostPaths {
+  return {
+    passwords: { directory: layout.absolute(labDirectories.passwords), seedFile: join(layout.cache, 'password-seed') },
+    ownDirectories: [layout.home, layout.cache, ...layout.runtimeDirectories],
+  };
 }
 
 /** Returns the arguments of ansible-playbook. A file keeps the `extra_vars` out of the process list. */

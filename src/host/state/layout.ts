@@ -47,6 +47,7 @@ export function createLayout(options: LayoutOptions): Result<Layout> {
     ...(name !== undefined && { name }),
     cache: resolve(cwd ?? '/', cachePath),
     absolute: (relative) => resolve(home, relative),
+    runtimeDirectories: [dirname(socketDirectory), fallbackRuntimeDirectory(uid)],
     socketPathLimit: system.socketPathLimit,
     sockets(uuid) {
       const stem = join(socketDirectory, uuid.slice(0, 8));
@@ -77,7 +78,7 @@ export function registryDirectory(env: LayoutOptions['env']): string {
 function chooseSocketDirectory(home: string, options: LayoutOptions): string {
   // Hash the real path so that a lab reached through a symlink has the same sockets.
   const name = createHash('sha256').update(realPath(home)).digest('hex').slice(0, 8);
-  const fallback = `/tmp/paddock-${options.uid}`;
+  const fallback = fallbackRuntimeDirectory(options.uid);
   // Searched but never chosen for a new lab: logind deletes it at logout, which would leave running VMs unreachable.
   const logindDirectory = `/run/user/${options.uid}`;
   const configured = nonEmpty(options.env['XDG_RUNTIME_DIR']);
@@ -88,6 +89,10 @@ function chooseSocketDirectory(home: string, options: LayoutOptions): string {
   // After `su`, the variable may still name the previous user's directory.
   const [preferred = fallback] = usable.filter((base) => [null, options.uid].includes(directoryOwner(base)));
   return candidates.find((directory) => directoryOwner(directory) === options.uid) ?? join(preferred, 'paddock', name);
+}
+
+function fallbackRuntimeDirectory(uid: number): string {
+  return `/tmp/paddock-${uid}`;
 }
 
 /** Returns null if the path is not a directory or cannot be inspected. */

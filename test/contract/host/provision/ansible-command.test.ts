@@ -26,7 +26,12 @@ async function run(args, { files = {}, without = null } = {}) {
     ...files,
   });
   const env = { PATH: `${cwd}:${process.env.PATH}`, HOME: cwd };
-  const stepHost = createStepHost(createPrograms(), env, { home: cwd, absolute: (path) => join(cwd, path) }, scripts);
+  const stepHost = createStepHost(
+    createPrograms(),
+    env,
+    { home: cwd, cache: join(cwd, 'cache'), runtimeDirectories: [], absolute: (path) => join(cwd, path) },
+    scripts,
+  );
   let output = '';
   const ended = await stepHost.runAnsible({
     ...{ program: 'ansible-playbook', arguments: ['site.yml', ...args], cwd, signal: new AbortController().signal },

@@ -35,7 +35,12 @@ export async function runPlaybookStep(
     HOME: root,
     TMPDIR: join(root, 'tmp'),
   };
-  const layout = { home: join(root, 'lab'), cache: join(root, 'cache'), absolute: (path) => join(root, 'lab', path) };
+  const layout = {
+    home: join(root, 'lab'),
+    cache: join(root, 'cache'),
+    runtimeDirectories: [],
+    absolute: (path) => join(root, 'lab', path),
+  };
   const stepHost = createStepHost(createPrograms(), env, layout, ansibleScripts);
   const ports = {
     layout,

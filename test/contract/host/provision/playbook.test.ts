@@ -41,7 +41,7 @@ const result = () => readFileSync(join(cwd, 'result'), 'utf8');
 
 async function runOnHost(peers = []) {
   let output = '';
-  const layout = { home: cwd, absolute: (path) => join(cwd, path) };
+  const layout = { home: cwd, cache: join(cwd, 'cache'), runtimeDirectories: [], absolute: (path) => join(cwd, path) };
   const end = await createStepHost(createPrograms(), env, layout, ansibleScripts).runPlaybook({
     ...{ hosts, blockedHosts, peers, variables: {}, timeoutSeconds: 110, signal: new AbortController().signal },
     facts: { nodes: [] },
