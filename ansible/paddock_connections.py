@@ -1,18 +1,22 @@
 """Covers the connections that do not use the ssh program of Ansible's settings."""
+from __future__ import annotations
+
 import os
+from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
 
-from paddock_run import WORK, node_address, wrap
+from paddock_hosts import node_address
+from paddock_patches import Original
+from paddock_run import WORK, Variables
 
 # These speak SSH without the ssh program.
 SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
 
 
-@wrap(ConnectionBase, '__init__')
-def init_connection(original, connection, *args, **options):
+def refuse_ssh_libraries(original: Original, connection: ConnectionBase, *args: Any, **options: Any) -> None:
     name = str(connection.transport).split('.')[-1]
     if name in SSH_LIBRARIES:
         raise AnsibleConnectionFailure(
@@ -20,23 +24,18 @@ def init_connection(original, connection, *args, **options):
     original(connection, *args, **options)
 
 
-@wrap(ActionBase, '__init__')
-def init_action(original_init, action, *args, **options):
-    """Wraps each instance, because Mitogen overrides the method of the class and never calls it."""
-    original_init(action, *args, **options)
-
-    @wrap(action, '_execute_module')
-    def execute_module(original, module_name=None, module_args=None, *args, **options):
-        environment = action._task.environment
-        try:
-            if module_args and '_local_rsync_path' in module_args:
-                route_synchronize(action, module_args, options.get('task_vars') or {})
-            return original(module_name, module_args, *args, **options)
-        finally:
-            action._task.environment = environment
+def execute_module(original: Original, action: ActionBase, module_name: str | None = None, module_args: Variables | None = None,
+                   *args: Any, **options: Any) -> Any:
+    environment = action._task.environment
+    try:
+        if module_args and '_local_rsync_path' in module_args:
+            route_synchronize(action, module_args, options.get('task_vars') or {})
+        return original(module_name, module_args, *args, **options)
+    finally:
+        action._task.environment = environment
 
 
-def route_synchronize(action, arguments, task_vars):
+def route_synchronize(action: ActionBase, arguments: Variables, task_vars: Variables) -> None:
     """synchronize ignores the connection. It dials ansible_host with the first ssh on the PATH of its task."""
     address = node_address(task_vars)
     is_to_node = address and retarget(action, arguments, task_vars, address)
@@ -44,7 +43,7 @@ def route_synchronize(action, arguments, task_vars):
         # The password is that of the real server, and would need sshpass.
         arguments['_local_rsync_password'] = None
     if action._connection.transport == 'local':
-        environment = {}
+        environment: dict[str, str] = {}
         action._compute_environment_string(environment)
         environment['PATH'] = os.path.join(WORK, 'transport') + ':' + environment.get('PATH', os.environ['PATH'])
         action._task.environment = [environment]
@@ -55,7 +54,7 @@ def route_synchronize(action, arguments, task_vars):
                 arguments[name] = '-o ProxyCommand=none -o HostName=%s %s' % (address, arguments[name])
 
 
-def retarget(action, arguments, task_vars, address):
+def retarget(action: ActionBase, arguments: Variables, task_vars: Variables, address: str) -> bool:
     """Gives the remote path the node's address and port, and the user of its connection. False if it names another host."""
     side = 'src' if arguments.get('mode') == 'pull' else 'dest'
     host = task_vars['hostvars'][task_vars['inventory_hostname']].get('ansible_host', address)

@@ -1,24 +1,38 @@
 """Reports what Ansible did. It takes the events of callback plugins at their source, which no setting can disable."""
+from __future__ import annotations
+
 import json
 import os
 import re
+from typing import Any
 
+from ansible.executor.stats import AggregateStats
 from ansible.executor.task_queue_manager import TaskQueueManager
+from ansible.inventory.host import Host
+from ansible.inventory.manager import InventoryManager
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
 from ansible.utils.display import Display
 
-from paddock_run import is_this_computer, lab, node_address, report, warn, wrap
+from paddock_hosts import is_this_computer, node_address
+from paddock_patches import Original
+from paddock_run import Variables, lab, report, warn
 
 MAX_MESSAGE_LENGTH = 2000
 COLOR = re.compile(r'\x1b\[[\d;]*m')
+MAIN_PROCESS = os.getpid()
+
+# The secrets of a step whose output goes to the terminal. None for any other run.
+terminal_secrets: list[str] | None = None
 
 
-class Callback(object):
-    def __init__(self):
+class Callback:
+    def __init__(self) -> None:
         self.has_unknown_pattern = self.has_skipped_play = self.has_played = self.has_reached_node = False
         self.gathers_for_peers = False
-        self.failures = {}
+        self.failures: dict[str, dict[str, str]] = {}
 
-    def v2_playbook_on_play_start(self, queue, play):
+    def v2_playbook_on_play_start(self, queue: TaskQueueManager, play: Play) -> None:
         self.gathers_for_peers = 'paddock_gathers_for_peers' in play.vars
         if self.gathers_for_peers:
             # --start-at-task would skip this play.
@@ -32,24 +46,24 @@ class Callback(object):
             if is_this_computer(host) and host not in hosts and not lab['step']:
                 warn('skipped the plays for %s, which is this computer. To run them, add --limit all,%s' % (host, host))
 
-    def v2_playbook_on_vars_prompt(self, queue, name, *_):
+    def v2_playbook_on_vars_prompt(self, queue: TaskQueueManager, name: str, *_: Any) -> None:
         if not os.isatty(0):
             warn('skipped the prompt for %s, because Ansible has no terminal' % name)
 
-    def v2_runner_on_ok(self, queue, result):
+    def v2_runner_on_ok(self, queue: TaskQueueManager, result: Any) -> None:
         _, task, values = unpack(result)
         is_prompt = 'user_input' in values and not {'seconds', 'minutes'}.intersection(task.args)
         if is_prompt and task.action.split('.')[-1] == 'pause' and not os.isatty(0):
             warn('skipped the prompt of the task "%s", because Ansible has no terminal' % task.get_name())
 
-    def v2_runner_on_failed(self, queue, result, ignore_errors=False):
+    def v2_runner_on_failed(self, queue: TaskQueueManager, result: Any, ignore_errors: bool = False) -> None:
         host, task, values = unpack(result)
         if not ignore_errors:
             self.failures[host.name] = {'task': task.get_name(), 'message': describe(values)[:MAX_MESSAGE_LENGTH]}
 
     v2_runner_on_unreachable = v2_runner_on_failed
 
-    def v2_playbook_on_stats(self, queue, stats):
+    def v2_playbook_on_stats(self, queue: TaskQueueManager, stats: AggregateStats) -> None:
         """Follows each playbook, with the totals so far."""
         if self.gathers_for_peers:
             queue._start_at_done = False
@@ -65,7 +79,7 @@ class Callback(object):
                matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.has_played)
 
 
-def unpack(result):
+def unpack(result: Any) -> tuple[Host, Task, Variables]:
     """The copy obeys no_log."""
     if hasattr(result, 'as_callback_task_result'):
         copy = result.as_callback_task_result()
@@ -74,18 +88,17 @@ def unpack(result):
     return copy._host, copy._task, copy._result
 
 
-def describe(values):
+def describe(values: Variables) -> str:
     items = [item for item in values.get('results') or () if isinstance(item, dict) and item.get('failed')]
     source = items[0] if items else values
-    texts = [(u'%s' % (source[key],)).strip() for key in ('censored', 'msg', 'stderr') if source.get(key)]
+    texts = [str(source[key]).strip() for key in ('censored', 'msg', 'stderr') if source.get(key)]
     return ': '.join(text for text in texts if text and not text.startswith('Shared connection to'))
 
 
 callback = Callback()
 
 
-@wrap(TaskQueueManager, 'send_callback')
-def send_callback(original, queue, name, *args, **options):
+def send_callback(original: Original, queue: TaskQueueManager, name: str, *args: Any, **options: Any) -> None:
     original(queue, name, *args, **options)
     try:
         if hasattr(callback, name):
@@ -95,27 +108,23 @@ def send_callback(original, queue, name, *args, **options):
         warn('the report is incomplete, because %s failed: %r' % (name, error))
 
 
-def watch_inventory(inventory):
-    @wrap(inventory, '_enumerate_matches')
-    def enumerate_matches(original, pattern):
-        hosts = original(pattern)
-        callback.has_unknown_pattern |= not hosts and not inventory._match_list(inventory.groups, pattern)
-        return hosts
+def enumerate_matches(original: Original, inventory: InventoryManager, pattern: str) -> list[Host]:
+    hosts: list[Host] = original(inventory, pattern)
+    callback.has_unknown_pattern |= not hosts and not inventory._match_list(inventory.groups, pattern)
+    return hosts
 
 
-def copy_output(secrets):
+def read_secrets() -> None:
+    global terminal_secrets
+    terminal_secrets = json.loads(os.environ.pop('PADDOCK_SECRETS', 'null'))
+
+
+def display(original: Original, screen: Display, msg: str, *args: Any, **options: Any) -> None:
     """On a terminal, the output of a step does not pass through Paddock, which would hide its secrets and log it."""
-    main = os.getpid()
-
-    @wrap(Display, 'display')
-    def display(original, screen, msg, *args, **options):
-        for secret in secrets:
+    if terminal_secrets is not None:
+        for secret in terminal_secrets:
             msg = msg.replace(secret, '***')
         # Workers pass their messages to the main process.
-        if os.getpid() == main and not options.get('log_only'):
+        if os.getpid() == MAIN_PROCESS and not options.get('log_only'):
             report('output', text=COLOR.sub('', msg))
-        original(screen, msg, *args, **options)
-
-
-if 'PADDOCK_SECRETS' in os.environ:
-    copy_output(json.loads(os.environ.pop('PADDOCK_SECRETS')))
+    original(screen, msg, *args, **options)

@@ -114,7 +114,7 @@ export function hostVariables(
   };
 }
 
-/** Ansible's variables would hide a project's choice of root. paddock_variables.py chooses between the two accounts. */
+/** Ansible's variables would hide a project's choice of root. paddock_accounts.py chooses between the two accounts. */
 export function userVariables({ user }: SshConnection, rootLogin = false): Variables {
   return rootLogin ? { paddock_login_user: user } : { ansible_user: user, ansible_ssh_user: user };
 }

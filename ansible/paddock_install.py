@@ -1,0 +1,72 @@
+"""Installs every patch, and then prepares the run."""
+from __future__ import annotations
+
+import os
+import sys
+from typing import Any
+
+from ansible import context
+from ansible.errors import AnsibleError
+from ansible.executor.task_queue_manager import TaskQueueManager
+from ansible.inventory.data import InventoryData
+from ansible.inventory.host import Host
+from ansible.inventory.manager import InventoryManager
+from ansible.parsing.dataloader import DataLoader
+from ansible.plugins.action import ActionBase
+from ansible.plugins.connection import ConnectionBase
+from ansible.utils.display import Display
+from ansible.vars import manager as manager_module, plugins as vars_plugins
+from ansible.vars.manager import VariableManager
+
+import paddock_connections as connections
+import paddock_hosts as hosts
+import paddock_inventory as inventories
+import paddock_report as reports
+import paddock_settings as settings
+import paddock_variables as variables
+from paddock_patches import Original, on_instance, patch
+from paddock_run import WORK, lab, set_argument
+
+
+def install(loader: DataLoader) -> None:
+    """Ansible continues after an error of an inventory plugin, so a missing target ends the process."""
+    if lab:
+        return
+    lab.update(loader.load_from_file(os.path.join(WORK, 'lab.yml')))
+    reports.read_secrets()
+    try:
+        install_patches()
+    except AnsibleError as error:
+        sys.exit(str(error))
+
+
+def install_patches() -> None:
+    patch(InventoryData, 'add_host', hosts.add_host)
+    patch(Host, 'set_variable', hosts.set_variable)
+    patch(InventoryManager, 'parse_sources', inventories.parse_sources)
+    patch(InventoryManager, 'get_hosts', inventories.get_hosts)
+
+    patch(vars_plugins, 'get_vars_from_path', variables.get_vars_from_path)
+    patch(manager_module, 'get_vars_from_path', variables.get_vars_from_path)
+    patch(VariableManager, 'get_vars', variables.get_variables)
+
+    patch(ConnectionBase, '__init__', connections.refuse_ssh_libraries)
+    patch(ActionBase, '__init__', on_instance('_execute_module', connections.execute_module))
+
+    patch(InventoryManager, '_enumerate_matches', reports.enumerate_matches)
+    patch(TaskQueueManager, 'send_callback', reports.send_callback)
+    patch(Display, 'display', reports.display)
+
+    # Only this patch lets a play start, so it comes last.
+    patch(VariableManager, '__init__', start)
+
+
+def start(original: Original, manager: VariableManager, loader: DataLoader, inventory: InventoryManager, **options: Any) -> None:
+    """Ansible creates this object between the inventory and the first play."""
+    VariableManager.__init__ = original
+    settings.adjust_settings()
+    set_argument('extra_vars', context.CLIARGS['extra_vars'][1:] + ('@' + settings.write_pins(),))
+    inventories.read_inventory(inventory, context.CLIARGS['inventory'][1:])
+    os.environ['PATH'] = os.path.join(WORK, 'commands') + ':' + os.environ['PATH']
+    original(manager, loader, inventory, **options)
+    variables.check_extra_variables(manager._extra_vars)

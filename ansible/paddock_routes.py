@@ -1,0 +1,122 @@
+"""Gives each host of the inventory the route to its node, or a route that leads nowhere."""
+from __future__ import annotations
+
+import os
+import re
+from typing import Tuple
+
+from ansible import constants, context
+from ansible.inventory.helpers import sort_groups
+from ansible.inventory.host import Host
+from ansible.inventory.manager import InventoryManager
+from ansible.parsing.dataloader import DataLoader
+
+from paddock_hosts import is_local, node_address, records
+from paddock_run import Node, Variables, append, lab
+from paddock_servers import new_addresses, read_vars_files, record_servers, renumber
+from paddock_templates import is_literal
+
+# A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
+PORT_VARIABLES = ('ansible_port', 'ansible_ssh_port')
+# No other connection plugin would consult the route.
+NO_ROUTE = {'paddock_route': 'none', 'ansible_connection': 'ssh'}
+# A sample inventory gives all of its hosts a value such as x.x.x.x or <address>.
+PLACEHOLDER = re.compile(r'[^a-z\d.:-]|(^|\.)x+$|^0\.0\.0\.0$')
+
+Endpoint = Tuple[str, str]
+
+
+def route_hosts(inventory: InventoryManager) -> None:
+    playbooks = context.CLIARGS['args'] if isinstance(context.CLIARGS['args'], tuple) else ()
+    paths = [os.path.abspath(path if os.path.isdir(path) else os.path.dirname(path))
+             for path in inventory._sources + list(playbooks) if os.path.exists(path)]
+    variables = {host: project_variables(inventory._loader, paths, host) for host in inventory.hosts.values()}
+    endpoints = {host: endpoint_of(host, variables[host]) for host in variables}
+    is_foreign = not reads_manifest(inventory)
+    for host in variables:
+        records[host].is_server = is_foreign or 'vm_address' in host.vars
+    nodes = find_nodes(inventory, endpoints)
+    find_new_addresses(inventory, nodes, endpoints)
+    for entity in list(variables) + list(inventory.groups.values()):
+        entity.vars = renumber(entity.vars)
+    for host in variables:
+        records[host].is_controller = host not in nodes and is_controller(host, variables[host], endpoints[host])
+        if records[host].is_controller:
+            continue
+        route = nodes[host]['variables'] if host in nodes else NO_ROUTE
+        for name, value in route.items():
+            if not (records[host].is_server and name in PORT_VARIABLES):
+                host.set_variable(name, value)
+    for path in paths or [os.getcwd()]:
+        record_servers(inventory._loader, path, list(variables))
+    # ssh.sh refuses every connection until this list exists.
+    append('inventory-names', '')
+
+
+def reads_manifest(inventory: InventoryManager) -> bool:
+    return os.path.realpath(lab['manifest']) in map(os.path.realpath, inventory._sources)
+
+
+def project_variables(loader: DataLoader, paths: list[str], host: Host) -> Variables:
+    variables: Variables = {}
+    for entities in (sort_groups(host.get_groups()), [host]):
+        files = [read_vars_files(loader, path, entity) for path in paths for entity in entities]
+        for source in [entity.vars for entity in entities] + files:
+            variables.update(source)
+    return variables
+
+
+def endpoint_of(host: Host, variables: Variables) -> Endpoint:
+    """The address and port that the project would dial. The address is empty if only a task can know it."""
+    target = variables.get('ansible_ssh_host') or variables.get('ansible_host') or host.name
+    port = variables.get('ansible_ssh_port') or variables.get('ansible_port') or 22
+    is_known = is_literal(target) and (isinstance(port, int) or is_literal(port))
+    return (target.lower(), str(port)) if is_known and not PLACEHOLDER.search(target.lower()) else ('', '')
+
+
+def is_controller(host: Host, variables: Variables, endpoint: Endpoint) -> bool:
+    """A local connection to a host with an address is for a run on that server."""
+    has_address = lab['confinesPlays'] and '.' in endpoint[0] and endpoint[0] not in constants.LOCALHOST
+    return host.name in constants.LOCALHOST or (is_local(variables.get('ansible_connection')) and not has_address)
+
+
+def find_nodes(inventory: InventoryManager, endpoints: dict[Host, Endpoint]) -> dict[Host, Node]:
+    """A host has the node of its name, or that of another name of its server."""
+    nodes: dict[Host, Node] = {}
+    by_endpoint: dict[Endpoint, list[Node]] = {}
+    for node in lab['nodes']:
+        host = inventory.hosts.get(node['key'])
+        if host is None:
+            for name in node['names']:
+                by_endpoint.setdefault((name, '22'), []).append(node)
+            continue
+        nodes[host] = node
+        if records[host].is_server and endpoints[host][0]:
+            by_endpoint.setdefault(endpoints[host], []).append(node)
+    for host, endpoint in endpoints.items():
+        is_free = host not in nodes and host.name not in lab['skipped'] and host.name not in constants.LOCALHOST
+        if is_free and len(by_endpoint.get(endpoint, ())) == 1:
+            nodes[host] = with_own_connection(by_endpoint[endpoint][0], len(nodes))
+            records[host].is_server = True
+    return nodes
+
+
+def with_own_connection(node: Node, number: int) -> Node:
+    """Two names run their tasks at the same time, and Dropbear can fail concurrent sessions on one connection."""
+    path = node['variables'].get('ansible_control_path', '').replace('/', '/%d-' % number)
+    copy = node.copy()
+    copy['variables'] = dict(node['variables'], ansible_control_path=path)
+    return copy
+
+
+def find_new_addresses(inventory: InventoryManager, nodes: dict[Host, Node], endpoints: dict[Host, Endpoint]) -> None:
+    """Leaves out an address that has a second meaning: another server, a node, or a key of hostvars."""
+    taken = set(inventory.hosts).union(constants.LOCALHOST, *[node['names'] for node in lab['nodes']])
+    routes: dict[str, set[str | None]] = {}
+    for host, (target, _) in endpoints.items():
+        if re.match(r'[\d.]+$', target) and target not in taken:
+            is_moved = host in nodes and records[host].is_server
+            routes.setdefault(target, set()).add(node_address(nodes[host]['variables']) if is_moved else None)
+    for real, (new, *others) in routes.items():
+        if new and not others:
+            new_addresses[real] = new
