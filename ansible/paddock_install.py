@@ -64,6 +64,7 @@ def install_patches() -> None:
 def start(original: Original, manager: VariableManager, loader: DataLoader, inventory: InventoryManager, **options: Any) -> None:
     """Ansible creates this object between the inventory and the first play."""
     VariableManager.__init__ = original
+    settings.check_version()
     settings.adjust_settings()
     set_argument('extra_vars', context.CLIARGS['extra_vars'][1:] + ('@' + settings.write_pins(),))
     inventories.read_inventory(inventory, context.CLIARGS['inventory'][1:])

@@ -6,6 +6,7 @@ import os
 import re
 from typing import Any
 
+from ansible.executor import task_result
 from ansible.executor.stats import AggregateStats
 from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.inventory.host import Host
@@ -16,9 +17,10 @@ from ansible.utils.display import Display
 
 from paddock_hosts import is_this_computer, node_address
 from paddock_patches import Original
-from paddock_run import Variables, lab, report, warn
+from paddock_run import Variables, lab, mask, report, warn
 
-MAX_MESSAGE_LENGTH = 2000
+# Paddock hides secrets in a message, and then shortens it further.
+MAX_MESSAGE_LENGTH = 100_000
 COLOR = re.compile(r'\x1b\[[\d;]*m')
 MAIN_PROCESS = os.getpid()
 
@@ -59,7 +61,7 @@ class Callback:
     def v2_runner_on_failed(self, queue: TaskQueueManager, result: Any, ignore_errors: bool = False) -> None:
         host, task, values = unpack(result)
         if not ignore_errors:
-            self.failures[host.name] = {'task': task.get_name(), 'message': describe(values)[:MAX_MESSAGE_LENGTH]}
+            self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(describe(values))[:MAX_MESSAGE_LENGTH]}
 
     v2_runner_on_unreachable = v2_runner_on_failed
 
@@ -80,12 +82,15 @@ class Callback:
 
 
 def unpack(result: Any) -> tuple[Host, Task, Variables]:
-    """The copy obeys no_log."""
-    if hasattr(result, 'as_callback_task_result'):
+    """The copy obeys no_log. The kind of result changed in versions 2.19 and 2.21."""
+    if hasattr(result, 'utr'):
+        copy = task_result.CallbackTaskResult(host=result.host, task=result.task, utr=result.utr)
+    elif hasattr(result, 'as_callback_task_result'):
         copy = result.as_callback_task_result()
-        return copy.host, copy.task, copy.result
-    copy = result.clean_copy()
-    return copy._host, copy._task, copy._result
+    else:
+        copy = result.clean_copy()
+        return copy._host, copy._task, copy._result
+    return copy.host, copy.task, copy.result
 
 
 def describe(values: Variables) -> str:
@@ -126,5 +131,5 @@ def display(original: Original, screen: Display, msg: str, *args: Any, **options
             msg = msg.replace(secret, '***')
         # Workers pass their messages to the main process.
         if os.getpid() == MAIN_PROCESS and not options.get('log_only'):
-            report('output', text=COLOR.sub('', msg))
+            report('output', text=COLOR.sub('', mask(msg)))
     original(screen, msg, *args, **options)

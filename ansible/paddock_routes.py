@@ -46,7 +46,8 @@ def route_hosts(inventory: InventoryManager) -> None:
         route = nodes[host]['variables'] if host in nodes else NO_ROUTE
         for name, value in route.items():
             if not (records[host].is_server and name in PORT_VARIABLES):
-                host.set_variable(name, value)
+                # Templates read ansible_ssh_host, and ssh.sh does not need the loopback address in it.
+                host.set_variable(name, route['ansible_host'] if name == 'ansible_ssh_host' else value)
     for path in paths or [os.getcwd()]:
         record_servers(inventory._loader, path, list(variables))
     # ssh.sh refuses every connection until this list exists.

@@ -6,7 +6,7 @@ import os
 from typing import Any, Dict, TypedDict, cast
 
 from ansible import constants, context
-from ansible.utils.display import Display
+from ansible.utils import display
 
 WORK = os.path.dirname(os.path.dirname(__file__))
 
@@ -46,6 +46,11 @@ def append(name: str, text: str) -> None:
         file.write(text.encode('utf-8', 'replace'))
 
 
+def mask(text: str) -> str:
+    """Hides what Ansible hides on the screen. Since version 2.22, that includes the values of vaults."""
+    return str(getattr(display, 'mask_secrets', str)(text))
+
+
 def report(kind: str, **fields: object) -> None:
     """src/core/provision/playbook-report.ts reads these lines."""
     append('report', 'paddock-report: %s\n' % json.dumps(dict(fields, kind=kind), ensure_ascii=False))
@@ -54,5 +59,5 @@ def report(kind: str, **fields: object) -> None:
 def warn(text: str) -> None:
     if text not in warnings:
         warnings.add(text)
-        report('warning', text=text)
-        Display().display('paddock: ' + text, color=constants.COLOR_WARN, stderr=True)
+        report('warning', text=mask(text))
+        display.Display().display('paddock: ' + text, color=constants.COLOR_WARN, stderr=True)

@@ -7,8 +7,18 @@ from typing import Any
 
 from ansible import constants, context
 from ansible.plugins.loader import inventory_loader
+from ansible.release import __version__ as ansible_version
 
-from paddock_run import WORK, set_argument
+from paddock_run import WORK, set_argument, warn
+
+# docs/ansible.md lists the tested versions.
+NEWEST_TESTED_VERSION = (2, 22)
+
+
+def check_version() -> None:
+    if tuple(map(int, ansible_version.split('.')[:2])) > NEWEST_TESTED_VERSION:
+        warn('ansible-core %s is newer than %d.%d, the last version with which the protection was tested. Update Paddock'
+             % (ansible_version, *NEWEST_TESTED_VERSION))
 
 
 def adjust_settings() -> None:

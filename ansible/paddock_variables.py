@@ -19,7 +19,7 @@ from paddock_servers import ADDRESS_VARIABLES, record_pending_addresses, record_
 from paddock_templates import evaluate, is_literal
 
 # As extra variables, these would also apply to local tasks and to hosts without a node.
-NODE_VARIABLES = ('ansible_host', 'ansible_user', 'ansible_connection', 'ansible_control_path')
+NODE_VARIABLES = ADDRESS_VARIABLES + ('ansible_user', 'ansible_connection', 'ansible_control_path')
 CREDENTIALS = ('ansible_ssh_pass', 'ansible_ssh_password', 'ansible_ssh_private_key_file')
 
 

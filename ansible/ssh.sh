@@ -60,6 +60,8 @@ connect_to_node() {
   [ -z "$paddock_asked_port" ] || keep -o "Port=$paddock_asked_port"
   # Naming a default algorithm turns off the warning about a server without post-quantum key exchange.
   keep -o KexAlgorithms=+curve25519-sha256@libssh.org
+  # Without these, a task waits forever on the open connection to a paused node.
+  keep -o ServerAliveInterval=15 -o ServerAliveCountMax=4
   keep -o "User=$paddock_user" -- "$paddock_address"
   # OpenSSH uses the first value of each option.
   eval "exec ssh $paddock_options -o ForwardAgent=no -o \"ControlPath=\$paddock_control_path\" $paddock_kept \"\$@\""
