@@ -1,7 +1,10 @@
 """Covers the connections that do not use the ssh program of Ansible's settings."""
 from __future__ import annotations
 
+import functools
 import os
+import re
+import subprocess
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
@@ -14,6 +17,24 @@ from paddock_run import WORK, Variables
 
 # These speak SSH without the ssh program.
 SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
+SSH = os.path.join(WORK, 'transport', 'ssh')
+# With these options, rsync changes files on the sending side, or chooses its own way to a server.
+LOCAL_RSYNC_OPTION = re.compile(r'--(remove-s|log-file|(only-)?write-batch|rsh)|(?<![\w-])-[a-zA-Z]*e')
+
+
+@functools.lru_cache(maxsize=None)
+def leads_to_node(host: str, port: str) -> bool:
+    """With -G, ssh connects nowhere."""
+    command = [SSH, '-G', '-p', port, '--', host]
+    return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=60).returncode == 0
+
+
+def pushes_to_node(arguments: Variables) -> bool:
+    """Takes the arguments of synchronize after route_synchronize. An rsync daemon has two colons or a URL."""
+    remote = re.match(r'(?:[^/:@]*@)?([^/:]+):(?!:|//)', str(arguments.get('dest')))
+    if remote is None or LOCAL_RSYNC_OPTION.search(str(arguments.get('rsync_opts'))):
+        return False
+    return leads_to_node(remote[1], '22')
 
 
 def refuse_ssh_libraries(original: Original, connection: ConnectionBase, *args: Any, **options: Any) -> None:

@@ -19,6 +19,8 @@ class HostRecord:
     is_server: bool = False
     # None for a host that the inventory does not list.
     is_controller: bool | None = None
+    # Whether the project sets ansible_connection, which outranks the connection keyword.
+    has_connection: bool = False
     # Both are empty unless the manifest and another inventory list the host.
     manifest_groups: set[str] = field(default_factory=set)
     project_groups: set[str | None] = field(default_factory=set)

@@ -7,13 +7,17 @@ from typing import Any
 
 from ansible import context
 from ansible.errors import AnsibleError
+from ansible.executor.task_executor import TaskExecutor
 from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.inventory.data import InventoryData
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
+from ansible.playbook.play_context import PlayContext
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
+from ansible.plugins.lookup import LookupBase
+from ansible.plugins.strategy import StrategyBase
 from ansible.utils.display import Display
 from ansible.vars import manager as manager_module, plugins as vars_plugins
 from ansible.vars.manager import VariableManager
@@ -21,9 +25,13 @@ from ansible.vars.manager import VariableManager
 import paddock_connections as connections
 import paddock_hosts as hosts
 import paddock_inventory as inventories
+import paddock_overrides as overrides
+import paddock_passwords as passwords
 import paddock_report as reports
 import paddock_settings as settings
+import paddock_tasks as tasks
 import paddock_variables as variables
+import paddock_vaults as vaults
 from paddock_patches import Original, on_instance, patch
 from paddock_run import WORK, lab, set_argument
 
@@ -33,6 +41,8 @@ def install(loader: DataLoader) -> None:
     if lab:
         return
     lab.update(loader.load_from_file(os.path.join(WORK, 'lab.yml')))
+    lab['project'] = os.path.abspath(lab['project'])
+    lab['overrides'] = lab['overrides'] and os.path.abspath(lab['overrides'])
     reports.read_secrets()
     try:
         install_patches()
@@ -41,6 +51,7 @@ def install(loader: DataLoader) -> None:
 
 
 def install_patches() -> None:
+    """Of two patches for one function, the later runs first."""
     patch(InventoryData, 'add_host', hosts.add_host)
     patch(Host, 'set_variable', hosts.set_variable)
     patch(InventoryManager, 'parse_sources', inventories.parse_sources)
@@ -50,8 +61,24 @@ def install_patches() -> None:
     patch(manager_module, 'get_vars_from_path', variables.get_vars_from_path)
     patch(VariableManager, 'get_vars', variables.get_variables)
 
+    patch(TaskExecutor, '_execute', tasks.execute)
+    patch(StrategyBase, '_execute_meta', tasks.execute_meta)
+    patch(PlayContext, 'set_task_and_variable_override', tasks.check_early)
+    patch(ActionBase, '__init__', on_instance('run', tasks.run_action))
+    patch(ActionBase, '__init__', on_instance('_execute_module', tasks.check_synchronize))
+    patch(LookupBase, '__init__', passwords.init_lookup)
+
     patch(ConnectionBase, '__init__', connections.refuse_ssh_libraries)
     patch(ActionBase, '__init__', on_instance('_execute_module', connections.execute_module))
+
+    patch(DataLoader, '_get_file_contents', overrides.read_file)
+    patch(DataLoader, '_get_file_contents', vaults.explain_vault)
+    patch(DataLoader, 'get_real_file', overrides.get_real_file)
+    patch(DataLoader, 'path_exists', overrides.path_exists)
+    patch(DataLoader, 'is_file', overrides.is_file)
+    patch(DataLoader, 'is_directory', overrides.is_directory)
+    patch(DataLoader, 'list_directory', overrides.list_directory)
+    patch(DataLoader, 'path_dwim_relative_stack', overrides.find_file)
 
     patch(InventoryManager, '_enumerate_matches', reports.enumerate_matches)
     patch(TaskQueueManager, 'send_callback', reports.send_callback)
@@ -66,6 +93,9 @@ def start(original: Original, manager: VariableManager, loader: DataLoader, inve
     VariableManager.__init__ = original
     settings.check_version()
     settings.adjust_settings()
+    if lab['overrides']:
+        overrides.index_overrides(lab['overrides'])
+        vaults.load_passwords(loader)
     set_argument('extra_vars', context.CLIARGS['extra_vars'][1:] + ('@' + settings.write_pins(),))
     inventories.read_inventory(inventory, context.CLIARGS['inventory'][1:])
     os.environ['PATH'] = os.path.join(WORK, 'commands') + ':' + os.environ['PATH']

@@ -16,6 +16,7 @@ from ansible.playbook.task import Task
 from ansible.utils.display import Display
 
 from paddock_hosts import is_this_computer, node_address
+from paddock_names import report_skipped_play
 from paddock_patches import Original
 from paddock_run import Variables, lab, mask, report, warn
 
@@ -45,8 +46,13 @@ class Callback:
         self.has_skipped_play |= not hosts
         self.has_reached_node |= any(node_address(host.vars) for host in hosts)
         for host in queue._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True):
-            if is_this_computer(host) and host not in hosts and not lab['step']:
-                warn('skipped the plays for %s, which is this computer. To run them, add --limit all,%s' % (host, host))
+            if not is_this_computer(host) or host in hosts:
+                continue
+            if lab['localTasks'] is not None or lab['skip'] or lab['overrides']:
+                report_skipped_play(play, host.name)
+            elif not lab['step']:
+                warn(f'skipped the plays for {host}, which is this computer. '
+                     f'With --limit all,{host} they run here, with your files and logins, so read them first')
 
     def v2_playbook_on_vars_prompt(self, queue: TaskQueueManager, name: str, *_: Any) -> None:
         if not os.isatty(0):

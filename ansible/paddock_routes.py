@@ -13,7 +13,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from paddock_hosts import is_local, node_address, records
 from paddock_run import Node, Variables, append, lab
-from paddock_servers import new_addresses, read_vars_files, record_servers, renumber
+from paddock_servers import new_addresses, node_endpoints, read_vars_files, record_servers, renumber
 from paddock_templates import is_literal
 
 # A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
@@ -35,8 +35,14 @@ def route_hosts(inventory: InventoryManager) -> None:
     is_foreign = not reads_manifest(inventory)
     for host in variables:
         records[host].is_server = is_foreign or 'vm_address' in host.vars
+        # paddock-inventory sets both variables.
+        records[host].has_connection = 'ansible_connection' in variables[host] and 'paddock_private_interface' not in host.vars
     nodes = find_nodes(inventory, endpoints)
     find_new_addresses(inventory, nodes, endpoints)
+    for host, node in nodes.items():
+        target, port = endpoints[host]
+        address = node['variables']['paddock_route']
+        node_endpoints.update(((name, port), address) for name in (target, host.name.lower(), address))
     for entity in list(variables) + list(inventory.groups.values()):
         entity.vars = renumber(entity.vars)
     for host in variables:

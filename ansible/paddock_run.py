@@ -9,6 +9,7 @@ from ansible import constants, context
 from ansible.utils import display
 
 WORK = os.path.dirname(os.path.dirname(__file__))
+START_DIRECTORY = os.getcwd()
 
 Variables = Dict[str, Any]
 
@@ -17,6 +18,18 @@ class Node(TypedDict):
     key: str
     names: list[str]
     variables: Variables
+    downloads: int | None
+
+
+class DownloadRule(TypedDict, total=False):
+    name: str
+    network: str
+    ports: list[int] | None
+
+
+class Passwords(TypedDict):
+    directory: str
+    seedFile: str
 
 
 class Step(TypedDict):
@@ -31,10 +44,30 @@ class Lab(TypedDict):
     inventories: list[str]
     step: Step | None
     confinesPlays: bool
+    localTasks: list[str] | bool | None
+    skip: list[str]
+    overrides: str | None
+    project: str
+    passwords: Passwords | None
+    ownDirectories: list[str]
+    onControlNode: bool
+    downloadRules: list[list[DownloadRule] | bool]
 
 
 lab = cast(Lab, {})
 warnings: set[str] = set()
+
+
+def is_within(path: str, directory: str) -> bool:
+    return path == directory or path.startswith(directory.rstrip('/') + '/')
+
+
+def project_path(path: str) -> str:
+    """Relative to the project for a path inside it, and otherwise absolute."""
+    for resolve in (os.path.abspath, os.path.realpath):
+        if is_within(resolve(path), resolve(lab['project'])):
+            return os.path.relpath(resolve(path), resolve(lab['project']))
+    return os.path.abspath(path)
 
 
 def set_argument(name: str, value: object) -> None:

@@ -24,6 +24,8 @@ project_users: dict[str, list[object]] = {}
 pending_addresses: dict[Host, list[object]] = {}
 # By the real address of a server: the address of its node.
 new_addresses: dict[str, str] = {}
+# By a name or address of a server and its SSH port: the address of its node.
+node_endpoints: dict[tuple[str, str], str] = {}
 
 
 def renumber(variables: Variables) -> Variables:

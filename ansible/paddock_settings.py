@@ -23,9 +23,7 @@ def check_version() -> None:
 
 def adjust_settings() -> None:
     for name in ('INVENTORY_PLUGINS', 'INVENTORY_ENABLED'):
-        os.environ['ANSIBLE_' + name] = os.environ.pop('PADDOCK_' + name)
-        if not os.environ['ANSIBLE_' + name]:
-            del os.environ['ANSIBLE_' + name]
+        restore_variable(name)
     inventory_loader.config = reload_setting('DEFAULT_INVENTORY_PLUGIN_PATH')
     inventory_loader._paths = None
     reload_setting('INVENTORY_ENABLED')
@@ -41,6 +39,12 @@ def adjust_settings() -> None:
     if origin == 'default' and context.CLIARGS.get('timeout') in (None, timeout):
         os.environ['ANSIBLE_TIMEOUT'] = '60'
         set_argument('timeout', reload_setting('DEFAULT_TIMEOUT'))
+
+
+def restore_variable(name: str) -> None:
+    os.environ['ANSIBLE_' + name] = os.environ.pop('PADDOCK_' + name)
+    if not os.environ['ANSIBLE_' + name]:
+        del os.environ['ANSIBLE_' + name]
 
 
 def reload_setting(name: str) -> Any:

@@ -51,7 +51,7 @@ def get_variables(original: Original, manager: VariableManager, play: Play | Non
     variables: Variables = original(manager, play, host, task, *args, **options)
     record_pending_addresses(manager._loader, lambda server: original(manager, host=server))
     if host and task:
-        choose_connection(manager._loader, host, task, variables)
+        choose_connection(manager._loader, play, host, task, variables)
     if host and node_address(variables):
         if task:
             keyword = task.remote_user or (play and play.remote_user) or context.CLIARGS.get('remote_user')
@@ -64,12 +64,17 @@ def get_variables(original: Original, manager: VariableManager, play: Play | Non
     return variables
 
 
-def choose_connection(loader: DataLoader, host: Host, task: Task, variables: Variables) -> None:
-    """Only its own variables or a delegation move a task from a server to this computer."""
+def choose_connection(loader: DataLoader, play: Play | None, host: Host, task: Task, variables: Variables) -> None:
+    """Only its own variables, a delegation or, with local_tasks, its keyword move a task from a server to this computer."""
     if is_this_computer(host):
         return
     if 'ansible_connection' in task.get_vars():
         return
+    if lab['localTasks'] is not None and play and task.connection != play.connection and not records[host].has_connection:
+        keyword = evaluate(loader, variables, task.connection)
+        if keyword is None or is_local(keyword):
+            variables['ansible_connection'] = task.connection
+            return
     chosen = evaluate(loader, variables, variables.get('ansible_connection') or context.CLIARGS.get('connection'))
     is_added = 'paddock_route' not in host.vars and 'ansible_connection' in host.vars
     if lab['confinesPlays'] and not is_added and (chosen is None or is_local(chosen)):

@@ -23,6 +23,14 @@ done
 ln -s "${0%/*}"/paddock_*.py "$paddock_work/plugins/"
 printf '%s\n' "$PATH" >"$paddock_work/path"
 
+# With overrides, WORK has a placeholder, and the plugin reads the project's vault passwords if it can.
+if [ -e "$paddock_work/vault-password" ]; then
+  export PADDOCK_VAULT_PASSWORD_FILE="${ANSIBLE_VAULT_PASSWORD_FILE-}" PADDOCK_ASK_VAULT_PASS="${ANSIBLE_ASK_VAULT_PASS-}"
+  export PADDOCK_VAULT_IDENTITY_LIST="${ANSIBLE_VAULT_IDENTITY_LIST-}"
+  export ANSIBLE_VAULT_PASSWORD_FILE="$paddock_work/vault-password" ANSIBLE_ASK_VAULT_PASS=false
+  export ANSIBLE_VAULT_IDENTITY_LIST="paddock@$paddock_work/vault-password"
+fi
+
 # Without the plugin, Ansible has no inventory plugin and lacks a file of variables. Either error stops it before the
 # first play. The plugin restores both settings, and removes both arguments.
 export PADDOCK_INVENTORY_PLUGINS="${ANSIBLE_INVENTORY_PLUGINS-}" PADDOCK_INVENTORY_ENABLED="${ANSIBLE_INVENTORY_ENABLED-}"

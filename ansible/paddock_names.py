@@ -1,0 +1,84 @@
+"""Matches a task with the names in vm_ansible, and reports it by its name and place."""
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Iterator, Literal
+
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
+
+from paddock_run import Variables, mask, project_path, report
+from paddock_templates import evaluate, has_lookup
+
+
+@dataclass
+class Skip(BaseException):
+    """Ends a task that must not run. Ansible would report an ordinary exception as a failure."""
+    reason: Literal['local', 'fetch', 'download', 'server', 'no_node', 'skip', 'play']
+    detail: str | None = None
+    # The entry of vm_internet that would allow a download.
+    destination: str | None = None
+
+
+def find_entry(entries: list[str], task: Task, variables: Variables) -> str | None:
+    names = [normalize(name) for name in names_of(task, variables)] if entries else []
+    for entry in entries:
+        pattern = re.compile('.*'.join(map(re.escape, normalize(entry).split('*'))))
+        if any(map(pattern.fullmatch, names)) or (not task.name and entry == place_of(task)):
+            return entry
+    return None
+
+
+def normalize(name: str) -> str:
+    return re.sub(' ?: ?', ':', ' '.join(name.lower().split()))
+
+
+def names_of(task: Task, variables: Variables) -> Iterator[str]:
+    """A task also has the names of its role, and of the blocks and includes around it."""
+    part, name = task, task.name or task.action
+    while part is not None:
+        roles = [part._role.get_name(), part._role.get_name(include_role_fqcn=False).split('/')[-1]] if part._role else []
+        yield from roles
+        for spelling in filter(None, [name, None if has_lookup(name) else evaluate(task._loader, variables, name)]):
+            yield str(spelling)
+            yield from (f'{role} : {spelling}' for role in roles)
+        part = part._parent
+        name = getattr(part, 'name', None)
+
+
+def narrowest_entry(task: Task, variables: Variables) -> str:
+    """The manifest is an inventory, so an entry must not look like a template."""
+    if not task.name:
+        return place_of(task) or str(task.action)
+    name = re.sub(r'\{%.*%\}|\{\{.*?\}\}', '*', str(task.name), flags=re.DOTALL)
+    if not re.search(r'\w', name):
+        name = str(evaluate(task._loader, variables, task.name) or task.name)
+    return f'{task._role.get_name()} : {name}' if task._role else name
+
+
+def locate(part: Task | Play) -> tuple[str | None, int | None]:
+    path, _, line = part.get_path().rpartition(':')
+    return (project_path(path), int(line)) if path.startswith('/') and line.isdigit() else (None, None)
+
+
+def place_of(task: Task) -> str | None:
+    file, line = locate(task)
+    return file and f'{file}:{line}'
+
+
+def report_skipped(task: Task, host: str, variables: Variables, skip: Skip) -> None:
+    file, line = locate(task)
+    allow = narrowest_entry(task, variables) if skip.reason in ('local', 'fetch') else skip.destination
+    report('skipped', task=mask(str(task.name or task.action)), role=task._role and task._role.get_name(), file=file, line=line,
+           host=host, reason=skip.reason, detail=skip.detail and mask(skip.detail), allow=allow and mask(allow))
+
+
+def report_skipped_play(play: Play, host: str) -> None:
+    file, line = locate(play)
+    report('skipped', task=mask(play.get_name()), role=None, file=file, line=line, host=host, reason='play', detail=None, allow=None)
+
+
+def report_local(task: Task) -> None:
+    file, line = locate(task)
+    report('local', task=mask(str(task.name or task.action)), file=file, line=line)

@@ -1,0 +1,114 @@
+"""Lets Ansible read the files of vm_ansible.overrides in place of the project's, also where the project lacks a file."""
+from __future__ import annotations
+
+import atexit
+import os
+from pathlib import Path
+from typing import Any
+
+from ansible import constants
+from ansible.errors import AnsibleFileNotFound
+from ansible.parsing.dataloader import DataLoader
+
+from paddock_passwords import mirror, password_store
+from paddock_patches import Original
+from paddock_run import WORK, append, is_within, lab, project_path, report, warn
+
+# By the path in the project: the name of the file below the directory of overrides.
+files: dict[str, str] = {}
+# By a directory of the project: the entries that the overrides have there.
+directories: dict[str, set[str]] = {}
+
+
+def index_overrides(overrides: str) -> None:
+    for directory, subdirectories, names in os.walk(overrides, followlinks=True):
+        subdirectories[:] = [name for name in subdirectories if name != '.git' and not is_loop(directory, name)]
+        for name in names:
+            add(os.path.relpath(os.path.join(directory, name), overrides))
+    append('used-overrides', '')
+    atexit.register(warn_about_unused, overrides)
+
+
+def is_loop(directory: str, name: str) -> bool:
+    return is_within(os.path.realpath(directory), os.path.realpath(os.path.join(directory, name)))
+
+
+def add(name: str) -> None:
+    written = Path(lab['project'], name)
+    for path in (written, Path(os.path.realpath(lab['project']), name), Path(os.path.realpath(written))):
+        files[str(path)] = name
+        # A new directory group_vars/all would hide the project's group_vars/all.yml.
+        while not path.exists() and (path.parent.exists() or not has_vars_file(path.parent)):
+            directories.setdefault(str(path.parent), set()).add(path.name)
+            path = path.parent
+
+
+def has_vars_file(path: Path) -> bool:
+    return any(os.path.isfile(f'{path}{extension}') for extension in constants.YAML_FILENAME_EXTENSIONS)
+
+
+def warn_about_unused(overrides: str) -> None:
+    """A misplaced override would otherwise leave the real file in use, without a sign."""
+    used = Path(WORK, 'used-overrides').read_text('utf-8').split('\n')
+    for name in sorted(set(files.values()).difference(used)):
+        shown = project_path(os.path.join(overrides, name))
+        if name == 'ansible.cfg':
+            warn(f'{shown} has no effect. To use other settings, set ANSIBLE_CONFIG')
+        elif not os.path.exists(os.path.join(lab['project'], name)) and not os.path.basename(name).startswith(('.', 'README')):
+            warn(f'{shown} was not used, and the project has no file {name}')
+
+
+def stand_in(loader: DataLoader, path: Any) -> Any:
+    """Returns the path itself if it has no override."""
+    if not lab['overrides'] or not path or not isinstance(path, (str, bytes)):
+        return path
+    absolute = loader.path_dwim(path)
+    name = files.get(absolute) or files.get(os.path.realpath(absolute))
+    if name is None:
+        return path
+    append('used-overrides', name + '\n')
+    report('override', file=name)
+    return os.path.join(lab['overrides'], name)
+
+
+def read_file(original: Original, loader: DataLoader, file_name: str) -> Any:
+    return original(loader, stand_in(loader, file_name))
+
+
+def get_real_file(original: Original, loader: DataLoader, file_path: str, decrypt: bool = True) -> Any:
+    return original(loader, stand_in(loader, file_path), decrypt)
+
+
+def path_exists(original: Original, loader: DataLoader, path: str) -> bool:
+    return bool(original(loader, path) or (directories and (loader.is_file(path) or loader.is_directory(path))))
+
+
+def is_file(original: Original, loader: DataLoader, path: str) -> bool:
+    return bool(original(loader, path) or (directories and loader.path_dwim(path) in files))
+
+
+def is_directory(original: Original, loader: DataLoader, path: str) -> bool:
+    absolute = directories and loader.path_dwim(path)
+    return bool(original(loader, path) or (absolute and absolute in directories and not os.path.exists(absolute)))
+
+
+def list_directory(original: Original, loader: DataLoader, path: str) -> Any:
+    absolute = loader.path_dwim(path)
+    if absolute not in directories:
+        return original(loader, path)
+    return sorted(directories[absolute].union(original(loader, path) if os.path.isdir(absolute) else ()))
+
+
+def find_file(original: Original, loader: DataLoader, paths: list[str], dirname: str, source: str, *args: Any, **options: Any) -> Any:
+    """Also finds the files that a password lookup has created in the lab."""
+    try:
+        found = original(loader, paths, dirname, source, *args, **options)
+    except AnsibleFileNotFound as error:
+        store = password_store()
+        for path in map(loader.path_dwim, filter(None, error.paths or [source])):
+            for candidate in (stand_in(loader, path), mirror(store['directory'], path) if store else path):
+                if os.path.isfile(candidate):
+                    return candidate
+        raise
+    # The script module opens its file itself. A template keeps its path, beside the templates that it includes.
+    return stand_in(loader, found) if dirname == 'files' else found

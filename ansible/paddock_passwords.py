@@ -1,0 +1,58 @@
+"""Keeps the password lookup from writing to the project, where production would use a password that a rehearsal made."""
+from __future__ import annotations
+
+import hashlib
+import os
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from ansible.plugins.lookup import LookupBase
+
+from paddock_patches import Original, patch
+from paddock_run import WORK, Passwords, Variables, lab, project_path
+
+
+def password_store() -> Passwords | None:
+    return lab['passwords'] if isinstance(lab['localTasks'], list) else None
+
+
+def mirror(directory: str, path: str) -> str:
+    name = project_path(path)
+    return os.path.join(directory, 'elsewhere' if os.path.isabs(name) else 'project', name.lstrip('/'))
+
+
+def init_lookup(original_init: Original, lookup: LookupBase, *args: Any, **options: Any) -> None:
+    """Ansible loads the class of a lookup on demand, and under several names."""
+    original_init(lookup, *args, **options)
+    store = password_store()
+    if store and type(lookup).__module__.endswith(('ansible.plugins.lookup.password', 'ansible.builtin.plugins.lookup.password')):
+        patch(lookup, '_parse_parameters', lambda original, term: redirect(store, lookup, *original(term)))
+
+
+def redirect(store: Passwords, lookup: LookupBase, name: str, parameters: Variables) -> tuple[str, Variables]:
+    path = lookup._loader.path_dwim(name)
+    if path == os.devnull:
+        return name, parameters
+    if lookup._loader.is_file(path):
+        # The lookup locks an existing file, and can add a salt. The copy of a real password ends with the run.
+        copy = mirror(os.path.join(WORK, 'passwords'), path)
+        create_once(copy, Path(lookup._loader.get_real_file(path, decrypt=False)).read_bytes())
+        return copy, parameters
+    # The disks of a clone or of a cached node already have the password, so each of the user's labs makes the same one.
+    create_once(store['seedFile'], os.urandom(32).hex().encode())
+    seed = hashlib.sha256(Path(store['seedFile']).read_bytes() + os.fsencode(project_path(path))).hexdigest()
+    return mirror(store['directory'], path), dict(parameters, seed=parameters.get('seed') or seed)
+
+
+def create_once(path: str, contents: bytes) -> None:
+    """Other workers create the same file at the same time, and none may read a part of it."""
+    if os.path.exists(path):
+        return
+    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    with tempfile.NamedTemporaryFile(dir=os.path.dirname(path), buffering=0) as file:
+        file.write(contents)
+        try:
+            os.link(file.name, path)
+        except FileExistsError:
+            pass
