@@ -17,7 +17,7 @@ from paddock_run import WORK, DownloadRule, Variables, lab
 PORTS = {'http': 80, 'https': 443}
 MAX_REDIRECTS = 10
 # The guests' address of this computer's loopback interface.
-GATEWAY = '10.0.2.2'
+GATEWAY = '10.0.2.4'
 # The arguments that can change a server's answer.
 REQUEST_ARGUMENTS = ('ca_path', 'ciphers', 'client_cert', 'client_key', 'force_basic_auth', 'headers', 'http_agent', 'method',
                      'password', 'timeout', 'url_password', 'url_username', 'use_gssapi', 'use_netrc', 'use_proxy', 'user',

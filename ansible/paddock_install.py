@@ -7,6 +7,7 @@ from typing import Any
 
 from ansible import context
 from ansible.errors import AnsibleError
+from ansible.executor.playbook_executor import PlaybookExecutor
 from ansible.executor.task_executor import TaskExecutor
 from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.inventory.data import InventoryData
@@ -27,6 +28,7 @@ import paddock_hosts as hosts
 import paddock_inventory as inventories
 import paddock_overrides as overrides
 import paddock_passwords as passwords
+import paddock_plays as plays
 import paddock_report as reports
 import paddock_settings as settings
 import paddock_tasks as tasks
@@ -61,6 +63,7 @@ def install_patches() -> None:
     patch(manager_module, 'get_vars_from_path', variables.get_vars_from_path)
     patch(VariableManager, 'get_vars', variables.get_variables)
 
+    patch(PlaybookExecutor, '_get_serialized_batches', plays.begin_play)
     patch(TaskExecutor, '_execute', tasks.execute)
     patch(StrategyBase, '_execute_meta', tasks.execute_meta)
     patch(PlayContext, 'set_task_and_variable_override', tasks.check_early)

@@ -9,6 +9,7 @@ from ansible.inventory.data import InventoryData
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager, split_host_pattern
 
+import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address, records
 from paddock_patches import Original
 from paddock_routes import reads_manifest, route_hosts
@@ -64,18 +65,22 @@ def warn_about_differences(hosts: Collection[Host]) -> None:
 
 
 def select_hosts(inventory: InventoryManager) -> Callable[[Host], bool]:
-    """Plays run on the nodes, and on this computer only if the command line names it."""
+    """Plays run on the nodes, and on this computer only if the command line names it or local_tasks lists the play."""
     step, limit, pattern = lab['step'], context.CLIARGS.get('subset'), context.CLIARGS['args']
     named = split_host_pattern([limit or '', '' if isinstance(pattern, tuple) else pattern])
     routes = {node_address(node['variables']) for node in lab['nodes']
               if not step or node['key'] in step['limit'].split(',')}
     if step and limit == step['limit']:
         others = [name for name, host in inventory.hosts.items() if name not in named and node_address(host.vars) in routes]
+        if isinstance(lab['localTasks'], list):
+            others += ['localhost'] + [name for name, host in inventory.hosts.items() if is_this_computer(host)]
         set_argument('subset', ','.join([limit] + others))
 
     def is_selected(host: Host) -> bool:
         if not is_this_computer(host):
             return node_address(host.vars) in routes
+        if plays.listed in ('all', 'part'):
+            return True
         return host.name in named or (host.name in constants.LOCALHOST and not set(named).isdisjoint(constants.LOCALHOST))
     return is_selected
 

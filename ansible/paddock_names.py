@@ -22,12 +22,15 @@ class Skip(BaseException):
 
 
 def find_entry(entries: list[str], task: Task, variables: Variables) -> str | None:
-    names = [normalize(name) for name in names_of(task, variables)] if entries else []
+    names = list(names_of(task, variables)) if entries else []
     for entry in entries:
-        pattern = re.compile('.*'.join(map(re.escape, normalize(entry).split('*'))))
-        if any(map(pattern.fullmatch, names)) or (not task.name and entry == place_of(task)):
+        if any(matches(entry, name) for name in names) or (not task.name and entry == place_of(task)):
             return entry
     return None
+
+
+def matches(entry: str, name: str) -> bool:
+    return re.fullmatch('.*'.join(map(re.escape, normalize(entry).split('*'))), normalize(name)) is not None
 
 
 def normalize(name: str) -> str:
@@ -40,8 +43,9 @@ def names_of(task: Task, variables: Variables) -> Iterator[str]:
     while part is not None:
         roles = [part._role.get_name(), part._role.get_name(include_role_fqcn=False).split('/')[-1]] if part._role else []
         yield from roles
-        for spelling in filter(None, [name, None if has_lookup(name) else evaluate(task._loader, variables, name)]):
-            yield str(spelling)
+        evaluated = None if has_lookup(name) else evaluate(task._loader, variables, name)
+        for spelling in [str(each) for each in (name, evaluated) if each]:
+            yield spelling
             yield from (f'{role} : {spelling}' for role in roles)
         part = part._parent
         name = getattr(part, 'name', None)
@@ -74,9 +78,10 @@ def report_skipped(task: Task, host: str, variables: Variables, skip: Skip) -> N
            host=host, reason=skip.reason, detail=skip.detail and mask(skip.detail), allow=allow and mask(allow))
 
 
-def report_skipped_play(play: Play, host: str) -> None:
+def report_skipped_play(play: Play, host: str, can_be_listed: bool) -> None:
     file, line = locate(play)
-    report('skipped', task=mask(play.get_name()), role=None, file=file, line=line, host=host, reason='play', detail=None, allow=None)
+    report('skipped', task=mask(play.get_name()), role=None, file=file, line=line,
+           host=host, reason='play', detail=None, allow=mask(play.get_name()) if can_be_listed else None)
 
 
 def report_local(task: Task) -> None:

@@ -99,7 +99,8 @@ def list_directory(original: Original, loader: DataLoader, path: str) -> Any:
     return sorted(directories[absolute].union(original(loader, path) if os.path.isdir(absolute) else ()))
 
 
-def find_file(original: Original, loader: DataLoader, paths: list[str], dirname: str, source: str, *args: Any, **options: Any) -> Any:
+def find_file(original: Original, loader: DataLoader, paths: list[str], dirname: str, source: str,
+              *args: Any, **options: Any) -> Any:
     """Also finds the files that a password lookup has created in the lab."""
     try:
         found = original(loader, paths, dirname, source, *args, **options)

@@ -1,6 +1,7 @@
 """Keeps the password lookup from writing to the project, where production would use a password that a rehearsal made."""
 from __future__ import annotations
 
+import functools
 import hashlib
 import os
 import tempfile
@@ -27,10 +28,11 @@ def init_lookup(original_init: Original, lookup: LookupBase, *args: Any, **optio
     original_init(lookup, *args, **options)
     store = password_store()
     if store and type(lookup).__module__.endswith(('ansible.plugins.lookup.password', 'ansible.builtin.plugins.lookup.password')):
-        patch(lookup, '_parse_parameters', lambda original, term: redirect(store, lookup, *original(term)))
+        patch(lookup, '_parse_parameters', functools.partial(redirect, store, lookup))
 
 
-def redirect(store: Passwords, lookup: LookupBase, name: str, parameters: Variables) -> tuple[str, Variables]:
+def redirect(store: Passwords, lookup: LookupBase, original: Original, term: str) -> tuple[str, Variables]:
+    name, parameters = original(term)
     path = lookup._loader.path_dwim(name)
     if path == os.devnull:
         return name, parameters

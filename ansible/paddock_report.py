@@ -15,6 +15,7 @@ from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 from ansible.utils.display import Display
 
+import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address
 from paddock_names import report_skipped_play
 from paddock_patches import Original
@@ -49,7 +50,7 @@ class Callback:
             if not is_this_computer(host) or host in hosts:
                 continue
             if lab['localTasks'] is not None or lab['skip'] or lab['overrides']:
-                report_skipped_play(play, host.name)
+                report_skipped_play(play, host.name, can_be_listed=plays.listed == 'nothing')
             elif not lab['step']:
                 warn(f'skipped the plays for {host}, which is this computer. '
                      f'With --limit all,{host} they run here, with your files and logins, so read them first')

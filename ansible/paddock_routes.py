@@ -61,7 +61,7 @@ def route_hosts(inventory: InventoryManager) -> None:
 
 
 def reads_manifest(inventory: InventoryManager) -> bool:
-    return os.path.realpath(lab['manifest']) in map(os.path.realpath, inventory._sources)
+    return os.path.realpath(lab['manifest']) in [os.path.realpath(source) for source in inventory._sources]
 
 
 def project_variables(loader: DataLoader, paths: list[str], host: Host) -> Variables:

@@ -64,9 +64,9 @@ def is_within(path: str, directory: str) -> bool:
 
 def project_path(path: str) -> str:
     """Relative to the project for a path inside it, and otherwise absolute."""
-    for resolve in (os.path.abspath, os.path.realpath):
-        if is_within(resolve(path), resolve(lab['project'])):
-            return os.path.relpath(resolve(path), resolve(lab['project']))
+    for full, project in ((os.path.abspath(path), lab['project']), (os.path.realpath(path), os.path.realpath(lab['project']))):
+        if is_within(full, project):
+            return os.path.relpath(full, project)
     return os.path.abspath(path)
 
 

@@ -17,6 +17,7 @@ from ansible.playbook.task import Task
 from ansible.plugins.action import ActionBase
 from ansible.template import Templar
 
+import paddock_plays as plays
 from paddock_connections import SSH_LIBRARIES, leads_to_node, pushes_to_node
 from paddock_downloads import check_downloads
 from paddock_hosts import is_local, node_address
@@ -177,12 +178,12 @@ def find_objection(place: Place, task: Task, target: Variables) -> Skip | None:
 
 
 def is_synchronize(task: Task) -> bool:
-    return task.action in ('synchronize', 'ansible.posix.synchronize', 'ansible.builtin.synchronize', 'ansible.legacy.synchronize')
+    return task.action in [prefix + 'synchronize' for prefix in ('', 'ansible.posix.', 'ansible.builtin.', 'ansible.legacy.')]
 
 
 def is_allowed(variables: Variables) -> bool:
     entries = lab['localTasks']
-    if lab['onControlNode'] or not isinstance(entries, list):
+    if lab['onControlNode'] or not isinstance(entries, list) or plays.listed == 'all':
         return True
     return attempt is not None and find_entry(entries, attempt.task, variables) is not None
 

@@ -14,8 +14,8 @@ from paddock_run import START_DIRECTORY, WORK, is_within, lab
 
 @functools.lru_cache(maxsize=None)
 def temporary_directories() -> frozenset[str]:
-    """Roles name /tmp even where TMPDIR is elsewhere."""
-    return frozenset(map(os.path.realpath, ('/tmp', tempfile.gettempdir())))
+    """Roles name /tmp even where TMPDIR is elsewhere. On macOS, it is a link."""
+    return frozenset(('/tmp', os.path.realpath('/tmp'), os.path.realpath(tempfile.gettempdir())))
 
 
 @functools.lru_cache(maxsize=None)
@@ -27,8 +27,9 @@ def protected_directories() -> frozenset[str]:
     others = [START_DIRECTORY, os.path.expanduser('~'), WORK, lab['overrides'] or WORK, *lab['ownDirectories'], *sources]
     others += [os.path.dirname(source) for source in sources if os.path.isfile(source)]
     others += [str(parent) for parent in project.parents if os.path.exists(parent / '.git')]
+    others = [os.path.realpath(path) for path in others]
     # The home directory may contain TMPDIR.
-    kept = [path for path in map(os.path.realpath, others) if not any(is_within(each, path) for each in temporary_directories())]
+    kept = [path for path in others if not any(is_within(each, path) for each in temporary_directories())]
     return frozenset([str(project), *kept])
 
 
@@ -39,7 +40,7 @@ def is_temporary(path: str) -> bool:
     # A module may follow a link, or replace it.
     directory, name = os.path.split(path.rstrip('/'))
     for real in (os.path.realpath(path), os.path.normpath(os.path.join(os.path.realpath(directory), name))):
-        if not any(is_within(real, each) for each in temporary_directories()) and real != '/tmp':
+        if not any(is_within(real, each) for each in temporary_directories()):
             return False
         if any(is_within(real, each) for each in protected_directories()):
             return False

@@ -49,7 +49,7 @@ def check_extra_variables(variables: Variables) -> None:
 def get_variables(original: Original, manager: VariableManager, play: Play | None = None, host: Host | None = None,
                   task: Task | None = None, *args: Any, **options: Any) -> Variables:
     variables: Variables = original(manager, play, host, task, *args, **options)
-    record_pending_addresses(manager._loader, lambda server: original(manager, host=server))
+    record_pending_addresses(manager._loader, lambda server: dict(original(manager, host=server)))
     if host and task:
         choose_connection(manager._loader, play, host, task, variables)
     if host and node_address(variables):

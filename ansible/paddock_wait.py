@@ -55,7 +55,7 @@ def read_banner(node: str, timeout_seconds: int) -> str | None:
     """A port forward accepts connections while the guest is down, and only ssh can reach the node of a remote lab."""
     command = [SSH, '-v', '-o', 'BatchMode=yes', '-o', f'ConnectTimeout={timeout_seconds}', '--', node, 'exit']
     try:
-        log = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout_seconds + LOGIN_SECONDS).stderr
+        log = subprocess.run(command, input=b'', capture_output=True, timeout=timeout_seconds + LOGIN_SECONDS).stderr
     except subprocess.TimeoutExpired as error:
         log = error.stderr or b''
     found = re.search(r'remote software version (.*\S)', log.decode('utf-8', 'replace'))

@@ -27,6 +27,14 @@ test.each([
   expect(/^controlpath (.*)/mu.exec(settings)?.[1]).toBe(socket);
 });
 
+test.each([
+  ['-C', 15],
+  ['-oServerAliveInterval=5', 5],
+])('with %s, a connection checks its node every %i seconds', (option, seconds) => {
+  const settings = execFileSync('sh', [ssh, '-GT', option, 'web'], { encoding: 'utf8' });
+  expect(settings).toContain(`serveraliveinterval ${seconds}\n`);
+});
+
 test('no connection is made before the plugin has listed the real servers', () => {
   rmSync(join(work, 'inventory-names'));
   expect(() => execFileSync('sh', [ssh, '-GT', 'web'], { stdio: 'pipe' })).toThrow('refused to connect');

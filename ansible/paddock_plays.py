@@ -1,0 +1,45 @@
+"""Lets a play for this computer run if local_tasks lists the play, or one of its roles or tasks."""
+from __future__ import annotations
+
+from typing import Any, Iterator, Literal
+
+from ansible.executor.playbook_executor import PlaybookExecutor
+from ansible.playbook.block import Block
+from ansible.playbook.play import Play
+from ansible.playbook.task import Task
+
+from paddock_hosts import is_this_computer
+from paddock_names import find_entry, matches
+from paddock_patches import Original
+from paddock_run import lab
+
+# How much of the current play is listed. None unless its only host is this computer, and local_tasks is a list.
+listed: Literal['all', 'part', 'nothing'] | None = None
+
+
+def begin_play(original: Original, executor: PlaybookExecutor, play: Play) -> Any:
+    """Ansible selects the hosts of the play in this function."""
+    global listed
+    listed, entries = None, lab['localTasks']
+    if isinstance(entries, list):
+        hosts = executor._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True)
+        if hosts and all(map(is_this_computer, hosts)):
+            if any(matches(entry, play.get_name()) for entry in entries):
+                listed = 'all'
+            else:
+                listed = 'part' if any(is_listed(entries, task) for task in tasks_of(play.compile())) else 'nothing'
+    return original(executor, play)
+
+
+def is_listed(entries: list[str], task: Task) -> bool:
+    """The tasks of an included role are still unknown."""
+    role = getattr(task, '_role_name', None)
+    return bool(not task.implicit and find_entry(entries, task, {}) or role and any(matches(entry, role) for entry in entries))
+
+
+def tasks_of(parts: list[Block | Task]) -> Iterator[Task]:
+    for part in parts:
+        if isinstance(part, Block):
+            yield from tasks_of(part.block + part.rescue + part.always)
+        else:
+            yield part
