@@ -40,7 +40,7 @@ def check_downloads(action: ActionBase, variables: Variables, urls: list[str]) -
     for url in urls:
         for redirects in range(MAX_REDIRECTS + 1):
             check_url(url, None if is_open else rules)
-            if str(arguments.get('follow_redirects')).lower() in ('none', 'no', 'false'):
+            if str(arguments.get('follow_redirects', 'safe')).lower() in ('none', 'no', 'false'):
                 break
             answer = request(action, variables, url, is_redirect=redirects > 0)
             status = int(answer.get('status', -1))

@@ -47,6 +47,8 @@ connect_to_node() {
   case $paddock_request:$paddock_route in
     # reset_connection has not evaluated the route. These requests only use a local socket.
     check:'{{'* | stop:'{{'*) eval "exec ssh -F /dev/null -o \"ControlPath=\$paddock_control_path\" $paddock_kept node" ;;
+    # Old versions of Mitogen do not evaluate it either, and dial the node's address.
+    *:'{{'*) paddock_route='' ;;
   esac
   find_route "${paddock_route:-$paddock_host}" || return 0
   # Any other socket may belong to an open connection to a real server.

@@ -3,13 +3,15 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { gatewayAddress } from '../../../../src/core/network/gateway.ts';
-import { watchFiles, writeLocalTasks } from '../../../lab/local-tasks.ts';
+import { localTaskRows, watchFiles, writeLocalTasks } from '../../../lab/local-tasks.ts';
 import { fullTest, releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, openListeners, versionsAndMitogen } from './rehearsal.ts';
 
 async function openTable(version) {
   const [computer, listeners] = [openComputer(version), await openListeners()];
-  const rows = writeLocalTasks({ ...computer, ...listeners });
+  // Mitogen fails on a connection plugin that it has not replaced.
+  const names = Object.keys(localTaskRows).filter((name) => version !== 'mitogen' || !/\.local|plugin/u.test(name));
+  const rows = writeLocalTasks({ ...computer, ...listeners }, names);
   const changes = watchFiles(computer.project, computer.home);
   const effects = () => [...changes(), ...listeners.requests];
   const run = async (localTasks) => {

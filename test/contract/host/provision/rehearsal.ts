@@ -63,6 +63,7 @@ export function openComputer(version = 'installed') {
   const env = {
     ...{ ...selection, PATH: `${root}/bin:${selection.PATH}`, HOME: home, TMPDIR: temporary },
     ...{ ANSIBLE_PIPELINING: '1', ANSIBLE_SSH_TRANSFER_METHOD: 'piped', ANSIBLE_REMOTE_TMP: `${root}/remote` },
+    ANSIBLE_ASYNC_DIR: `${root}/async`,
     ANSIBLE_PYTHON_INTERPRETER: '/usr/bin/python3',
   };
 

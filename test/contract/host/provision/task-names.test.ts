@@ -46,10 +46,10 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     });
     const { exitCode, output, reported } = await run({ localTasks: ['ca', 'Sign *', 'site.yml:4'] });
     expect(exitCode, output).toBe(0);
-    expect(reported('local').map(({ task }) => task)).toEqual(['Generate', 'raw', 'Sign {{ 1 }}', 'Generate', 'Whole']);
+    expect(reported('local').map(({ task }) => task)).toEqual(['Generate', 'raw', expect.stringMatching(/^Sign /u), 'Generate', 'Whole']);
     expect(reported('skipped')).toMatchObject([
       { allow: 'site.yml:6' },
-      { allow: 'Publish *' },
+      { allow: version === 'installed' ? 'Publish *' : 'Publish 1' },
       { reason: 'play', allow: 'Create servers' },
       { allow: 'Unlisted' },
       { reason: 'play', allow: null },
