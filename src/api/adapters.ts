@@ -33,6 +33,7 @@ export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
+export { readPipedInput } from '../host/files/piped-input.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
 export { describeAnsible } from '../host/provision/ansible.ts';
 export { listLinks } from '../host/files/links.ts';

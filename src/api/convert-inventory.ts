@@ -1,13 +1,18 @@
 // Reads an Ansible project and translates its inventory. Nothing is written.
 import { availableParallelism } from 'node:os';
 import { findAdditions } from '../convert/inventory/additions.ts';
+import { isListing, listingPipe, readListing } from '../convert/inventory/listing.ts';
+import type { Inventory } from '../convert/inventory/model.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { translateInventory } from '../convert/inventory/translate.ts';
-import { fail, failure, type Result } from '../core/errors/result.ts';
-import { inspectPath, listNames } from './adapters.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { inspectPath, listNames, readPipedInput } from './adapters.ts';
 import { userHome } from './compose.ts';
 import type { Environment, ReadOnlyPorts } from './environment.ts';
 import { loadManifest } from './manifest.ts';
+
+/** A listing repeats the variables of each group for each of its hosts. */
+const maxListingBytes = 128 * 2 ** 20;
 
 export async function convertInventory(
   { env, cwd, ports }: Pick<Environment, 'env'> & { readonly cwd: string; readonly ports: ReadOnlyPorts },
@@ -25,4 +30,22 @@ export async function convertInventory(
   const lab = existing?.ok === true ? existing.value.desired : undefined;
   if (replaces || lab === undefined) return translateInventory(files, { ...request, machine, replaced: lab });
   return findAdditions(files, { ...request, machine }, lab);
+}
+
+/** Reads the output of ansible-inventory from a file, a pipe or standard input. Undefined for any other inventory. */
+export async function loadListing(
+  { streams, signal }: Pick<Environment, 'streams' | 'signal'>,
+  { from, isStdin }: { readonly from: string; readonly isStdin: boolean },
+): Promise<Result<Inventory | undefined>> {
+  const refuse = (problem: string): Result<never> =>
+    fail(failure('inventory_refused', { file: isStdin ? '<stdin>' : from, line: 0, problem }));
+  if (isStdin && streams.stdin.isTTY === true) return refuse(`expected a pipe, as in: ${listingPipe('INVENTORY')}`);
+  if (!isStdin && inspectPath(from)?.kind !== 'file') return ok(undefined);
+  const read = await readPipedInput(isStdin ? '-' : from, { stdin: streams.stdin, signal, maxBytes: maxListingBytes });
+  if (read === 'interrupted') return fail(failure('interrupted', { command: 'init' }));
+  if ('problem' in read) return refuse(`the input ${read.problem}`);
+  const text = new TextDecoder().decode(read.bytes);
+  if (!isStdin && !isListing(text)) return ok(undefined);
+  const listing = readListing(text, from);
+  return typeof listing === 'string' ? refuse(listing) : ok(listing);
 }

@@ -18,16 +18,17 @@ export async function convertedManifest(
 ): Promise<Result<NewManifest>> {
   if (isBoxFile(from)) return usageError(`--from ${from}: ${boxFileRefusal}. To convert a lab, name its Vagrantfile`);
   if (invocation.arguments.length > 0) return usageError('--from cannot be combined with a preset');
-  const path = resolvePath(invocation, from);
+  const path = resolvePath(invocation, from === '-' ? '<stdin>' : from);
   if (!path.ok) return path;
+  if (from === '-') return manifestOfInventory(invocation, { from: path.value, manifest });
   const vagrantfile = findVagrantfile(path.value);
   if (!pathExists(path.value))
     return usageError(
       `--from ${from}: expected a readable inventory, ansible.cfg or Vagrantfile, or a directory with one`,
     );
-  const isForInventory = ['limit', 'playbook'].some((option) => invocation.options[option] !== undefined);
+  const isForInventory = ['limit', 'playbook', 'rehearsal'].some((option) => invocation.options[option] !== undefined);
   if (isForInventory && vagrantfile === path.value)
-    return usageError('--limit and --playbook apply only to an inventory');
+    return usageError('--limit, --playbook and --rehearsal apply only to an inventory');
   if (vagrantfile === null || isForInventory) return manifestOfInventory(invocation, { from: path.value, manifest });
   if (invocation.options['internet'] !== undefined)
     return usageError(

@@ -1,4 +1,4 @@
-// `init --internet`: reads the option, and offers a list or warns if it is absent.
+// `init --internet`: reads the option, and offers a rehearsal or warns if it is absent.
 import { askUser } from '../api/compose.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion } from '../convert/inventory/placement.ts';
@@ -38,8 +38,13 @@ export function internetOption(invocation: Pick<Invocation, 'options'>): Result<
   return values.size === 1 ? ok(whole) : usageError(`--internet ${String(whole)} cannot be combined with other values`);
 }
 
-export async function offerList({ environment }: Invocation, list: readonly string[]): Promise<Result<boolean>> {
-  const question = `With full internet access, ${risk}.\n  vm_internet: [${list.join(', ')}]\nLimit the nodes to these download hosts?`;
+export async function offerRehearsal({ environment }: Invocation, list: readonly string[]): Promise<Result<boolean>> {
+  const question = [
+    `With full internet access, ${risk}. Local tasks can also change this computer.`,
+    `  vm_internet: [${list.join(', ')}]`,
+    '  vm_ansible: { local_tasks: false }',
+    'Limit the nodes to these download hosts and skip such tasks, as --rehearsal does?',
+  ].join('\n');
   const answer = await askUser(environment, question);
   return answer === null ? fail(failure('declined', { command: 'init', typed: null, expected: 'y' })) : ok(answer);
 }
@@ -58,9 +63,9 @@ export function openLabWarning({ options, global, commandOptions }: Invocation):
   const repeated = ['from', 'file', 'limit', 'playbook'].flatMap((name) =>
     [options[name] ?? []].flat().flatMap((value) => [`--${name}`, String(value)]),
   );
-  const command = formatCommand(['init', ...repeated, '--internet', packagesEntry], {
+  const command = formatCommand(['init', ...repeated, '--rehearsal'], {
     ...commandOptions,
     lab: global.lab ?? null,
   });
-  return `${risk}. To allow only downloads, run: ${command}`;
+  return `${risk}. To allow only downloads and skip local tasks, run: ${command}`;
 }

@@ -1,18 +1,19 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
 import { dirname, relative, resolve } from 'node:path';
 import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
-import { convertInventory } from '../api/convert-inventory.ts';
+import { convertInventory, loadListing } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
-import type { InventoryConversion } from '../convert/inventory/placement.ts';
+import type { Internet } from '../convert/inventory/internet.ts';
+import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
 import { hasTerminal, type Invocation, usageError } from './command.ts';
-import { internetOption, offerList, openLabWarning, overlapWarnings } from './init-internet.ts';
+import { internetOption, offerRehearsal, openLabWarning, overlapWarnings } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
-import { listOption, resolvePath, textOption } from './options.ts';
+import { flag, listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
 
 /** The paths are absolute. */
@@ -22,30 +23,33 @@ export async function manifestOfInventory(
 ): Promise<Result<NewManifest>> {
   const misplaced = ['provider', 'env'].find((option) => typed.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
-  const convertWith = (value: string): Promise<Result<Converted>> =>
-    convert({ ...typed, options: { ...typed.options, internet: [value] } }, paths);
-  const plain = await convert(typed, paths);
+  const listing = await loadListing(typed.environment, { from: paths.from, isStdin: typed.options['from'] === '-' });
+  if (!listing.ok) return listing;
+  const convertWith = (options: Invocation['options']): Promise<Result<Converted>> =>
+    convert({ ...typed, options: { ...typed.options, ...options } }, { ...paths, listing: listing.value });
+  const plain = await convertWith({});
   if (!plain.ok || plain.value.internet !== null || !plain.value.isOpen) return plain;
   if (plain.value.text === null || !hasTerminal(typed))
     return ok({ ...plain.value, warnings: [openLabWarning(typed)] });
-  const listed = await convertWith(packagesEntry);
+  const listed = await convertWith({ rehearsal: true });
   if (!listed.ok) return listed;
-  const accepted = await offerList(typed, [listed.value.internet].flat().map(String));
+  const accepted = await offerRehearsal(typed, [listed.value.internet].flat().map(String));
   // The manifest may have been edited while the question was open.
-  return accepted.ok ? convertWith(accepted.value ? packagesEntry : 'true') : accepted;
+  return accepted.ok ? convertWith(accepted.value ? { rehearsal: true } : { internet: ['true'] }) : accepted;
 }
 
 type Converted = NewManifest & Pick<InventoryConversion, 'internet' | 'isOpen'>;
 
 async function convert(
   typed: Invocation,
-  paths: Readonly<Record<'from' | 'manifest', string>>,
+  paths: Pick<InventoryConversionRequest, 'from' | 'manifest' | 'listing'>,
 ): Promise<Result<Converted>> {
   const earlier = readStamp(paths.manifest);
   const options = mergeOptions(typed, paths, earlier);
   if (!options.ok) return options;
   const invocation = { ...typed, options: options.value };
   const replaces = earlier !== null && canonicalJson(earlier) !== canonicalJson(options.value);
+  const isRehearsal = 'rehearsal' in options.value;
   const access = internetOption(invocation);
   if (!access.ok) return access;
   const requested = textOption(invocation, 'image');
@@ -66,7 +70,8 @@ async function convert(
       image,
       imageBytes: imageBytes.value,
       replaces,
-      internet: access.value ?? undefined,
+      isRehearsal,
+      internet: isRehearsal ? withPackages(access.value ?? []) : (access.value ?? undefined),
       playbooks: listOption(invocation, 'playbook').map((path) => resolve(dirname(paths.manifest), path)),
       limit: listOption(invocation, 'limit').join(','),
     },
@@ -78,8 +83,13 @@ async function convert(
       : [];
   const { internet, isOpen } = converted.value;
   if (Array.isArray(internet)) notes.push(`note: outside the lab, the nodes reach only: ${internet.join(', ')}`);
+  notes.push(
+    isRehearsal
+      ? 'note: each run skips and lists the tasks that would act on this computer'
+      : 'note: a search cannot find every task that acts on this computer. To skip them at run time, repeat init with --rehearsal',
+  );
   const described = {
-    ...describe(converted.value, paths.from, notes),
+    ...describe(converted.value, typed.options['from'] === '-' ? '-' : paths.from, notes),
     internet,
     isOpen,
     warnings: overlapWarnings(converted.value),
@@ -90,6 +100,10 @@ async function convert(
     (name) => `note: the manifest may have edits, so --${name} has no effect. Set vm_${name} there`,
   );
   return ok({ ...described, lines: [...advice, ...described.lines] });
+}
+
+function withPackages(internet: Internet): Internet {
+  return typeof internet === 'boolean' ? internet : [...new Set([packagesEntry, ...internet])];
 }
 
 /** An omitted option keeps its earlier value. A limit belongs to its inventory. */
@@ -116,15 +130,18 @@ function mergeOptions(
     limit: listOption(invocation, 'limit'),
     playbook: playbooks.value.map(locate),
     internet: [internet.value ?? []].flat().map(String),
+    rehearsal: flag(invocation, 'rehearsal') ? 'true' : null,
   };
   const merged = { ...earlier };
   if (merged['from'] !== given.from) delete merged['limit'];
+  // Full internet access must not survive a request for a rehearsal unnoticed.
+  if (given.rehearsal !== null && String(merged['internet']) === 'true') delete merged['internet'];
   for (const [name, value] of Object.entries(given)) if (value !== null && value.length > 0) merged[name] = value;
   return ok(merged);
 }
 
 function describe(
-  { exists, text, machines, steps, findings, internet }: InventoryConversion,
+  { exists, text, machines, next, findings, internet }: InventoryConversion,
   from: string,
   notes: readonly string[],
 ): NewManifest {
@@ -138,11 +155,8 @@ function describe(
     ...differences,
     ...(differences.length === 0 ? [] : ['Review the lines that start with "differs" before you run a playbook.']),
   ];
-  if (!exists) {
-    const afterUp =
-      steps.length === 0 ? [['ansible-playbook', 'PLAYBOOK']] : steps.map((step) => ['provision', '--step', step]);
-    return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], afterUp };
-  }
+  if (!exists)
+    return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], afterUp: next };
   if (text !== '') lines.push('Add these lines to the same sections of the manifest:', ...text.trimEnd().split('\n'));
   return {
     text: null,

@@ -24,6 +24,11 @@ export interface Location {
   readonly line: number;
 }
 
+/** The result cannot be mistaken for an option or a home directory. */
+export function relativePath(directory: string, path: string): string {
+  return posix.relative(directory, path).replace(/^[~-]/u, './$&');
+}
+
 /** The first files below a directory in name order, or any other path itself. */
 export function listFiles(
   project: Pick<ProjectFiles, 'inspect' | 'list'>,

@@ -5,6 +5,8 @@ import { describeFindings, type Finding } from './findings.ts';
 
 const maxInlineLength = 100;
 const commentWidth = 116;
+/** Users add lines to these mappings. */
+const sections = new Set<unknown>(['vars', 'hosts', 'children', 'vm_ansible']);
 
 export function renderInventory(inventory: object, rewrite = (text: string): string => text): string {
   const document = new Document(inventory, { compat: 'yaml-1.1', aliasDuplicateObjects: false });
@@ -28,7 +30,7 @@ export function renderInventory(inventory: object, rewrite = (text: string): str
     Collection(_, collection, path) {
       const parent = path.at(-1);
       const name = isPair(parent) && isScalar(parent.key) ? parent.key.value : null;
-      const isSection = isMap(collection) && (name === 'vars' || name === 'hosts' || name === 'children');
+      const isSection = isMap(collection) && sections.has(name);
       const run = isMap(collection) ? collection.get('run') : null;
       const needsQuotes = typeof run === 'string' && /['"{}[\],]/u.test(run);
       if (!isSection && !needsQuotes && fitsOnOneLine(collection)) collection.flow = true;

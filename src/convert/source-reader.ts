@@ -1,6 +1,6 @@
 // Reads scripts and Ansible's files, and follows their references to other files of the project.
 import { posix } from 'node:path';
-import { isPair, isScalar, parseDocument, visit } from 'yaml';
+import { type Document, isMap, isPair, isScalar, isSeq, parseDocument, visit } from 'yaml';
 import type { Location, ProjectFiles } from './files.ts';
 import { readAnsibleConfig } from './inventory/config.ts';
 
@@ -21,6 +21,10 @@ interface Scope {
 /** For each machine. A lookup is an attempt to read a path, which need not exist. */
 const limits = { lookups: 50_000, characters: 4 << 20, depth: 64 } as const;
 
+/** Templates and copied files are data. They have their own limit of characters, so that they crowd out no tasks. */
+type Content = 'code' | 'data';
+
+const artwork = /\.(?:svg|eps|pdf|css|map|min\.js)$/iu;
 const scriptWord = /(?<![\w.~$/{}-])[\w.~$/{}-]{1,200}/gu;
 const includeKey = /^(?:include|(?:include|import)_(?:playbook|tasks|vars)|vars_files|with_first_found)$/u;
 const sourceKey = /^(?:src|script|template|copy)$/u;
@@ -31,7 +35,7 @@ export class SourceReader {
   /** Applies to the lines that are read next. */
   user: Line['user'] = 'shell';
   /** The first file that a limit has kept out. */
-  firstOmitted: string | null = null;
+  readonly firstOmitted: Record<Content, string | null> = { code: null, data: null };
   /** The roles that were not found, each with a file that uses it. */
   readonly missingRoles = new Map<string, string>();
   readonly toHostPath: (guestPath: string) => string | null;
@@ -40,10 +44,17 @@ export class SourceReader {
   /** The variable that each line of a role's defaults belongs to. */
   readonly #defaults = new Map<Line, string>();
   readonly #seen = new Set<string>();
-  readonly #used = { lookups: 0, characters: 0, depth: 0 };
+  readonly #used = { lookups: 0, code: 0, data: 0, depth: 0 };
+  readonly #readsPlay: (hosts: string) => boolean;
 
-  constructor(project: ProjectFiles, toHostPath: (guestPath: string) => string | null) {
+  /** `readsPlay` selects plays by their host pattern. */
+  constructor(
+    project: ProjectFiles,
+    toHostPath: (guestPath: string) => string | null,
+    readsPlay: (hosts: string) => boolean = () => true,
+  ) {
     this.#project = project;
+    this.#readsPlay = readsPlay;
     this.toHostPath = toHostPath;
   }
 
@@ -66,7 +77,7 @@ export class SourceReader {
   }
 
   readText(path: string): void {
-    this.#open(path, (text) => this.#addFile(path, text));
+    if (!artwork.test(path)) this.#open(path, (text) => this.#addFile(path, text), { content: 'data' });
   }
 
   /** Returns the paths that an `ansible.cfg` names. */
@@ -116,7 +127,9 @@ export class SourceReader {
     }
   }
 
-  #addYaml(path: string, text: string, scope: Scope): void {
+  #addYaml(path: string, source: string, scope: Scope): void {
+    const document = parseDocument(source, { version: '1.1', logLevel: 'silent', uniqueKeys: false });
+    const text = removePlays(document, source, this.#readsPlay);
     // The name of a task is prose.
     const lines = this.#addFile(path, text.replace(/^([ \t]*- name:) +[^\s{]+ +[^\s{].*$/gmu, '$1'));
     if (scope.role !== null && path.startsWith(`${scope.role}/defaults/`)) {
@@ -126,7 +139,7 @@ export class SourceReader {
         this.#defaults.set(line, variable);
       }
     }
-    for (const { keys, value } of scalarsOf(text)) {
+    for (const { keys, value } of scalarsOf(document)) {
       const [key = '', parent = ''] = keys;
       const isArgument = (module: RegExp, argument: RegExp): boolean =>
         module.test(key) || (module.test(parent) && argument.test(key));
@@ -232,15 +245,21 @@ export class SourceReader {
       (text) => {
         read(path, text);
       },
-      () => {
-        for (const name of this.#project.list(path))
-          if (!/^\.|~$|\.(?:md|bak|orig|retry)$/u.test(name)) this.#openTree(posix.join(path, name), read);
+      {
+        onDirectory: () => {
+          for (const name of this.#project.list(path))
+            if (!/^\.|~$|\.(?:md|bak|orig|retry)$/u.test(name)) this.#openTree(posix.join(path, name), read);
+        },
       },
     );
   }
 
   /** Visits a path once for each provisioner type. What a provisioner uses is not read again for the user's own runs. */
-  #open(path: string, onFile: (text: string) => void, onDirectory?: () => void): void {
+  #open(
+    path: string,
+    onFile: (text: string) => void,
+    { onDirectory, content = 'code' }: { readonly onDirectory?: () => void; readonly content?: Content } = {},
+  ): void {
     const used = this.#used;
     if (this.#seen.has(`${this.user} ${path}`)) return;
     this.#seen.add(`${this.user} ${path}`).add(`person ${path}`);
@@ -248,13 +267,14 @@ export class SourceReader {
     const file = used.lookups > limits.lookups ? undefined : this.#project.inspect(path);
     if (file === null || (file?.kind === 'file' && file.text.includes('\0'))) return;
     const length = file?.kind === 'file' ? file.text.length : 0;
-    if (file === undefined || used.characters + length > limits.characters || used.depth >= limits.depth) {
-      this.firstOmitted ??= path;
+    const isTooLarge = file?.kind === 'file' && file.isOmitted === true && /\.ya?ml$/u.test(path);
+    if (file === undefined || isTooLarge || used[content] + length > limits.characters || used.depth >= limits.depth) {
+      this.firstOmitted[content] ??= path;
       return;
     }
     used.depth += 1;
     if (file.kind === 'file') {
-      used.characters += length;
+      used[content] += length;
       onFile(file.text);
     } else if (onDirectory !== undefined) {
       // A link can lead back to a directory that is being read.
@@ -267,10 +287,28 @@ export class SourceReader {
   }
 }
 
+/** Removes the other plays from the document, and returns its text with spaces in their place. */
+function removePlays({ contents }: Document.Parsed, source: string, isKept: (hosts: string) => boolean): string {
+  if (!isSeq(contents)) return source;
+  let text = source;
+  contents.items = contents.items.filter((play) => {
+    const hosts: unknown = isMap(play) ? play.get('hosts', true) : undefined;
+    const terms = isSeq(hosts) ? hosts.items : [hosts];
+    if (!terms.every(isScalar) || isKept(terms.map((term) => term.source).join(','))) return true;
+    const [start, end] = play.range;
+    const body = source.slice(start, end);
+    // A later play can use a part of this play through an alias.
+    if ([...body.matchAll(/\s&([\w-]+)/gu)].some(([, anchor = '']) => source.includes(`*${anchor}`, end))) return true;
+    text = text.slice(0, start) + body.replaceAll(/[^\n]+/gu, (line) => ' '.repeat(line.length)) + text.slice(end);
+    return false;
+  });
+  return text;
+}
+
 /** The text values of a YAML file. `keys` lead from the value outward, and lack the names of Ansible's collections. */
-function scalarsOf(text: string): readonly { readonly keys: readonly string[]; readonly value: string }[] {
+function scalarsOf(document: Document): readonly { readonly keys: readonly string[]; readonly value: string }[] {
   const scalars: { keys: readonly string[]; value: string }[] = [];
-  visit(parseDocument(text, { version: '1.1', logLevel: 'silent', uniqueKeys: false }), {
+  visit(document, {
     Scalar(position, { value }, path) {
       if (position === 'key' || typeof value !== 'string' || value.length > 1000) return;
       const keys = path.flatMap((node) => (isPair(node) && isScalar(node.key) ? String(node.key.value) : []));

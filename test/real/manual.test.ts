@@ -23,9 +23,10 @@ test("the README's commands run the playbook of an existing inventory", async ()
   const { run, follow } = await openReader({ images, isolateNetwork: true });
   await run(`mkdir -p inventories/production
     printf '[web]\\nweb1.example.com ansible_host=203.0.113.5 tier=front\\n' >inventories/production/hosts
-    echo '[{ hosts: web, gather_facts: false, tasks: [{ raw: "echo {{ tier }} >played" }] }]' >site.yml`);
+    echo '[{ hosts: web, gather_facts: false, tasks: [{ raw: "echo {{ tier }} >played" }, { local_action: raw touch local }] }]' >site.yml`);
   await follow(rehearsal);
   expect((await run('paddock exec web1 -- cat played')).stdout).toBe('front');
+  expect((await run('ls')).stdout.split('\n')).not.toContain('local');
 });
 
 test('the commands in the getting-started page work', async () => {

@@ -59,7 +59,16 @@ export const initCommand: Command = {
       description:
         'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, or 192.168.56.0/24 for a Vagrantfile). An inventory keeps its own if it can',
     },
-    { flags: '--from <path>', description: 'Convert this inventory, ansible.cfg, Vagrantfile or directory' },
+    {
+      flags: '--from <path>',
+      description:
+        'Convert this inventory, ansible.cfg, Vagrantfile or directory, or the JSON of ansible-inventory --list (- for stdin)',
+    },
+    {
+      flags: '--rehearsal',
+      description:
+        "Skip an inventory's tasks that would act on this computer, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
+    },
     {
       flags: '--limit <pattern>',
       description: 'Hosts or groups of the inventory that get a node, as in Ansible',
@@ -88,7 +97,7 @@ export const initCommand: Command = {
     'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
-    'paddock init --from inventories/production --image d13 --internet packages',
+    'paddock init --from inventories/production --image d13 --rehearsal',
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {

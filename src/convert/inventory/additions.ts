@@ -14,6 +14,7 @@ import type { NamedServer } from './names.ts';
 import {
   type InventoryConversion,
   type InventoryConversionRequest,
+  isWithin,
   placeServers,
   relativeFindings,
 } from './placement.ts';
@@ -28,7 +29,14 @@ export function findAdditions(
   const { from, manifest } = request;
   const [findings, directory] = [new Findings(), posix.dirname(manifest)];
   const report = findings.about(null);
-  const surveyed = surveyProject(files, request, report);
+  const { localTasks, overrides } = existing.ansible ?? {};
+  const limitsLocalTasks = Array.isArray(localTasks);
+  const settings = {
+    isRehearsal: request.isRehearsal === true || limitsLocalTasks,
+    hasOverrides: overrides !== undefined,
+  };
+  const visible = overrides === undefined ? files : withOverrides(files, directory, overrides);
+  const surveyed = surveyProject(visible, { ...request, ...settings }, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
   const present = existing.nodes.flatMap(({ hostKey, spec: { address, name } }) =>
@@ -47,12 +55,35 @@ export function findAdditions(
     const message = 'is already set. Replace its value, also for hosts and groups';
     report.note('manifest', 'vm_internet', { file: manifest, line: 0 }, message);
   }
+  if (project.isRehearsal && localTasks === true)
+    report.note('manifest', 'local_tasks', { file: manifest, line: 0 }, 'is already set. Replace its value');
   const steps = lackingSteps(project, request, existing);
-  const vars = { ...(needed !== null && { vm_internet: needed }), ...(steps.length > 0 && { vm_provision: steps }) };
+  const vars = {
+    ...(needed !== null && { vm_internet: needed }),
+    ...(project.isRehearsal && !limitsLocalTasks && { vm_ansible: { local_tasks: false } }),
+    ...(steps.length > 0 && { vm_provision: steps }),
+  };
   const hosts = added.length > 0 && layOutHosts(project.inventory, added);
   const all = { ...(Object.keys(vars).length > 0 && { vars }), ...hosts };
   const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
-  return ok({ exists: true, text, ...summary, steps: [], findings: relativeFindings(findings, directory) });
+  return ok({ exists: true, text, ...summary, next: [], findings: relativeFindings(findings, directory) });
+}
+
+/** The files as a run sees them. `overrides` mirrors `directory`, and may be relative to it. */
+function withOverrides(files: ProjectFiles, directory: string, overrides: string): ProjectFiles {
+  const mirror = posix.resolve(
+    directory,
+    overrides.replace(/^~(?=\/|$)/u, () => files.userHome),
+  );
+  return {
+    ...files,
+    inspect(path) {
+      const original = files.inspect(path);
+      if (original?.kind !== 'file' || !isWithin([directory], path)) return original;
+      const replacement = files.inspect(posix.join(mirror, posix.relative(directory, path)));
+      return replacement?.kind === 'file' ? replacement : original;
+    },
+  };
 }
 
 /** A manifest that has a playbook gets only those that the user has named. */
@@ -84,7 +115,8 @@ function reportDifferences(
     if (!servers.some(({ key }) => key === server.key))
       tell('is not selected, but stays until you remove it from the manifest');
     else if ('vm_root_login' in loginVariables(server, remoteUsers) && !hasRootLogin) tell('needs vm_root_login: true');
-    else if (user !== envelope.user && remoteUsers.includes(user)) tell(`needs node_admin_username: ${user}`);
+    else if (user !== envelope.user && remoteUsers.some((each) => each.user === user))
+      tell(`needs node_admin_username: ${user}`);
   }
   // Ansible merges the groups of both files, so a node would stay in a group that its host has left.
   for (const group of inventory.groups.keys()) {

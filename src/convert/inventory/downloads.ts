@@ -1,7 +1,6 @@
 // Finds the literal hosts from which a project's tasks download.
 import { parseDestination } from '../../core/network/destinations.ts';
 import type { Location } from '../files.ts';
-import { guestTasks } from './local-use.ts';
 import { argumentsOf, scalarsOf, type AnsibleTask } from './tasks.ts';
 
 const packageArguments = ['name', 'pkg'];
@@ -50,7 +49,7 @@ interface Download {
 
 export function findDownloads(tasks: readonly AnsibleTask[]): readonly Download[] {
   const downloads: Download[] = [];
-  for (const task of guestTasks(tasks)) {
+  for (const task of tasks) {
     const values = argumentsOf(task, 'apt_key', ['keyserver']).map((server) =>
       server.includes('://') ? server : `hkp://${server}`,
     );

@@ -7,7 +7,7 @@ import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { findDownloads } from './downloads.ts';
-import { locallyUsedLines } from './local-use.ts';
+import { guestTasks } from './guest-tasks.ts';
 import { addressesIn } from './real-addresses.ts';
 import type { RealHost } from './servers.ts';
 import type { ProjectSurvey } from './survey.ts';
@@ -34,7 +34,8 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
   if (!requested.includes(packagesEntry)) return ok(requested);
   const allowed = new AllowList(requested);
   const added = new Set<string>();
-  for (const { entry, at } of findDownloads(project.tasks)) {
+  // In a rehearsal, the list also applies to downloads on this computer.
+  for (const { entry, at } of findDownloads(project.isRehearsal ? project.tasks : guestTasks(project.tasks))) {
     const [host = '', port] = entry.split(':');
     if ((port === undefined ? [80, 443] : [Number(port)]).every((each) => allowed.allowsServer(host, each))) continue;
     if (host === gatewayAddress || host.startsWith('169.254.')) continue;
@@ -58,14 +59,9 @@ export function lackingInternet(current: readonly Internet[], wanted: Internet):
   return wanted.every((entry) => shared.includes(entry)) ? null : [...new Set([...wanted, ...shared])];
 }
 
-/** Tells whether an address in a line can be contacted, by a node with any of these values or by this computer. */
-export function reachabilityOf(
-  { lines, tasks }: ProjectSurvey,
-  values: readonly Internet[],
-): (address: string, line: Line | null) => boolean {
-  if (values.includes(true)) return () => true;
-  const [covers, local] = [coverageOf(values.flatMap(entriesOf)), locallyUsedLines(lines, tasks)];
-  return (address, line) => (line !== null && local.has(line)) || covers(address);
+/** Tells whether a node with any of these values can contact an address. */
+export function reachabilityOf(values: readonly Internet[]): (address: string) => boolean {
+  return values.includes(true) ? () => true : coverageOf(values.flatMap(entriesOf));
 }
 
 export function entriesOf(value: Internet): readonly string[] {

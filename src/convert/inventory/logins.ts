@@ -6,17 +6,21 @@ import { standardSshPort } from '../../core/state/ssh-ports.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { mostCommon, type Options } from '../values.ts';
-import type { RealHost } from './servers.ts';
+import type { RemoteUser } from './plays.ts';
+import { keysOf, type RealHost } from './servers.ts';
 
 /** `remoteUsers` are those of the plays and of ansible.cfg, which apply to a host without a user of its own. */
-function usersOf({ variable }: RealHost, remoteUsers: readonly (string | null)[]): readonly (string | null)[] {
-  const user = variable('ansible_ssh_user', 'ansible_user');
-  return user === undefined ? remoteUsers : [user];
+function usersOf(server: RealHost, remoteUsers: readonly RemoteUser[]): readonly (string | null)[] {
+  const user = server.variable('ansible_ssh_user', 'ansible_user');
+  if (user !== undefined) return [user];
+  return remoteUsers
+    .filter(({ hosts }) => hosts === null || keysOf(server).some((key) => hosts.includes(key)))
+    .map((each) => each.user);
 }
 
 export function chooseLoginUser(
   servers: readonly RealHost[],
-  remoteUsers: readonly (string | null)[],
+  remoteUsers: readonly RemoteUser[],
   report: Reporter,
 ): string {
   const wanted = servers.flatMap((server) => usersOf(server, remoteUsers)).filter((user) => user !== null);
@@ -62,7 +66,7 @@ export function chooseLoginUid(lines: readonly Line[], user: string): number {
   return uid;
 }
 
-export function loginVariables(server: RealHost, remoteUsers: readonly (string | null)[]): Options {
+export function loginVariables(server: RealHost, remoteUsers: readonly RemoteUser[]): Options {
   const { port, target } = server;
   // The playbook may be what moves the server there. A port on this computer is only a forward.
   const isMoved =

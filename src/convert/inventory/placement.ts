@@ -1,5 +1,6 @@
 // The part of a conversion that a new and an existing manifest share: the added nodes, and the real servers that they reach.
 import { posix } from 'node:path';
+import type { NextCommand } from '../../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
@@ -30,7 +31,8 @@ export interface InventoryConversion {
   readonly exists: boolean;
   readonly text: string;
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
-  readonly steps: readonly string[];
+  /** The commands that run the project's playbooks. */
+  readonly next: readonly NextCommand[];
   /** The requested value with the project's download hosts, or null without a request. */
   readonly internet: Internet | null;
   /** The listed servers in the lab's own subnet. */
@@ -65,11 +67,11 @@ export function placeServers(
   const entries = entriesOf(internet.value ?? false);
   const added = addNodes(project, request, site, entries);
   if (!added.ok) return added;
-  const isReachable = reachabilityOf(project, [...site.access, internet.value ?? false]);
+  const isReachable = reachabilityOf([...site.access, internet.value ?? false]);
   const isInventoryFile = (file: string): boolean =>
     isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
   const lab = { nodes: [...site.present, ...added.value], network: site.network };
-  checkRealAddresses(project.lines, { hosts: project.hosts, ...lab, isInventoryFile, isReachable }, report);
+  checkRealAddresses(project.nodeLines, { hosts: project.hosts, ...lab, isInventoryFile, isReachable }, report);
   const machines = added.value.map(({ server, node, address }) => ({ name: server.key, node, address }));
   const overlapping = listedInSubnet(
     entries,

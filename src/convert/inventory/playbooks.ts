@@ -1,17 +1,15 @@
 // Turns the playbooks of a project into steps, and reports what they need in order to run.
 import { posix } from 'node:path';
 import { shellQuote } from '../../core/base/text.ts';
-import type { Location } from '../files.ts';
+import type { NextCommand } from '../../core/errors/classes.ts';
+import { type Location, relativePath } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Options, toLabel } from '../values.ts';
 import type { ProjectSurvey } from './survey.ts';
+import { callsModule } from './tasks.ts';
 
 const defaultRolePaths = ['~/.ansible/roles', '/usr/share/ansible/roles', '/etc/ansible/roles'];
 const maxListedPlaybooks = 10;
-
-export function relativePath(directory: string, path: string): string {
-  return posix.relative(directory, path).replace(/^[~-]/u, './$&');
-}
 
 /** `directory` is that of the manifest, in which the steps run. */
 export function playbookSteps(
@@ -19,6 +17,8 @@ export function playbookSteps(
   directory: string,
 ): readonly (Options & Readonly<Record<'name' | 'playbook', string>>)[] {
   const { playbooks, sources, requirements } = project;
+  // Without the original inventory, a step would run without its variables.
+  if (sources.length === 0) return [];
   const labels = playbooks.map((path) => toLabel(posix.parse(path).name).slice(0, 40) || 'play');
   return playbooks.map((playbook, index) => {
     const label = labels[index] ?? '';
@@ -36,6 +36,15 @@ export function playbookSteps(
       localhost: false,
     };
   });
+}
+
+/** The commands that run the playbooks, from the working directory `root`. */
+export function playbookCommands(project: ProjectSurvey, root: string): readonly NextCommand[] {
+  const steps = playbookSteps(project, root);
+  if (steps.length > 0) return steps.map(({ name }) => ['provision', '--step', name]);
+  const inventory = project.sources.length === 0 ? ['-i', 'INVENTORY'] : [];
+  const playbooks = project.playbooks.map((path) => relativePath(root, path));
+  return [['ansible-playbook', ...inventory, ...(playbooks.length > 0 ? playbooks : ['PLAYBOOK'])]];
 }
 
 function environmentOf(
@@ -61,8 +70,10 @@ function environmentOf(
 
 /** Names the playbooks and requirements that no step covers. */
 export function reportOtherFiles(project: ProjectSurvey, directory: string, whole: Location, report: Reporter): void {
-  const { playbooks, candidates, requirements } = project;
-  const names = candidates.map((path) => relativePath(directory, path));
+  const { playbooks, candidates, nestedPlaybooks, requirements, sources } = project;
+  const names = (playbooks.length + candidates.length > 0 ? candidates : nestedPlaybooks).map((path) =>
+    relativePath(directory, path),
+  );
   const rest = names.length > maxListedPlaybooks ? ` and ${names.length - maxListedPlaybooks} more` : '';
   const found =
     names.length === 0
@@ -75,12 +86,15 @@ export function reportOtherFiles(project: ProjectSurvey, directory: string, whol
       whole,
       `${found}. To run any playbook, put paddock in front of your ansible-playbook command`,
     );
-  for (const file of requirements.slice(playbooks.length > 0 ? 1 : 0))
+  for (const file of requirements.slice(playbooks.length > 0 && sources.length > 0 ? 1 : 0))
     report.note('provisioner', 'galaxy', { file, line: 0 }, 'install these with ansible-galaxy install -r first');
 }
 
 /** A project with tasks for both package managers chooses between them itself. */
-export function checkPackageManager({ packageTasks }: ProjectSurvey, image: string, report: Reporter): void {
+export function checkPackageManager({ tasks }: ProjectSurvey, image: string, report: Reporter): void {
+  const packageTasks = tasks.flatMap((each) =>
+    ['apt', 'dnf', 'dnf5', 'yum'].flatMap((module) => (callsModule(each, [module]) ? { ...each, module } : [])),
+  );
   const task = packageTasks.find(({ isConditional }) => !isConditional);
   if (task === undefined || new Set(packageTasks.map(({ module }) => module === 'apt')).size > 1) return;
   const [lacking, suggested] =

@@ -1,7 +1,7 @@
 // Finds the inventory, the configuration and the playbooks of an Ansible project.
 import { posix } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { ProjectFiles } from '../files.ts';
+import { listFiles, type ProjectFiles } from '../files.ts';
 import { type AnsibleConfig, readAnsibleConfig } from './config.ts';
 import { YamlSource } from './yaml.ts';
 
@@ -14,6 +14,8 @@ export interface AnsibleProject {
   readonly playbooks: readonly string[];
   /** The other playbooks, unless the user named any. */
   readonly candidates: readonly string[];
+  /** The playbooks in subdirectories, unless the user named any. */
+  readonly nestedPlaybooks: readonly string[];
   /** The files for ansible-galaxy. */
   readonly requirements: readonly string[];
   /** Where the project may have roles that Ansible does not find by itself. */
@@ -22,10 +24,14 @@ export interface AnsibleProject {
 
 const playbookNames = ['site.yml', 'site.yaml', 'playbooks/site.yml', 'playbooks/site.yaml'];
 const playbookDirectories = ['', 'playbooks', 'playbook', 'plays'];
-const requirementNames = ['', 'roles/', 'collections/'].flatMap((directory) => [
-  `${directory}requirements.yml`,
-  `${directory}requirements.yaml`,
-]);
+const requirementDirectories = ['', 'roles', 'collections'];
+const requirementNames = requirementDirectories.flatMap((directory) =>
+  ['requirements.yml', 'requirements.yaml'].map((name) => posix.join(directory, name)),
+);
+/** These hold no playbooks for the project's servers. */
+const otherDirectory =
+  /^(?:\..*|(?:.*[_-])?(?:roles|collections|vars)|files|templates|tasks|molecule|tests?|examples?|node_modules|site-packages|venv|vendor)$/u;
+const maxNestedFiles = 10_000;
 const inventoryName = /^(?:hosts|inventory)(?:\.(?:ini|ya?ml|json))?$/u;
 /** Reaches the project from inventories/production/hosts. */
 const maxLevelsUp = 3;
@@ -52,13 +58,24 @@ export function locateProject(project: ProjectFiles, from: string, chosen: reado
   const inventories = isConfig || isProject ? named : [from];
   const problem = 'no ansible.cfg names the inventory of this project. Pass the inventory itself to --from';
   if (inventories.length === 0) return fail(failure('inventory_refused', { file: from, line: 0, problem }));
-  const found = chosen.length > 0 ? [] : pathsOf(playbookDirectories).flatMap((path) => listPlaybooks(project, path));
+  const filesIn = (parents: readonly string[]): readonly string[] =>
+    pathsOf(parents).flatMap((parent) => project.list(parent).map((name) => posix.join(parent, name)));
+  const found = chosen.length > 0 ? [] : filesIn(playbookDirectories).filter((path) => isPlaybook(project, path));
+  const tops = [
+    ...pathsOf(playbookDirectories.slice(1)),
+    ...found.concat(configFile ?? []).map((path) => posix.dirname(path)),
+  ];
+  const requirements = [
+    ...find(requirementNames).filter((path) => readYaml(project, path).root !== null),
+    ...filesIn(requirementDirectories).filter((path) => listsRequirements(project, path)),
+  ];
   const main = [...find(playbookNames), ...(found.length === 1 ? found : [])].slice(0, 1);
   return ok({
     ...{ inventories, configFile, config },
     playbooks: chosen.length > 0 ? [...new Set(chosen)] : main,
     candidates: found.filter((path) => !main.includes(path)),
-    requirements: find(requirementNames).filter((path) => readYaml(project, path).root !== null),
+    nestedPlaybooks: chosen.length > 0 ? [] : findPlaybooks(project, tops).filter((path) => !found.includes(path)),
+    requirements: [...new Set(requirements)],
     roleDirectories: pathsOf(['roles']),
   });
 }
@@ -73,15 +90,33 @@ function withParents(project: ProjectFiles, start: string): readonly string[] {
   return directories;
 }
 
-function listPlaybooks(project: ProjectFiles, directory: string): readonly string[] {
-  const paths = project
-    .list(directory)
-    .flatMap((name) => (/^[^.].*\.ya?ml$/u.test(name) ? posix.join(directory, name) : []));
-  return paths.filter((path) => {
-    const yaml = readYaml(project, path);
-    const keys = yaml.root?.kind === 'list' ? yaml.root.items.flatMap((item) => [...yaml.entries(item).keys()]) : [];
-    return keys.some((key) => key === 'hosts' || key.endsWith('import_playbook'));
-  });
+function findPlaybooks(project: ProjectFiles, directories: readonly string[]): readonly string[] {
+  const isIgnored = (name: string): boolean => otherDirectory.test(name) || /\.(?!ya?ml$|d$)\w+$/u.test(name);
+  const paths = [...new Set(directories)].flatMap((directory) =>
+    listFiles(project, directory, isIgnored, maxNestedFiles),
+  );
+  return [...new Set(paths)].filter((path) => isPlaybook(project, path));
+}
+
+function isPlaybook(project: ProjectFiles, path: string): boolean {
+  if (!/\/[^./][^/]*\.ya?ml$/u.test(path)) return false;
+  return keysOfItems(readYaml(project, path)).some((key) => key === 'hosts' || key.endsWith('import_playbook'));
+}
+
+/** A name such as install-requirements.yml can also belong to a playbook or to tasks. */
+function listsRequirements(project: ProjectFiles, path: string): boolean {
+  if (!/(?:requirements|galaxy)[^/]*\.ya?ml$/u.test(path)) return false;
+  const yaml = readYaml(project, path);
+  const keys = [...yaml.entries(yaml.root).keys(), ...keysOfItems(yaml)];
+  return (
+    yaml.root !== null &&
+    yaml.root.kind !== 'scalar' &&
+    keys.every((key) => /^(?:roles|collections|name|src|scm|version)$/u.test(key))
+  );
+}
+
+function keysOfItems(yaml: YamlSource): readonly string[] {
+  return yaml.root?.kind === 'list' ? yaml.root.items.flatMap((item) => [...yaml.entries(item).keys()]) : [];
 }
 
 function readYaml(project: ProjectFiles, path: string): YamlSource {

@@ -15,7 +15,6 @@ const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
 const publicResolver =
   /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|149(?:\.112){3}|114(?:\.114){3}|208\.67\.22[02]\.22[02])$/u;
 const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
-const hostKeyVariable = /\b(?:inventory_hostname|groups|\w*play_(?:hosts|batch)\w*)\b/u;
 /** A step replaces these variables. */
 const connectionSetting = /\bansible_(?:(?:ssh_)?host|ssh_\w*args)["']?\s*[=:]\s*(?:'[^']*'|"[^"]*"|\S+)/gu;
 
@@ -28,8 +27,7 @@ interface Renumbering {
   readonly nodes: readonly NamedServer[];
   readonly network: string;
   readonly isInventoryFile: (path: string) => boolean;
-  /** Without a line, only the nodes count. */
-  readonly isReachable: (address: string, line: Line | null) => boolean;
+  readonly isReachable: (address: string) => boolean;
 }
 
 export function checkRealAddresses(
@@ -40,7 +38,6 @@ export function checkRealAddresses(
   const messages = new Map<string, string>();
   for (const host of hosts)
     for (const real of addressesOf(host)) messages.set(real, `is the real address of ${host.key}, which has no node`);
-  const keyUses = lines.filter(({ text }) => hostKeyVariable.test(text));
   for (const { server, address, node } of nodes) {
     for (const real of addressesOf(server))
       messages.set(
@@ -48,7 +45,7 @@ export function checkRealAddresses(
         `is the real server, but node ${node} has ${address}. Use its ansible_host instead, or pass a value that all hosts share with -e`,
       );
     const isRenumbered = server.key !== address && addressesOf(server).includes(server.key);
-    if (isRenumbered && [null, ...keyUses].some((line) => isReachable(server.key, line)))
+    if (isRenumbered && isReachable(server.key))
       report.behavior(
         'real_address',
         server.key,
@@ -59,8 +56,7 @@ export function checkRealAddresses(
   for (const { address } of nodes) messages.delete(address);
   const keys = new Set(hosts.map(({ key }) => key));
   const outside: { readonly address: string; readonly at: Location }[] = [];
-  for (const line of lines) {
-    const { text, at } = line;
+  for (const { text, at } of lines) {
     if (/^\s*(?:;|\/\/)/u.test(text)) continue;
     const device = interfaceSetting.exec(text)?.[1];
     if (device !== undefined)
@@ -80,7 +76,7 @@ export function checkRealAddresses(
         names.slice(0, 3).some((name) => typeof name === 'string' && keys.has(name)) ? '' : whole,
     );
     for (const address of addressesIn(isInventoryFile(at.file) || /^[\s-]*hosts:/u.test(text) ? withoutKeys : values)) {
-      if (!isReachable(address, line)) continue;
+      if (!isReachable(address)) continue;
       const isOutside =
         networkOf(address) !== network &&
         !publicResolver.test(address) &&

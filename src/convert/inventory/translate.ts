@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { describeManifestErrors } from '../check.ts';
-import type { ProjectFiles } from '../files.ts';
+import { type ProjectFiles, relativePath } from '../files.ts';
 import { Findings } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { chooseNetwork, networkOf } from './addresses.ts';
@@ -16,7 +16,7 @@ import {
   refuse,
   relativeFindings,
 } from './placement.ts';
-import { checkPackageManager, playbookSteps, relativePath, reportOtherFiles } from './playbooks.ts';
+import { checkPackageManager, playbookCommands, playbookSteps, reportOtherFiles } from './playbooks.ts';
 import { surveyProject } from './survey.ts';
 
 /** A large project has too many for a short manifest. */
@@ -56,16 +56,23 @@ export function translateInventory(
   const vars = {
     ...machineVariables(request, added.length),
     ...(summary.internet !== null && { vm_internet: summary.internet }),
+    ...(project.isRehearsal && { vm_ansible: { local_tasks: false } }),
     node_admin_username: user,
     node_admin_uid: chooseLoginUid(project.lines, user),
     ...(steps.length > 0
       ? { vm_provision: steps }
-      : { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),
+      : project.sources.length > 0 && { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),
   };
   const body = renderInventory({ all: { vars, ...layOutHosts(project.inventory, added) } });
   for (const message of describeManifestErrors(files, manifest, body))
     report.behavior('manifest', posix.basename(manifest), whole, message);
   const found = relativeFindings(findings, directory);
   const header = renderHeader(posix.relative(directory, from) || '.', found, maxHeaderFindings);
-  return ok({ exists: false, text: header + body, ...summary, steps: steps.map(({ name }) => name), findings: found });
+  return ok({
+    exists: false,
+    text: header + body,
+    ...summary,
+    next: playbookCommands(project, files.root),
+    findings: found,
+  });
 }

@@ -9,11 +9,15 @@ import { YamlSource } from './yaml.ts';
 /** The value of the first of these variables that is set. Null if only Ansible can tell it. */
 export type VariableLookup = (...names: readonly string[]) => string | null | undefined;
 
-/** `directories` can hold group_vars and host_vars. The last has the highest precedence. */
+/**
+ * `directories` can hold group_vars and host_vars. The last has the highest precedence. In a listing, Ansible has already
+ * read the values that are tagged in those files.
+ */
 export function createVariableLookup(
   project: ProjectFiles,
   inventory: Inventory,
   directories: readonly string[],
+  isListing: boolean,
 ): (host: string) => VariableLookup {
   const read = (directory: string, kind: string, owner: string): readonly Options[] =>
     findVarsFiles(project, posix.join(directory, kind), owner).map(({ file, text }) => {
@@ -36,7 +40,8 @@ export function createVariableLookup(
     ];
     return (...names) => {
       const value = names
-        .map((name) => layers.findLast((layer) => name in layer)?.[name])
+        .map((name) => layers.filter((layer) => name in layer).map((layer) => layer[name]))
+        .map((values) => (isListing ? values.findLast((each) => each !== null) : undefined) ?? values.at(-1))
         .find((each) => each !== undefined);
       if (value === undefined || value === '') return undefined;
       if (typeof value === 'number') return String(value);

@@ -43,9 +43,10 @@ export function searchedLines(context: MachineContext): readonly Line[] {
   reader.user = 'person';
   for (const path of reader.readConfig(posix.join(root, 'ansible.cfg')).inventories) reader.readInventory(path);
   for (const name of project.list(root)) if (inventoryNames.test(name)) reader.readInventory(posix.join(root, name));
-  if (reader.firstOmitted !== null) {
+  const omitted = reader.firstOmitted.code ?? reader.firstOmitted.data;
+  if (omitted !== null) {
     const message = 'the lab has too much text, so this and other files were not searched for device names and keys';
-    report.note('script', 'search', { file: reader.firstOmitted, line: 0 }, message);
+    report.note('script', 'search', { file: omitted, line: 0 }, message);
   }
   const lines = reader.lines();
   searched.set(machine, lines);

@@ -24,6 +24,7 @@ export const vagrantTexts = {
       'The inventory is invalid, dynamic or encrypted, or has no Linux server or too many. Nothing was written.',
     details: [
       'The limits are 4 MiB for a file, 1000 files in a directory, 4096 hosts in a range and 200 nodes.',
+      'For a dynamic, encrypted or TOML inventory, pipe the output of ansible-inventory --list, of up to 128 MiB, to init --from -.',
       'If other files of the inventory have hosts, a file that cannot be used is only left out, with a finding.',
     ],
   }),

@@ -1,11 +1,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { runCli } from '../../../src/cli/run.ts';
-import { collector } from '../../unit/cli/collector.ts';
-import { writeProject } from '../vagrant/convert.ts';
+import { openCommandLine } from './command-line.ts';
 import { convert, translate } from './convert.ts';
 
 const internet = ['packages'];
@@ -78,44 +74,35 @@ test('no server of the inventory is listed, even without a node', () => {
 });
 
 test.each([
-  ['uri: url={{ hook }}', true, true],
-  ['uri: url={{ hook }}', false, false],
-  ['uri: url={{ hook }}', ['192.0.2.0/24:25'], true],
-  ['uri: url={{ hook }}\n- local_action: uri url={{ other }}', internet, false],
-  [`uri: url={{ hook }} body={{ lookup('file', 'x') }}`, internet, false],
-  ['local_action: uri url={{ hook }}', false, true],
-  ['shell: |\n    true\n    ping 192.0.2.9\n  delegate_to: localhost', internet, true],
-  [`debug: msg={{ lookup('url', hook) }}`, internet, true],
-  [`debug: msg={{ lookup('url', item) }}\n  loop: "{{ servers }}"`, internet, true],
-  ['{ script: notify.sh, delegate_to: localhost }', internet, true],
-  ['include_role: { name: notify, apply: { delegate_to: localhost } }', internet, true],
-])('%j with %j has a finding about an address: %s', (task, value, expected) => {
+  ['uri: url={{ hook }}', true, ['real_address']],
+  ['uri: url={{ hook }}', false, []],
+  ['uri: url={{ hook }}', ['192.0.2.0/24:25'], ['real_address']],
+  ['uri: url={{ hook }}\n- local_action: uri url={{ other }}', internet, ['local_task']],
+  [`uri: url={{ hook }} body={{ lookup('file', 'x') }}`, internet, []],
+  ['local_action: uri url={{ hook }}', false, ['local_task']],
+  ['shell: |\n    true\n    ping 192.0.2.9\n  delegate_to: localhost', internet, ['local_task']],
+  [`debug: msg={{ lookup('url', hook) }}`, internet, ['local_task']],
+  [`debug: msg={{ lookup('url', item) }}\n  loop: "{{ servers }}"`, internet, ['local_task']],
+  ['{ script: notify.sh, delegate_to: localhost }', internet, ['local_task']],
+  ['include_role: { name: notify, apply: { delegate_to: localhost } }', internet, ['local_task']],
+])('%j with %j has findings of the kinds %j', (task, value, expected) => {
   const files = withTasks(`- ${task}`, {
     'group_vars/all.yml': 'other: x\nhook: "http://{{ servers[0] }}/"\nservers:\n- 192.0.2.7',
     'roles/web/files/notify.sh': 'ping 192.0.2.8',
     'roles/notify/tasks/main.yml': '- uri: url={{ hook }}',
   });
-  expect(convert(files, { internet: value }).findings.some(({ kind }) => kind === 'real_address')).toBe(expected);
+  expect(convert(files, { internet: value }).findings.map(({ kind }) => kind)).toEqual(expected);
 });
 
-test('a renumbered host key matters only to local tasks', () => {
-  const differences = (task) => convert(withTasks(task, { hosts: '192.0.2.7' }), { internet }).differences;
-  expect(differences('- command: ping {{ inventory_hostname }}')).toEqual([]);
-  expect(differences('- local_action: command ping {{ inventory_hostname }}')).toContain('hosts:1 192.0.2.7');
+test('a renumbered host key matters only if the nodes can reach it', () => {
+  expect(convert('192.0.2.7', { internet }).differences).toEqual([]);
+  expect(convert('192.0.2.7', { internet: ['packages'], isRehearsal: true }).differences).toEqual([]);
+  expect(convert('192.0.2.7', { internet: true }).differences).toEqual(['hosts:1 192.0.2.7']);
 });
 
-/** With `answer`, a command runs on a terminal. */
 function openProject(name = 'paddock.yml') {
-  const { root, home } = writeProject(withTasks(download('a.test'), { Vagrantfile: '' }));
-  const run = async (line, answer?) => {
-    const [stdin, stdout, stderr] = [new PassThrough().end(answer), collector(), collector()];
-    for (const stream of [stdin, stderr.stream]) Object.assign(stream, { isTTY: answer !== undefined });
-    const process = { stdin, stdout: stdout.stream, stderr: stderr.stream, env: { HOME: home }, cwd: () => root };
-    const exit = await runCli(line.split(' '), { process, signal: new AbortController().signal });
-    return { exit, stdout: stdout.text(), stderr: stderr.text() };
-  };
-  const file = join(root, name);
-  return { run, file, written: () => parse(readFileSync(file, 'utf8')).all.vars.vm_internet };
+  const project = openCommandLine(withTasks(download('a.test'), { Vagrantfile: '' }), name);
+  return { ...project, written: () => project.vars().vm_internet };
 }
 
 test('a script gets an open lab and one warning, whose command writes a list that later runs keep', async () => {
@@ -158,6 +145,8 @@ test.each([
 test.each([
   ...['', 'pakages', 'true,packages', 'https://me:secret,x@a.test'].map((value) => `--from hosts --internet=${value}`),
   '--internet packages',
+  '--rehearsal',
+  '--from Vagrantfile --rehearsal',
   '--from Vagrantfile --internet packages',
 ])('init %s writes nothing', async (options) => {
   const { run, file } = openProject();
@@ -167,14 +156,51 @@ test.each([
 });
 
 test.each([
-  ['\n', ['packages', 'a.test']],
-  ['n\n', true],
-])('a terminal is offered the list until it answers %j', async (answer, expected) => {
-  const { run, file, written } = openProject();
+  ['\n', [['packages', 'a.test'], { local_tasks: false }]],
+  ['n\n', [true, undefined]],
+])('a terminal is offered a rehearsal until it answers %j', async (answer, expected) => {
+  const { run, file, written, vars } = openProject();
   expect([(await run('init --from hosts', '')).exit, existsSync(file)]).toEqual([130, false]);
   expect((await run('init --from hosts', answer)).stderr).toContain('[packages, a.test]');
   expect(await run('init --from hosts --cpu 1', '')).toMatchObject({ exit: 0, stderr: '' });
-  expect(written()).toEqual(expected);
+  expect([written(), vars().vm_ansible]).toEqual(expected);
+});
+
+test.each([
+  [
+    ['--rehearsal', '--cpu 1'],
+    ['packages', 'a.test'],
+  ],
+  [['--rehearsal --internet b.test'], ['packages', 'b.test', 'a.test']],
+  [['--rehearsal --internet true', '--cpu 1'], true],
+  [
+    ['--internet true', '--rehearsal'],
+    ['packages', 'a.test'],
+  ],
+  [['--internet false', '--rehearsal'], false],
+])('the conversions %j give a rehearsal with %j', async (conversions, expected) => {
+  const { run, vars } = openProject();
+  for (const options of conversions)
+    expect(await run(`init --from hosts ${options}`)).toMatchObject({ exit: 0, stderr: '' });
+  expect(vars()).toMatchObject({ vm_internet: expected, vm_ansible: { local_tasks: false } });
+});
+
+test('an edited manifest gets the lines of a rehearsal', async () => {
+  const { run, file } = openProject();
+  await run('init --from hosts');
+  appendFileSync(file, '# edited\n');
+  const { additions } = JSON.parse((await run('init --from hosts --rehearsal --json')).stdout);
+  expect(parse(additions).all.vars).toEqual({
+    vm_internet: ['packages', 'a.test'],
+    vm_ansible: { local_tasks: false },
+  });
+});
+
+test('a rehearsal also allows the hosts of local downloads', () => {
+  const files = withTasks(
+    `${download('a.test')}\n  delegate_to: localhost\n- local_action: get_url url=https://b.test/`,
+  );
+  expect(convert(files, { internet, isRehearsal: true }).vars.vm_internet).toEqual(['packages', 'a.test', 'b.test']);
 });
 
 test("init warns about a listed server in the lab's subnet, until --cidr moves the lab", async () => {

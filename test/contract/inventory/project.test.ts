@@ -50,7 +50,7 @@ test('findings name local tasks and real addresses, and only in the files that t
     'roles/web/tasks/main.yml:1 task "Drain it"',
     'roles/web/tasks/main.yml:2 task',
     'roles/web/tasks/main.yml:5 task "Get"',
-    'roles/web/tasks/main.yml:6 a lookup of a command',
+    'roles/web/tasks/main.yml:6 lookup pipe',
     'site.yml:1 play',
     'group_vars/all.yml:2 198.51.100.7',
     'hosts:2 203.0.113.5',

@@ -60,10 +60,10 @@ test('the commands of the page rehearse the playbook and print the quoted output
   expect.soft(snapshotTree(cwd)).toEqual({ ...files, '': expect.any(String), 'paddock.yml': expect.any(String) });
 });
 
-test('init prints the quoted finding if the announcement is a local task', async () => {
+test('init prints the quoted finding if the announcement uses a secret store', async () => {
   const { run } = await openReader({ directories: { project }, isolateNetwork: true });
-  await run(String.raw`sed -i 's/run_once: true/&\n      delegate_to: localhost/' site.yml`);
-  const { all } = await run('paddock init --from inventories/production --internet packages || echo "status $?"');
+  await run(`sed -i "s/chat_webhook/lookup('amazon.aws.aws_ssm', 'webhook')/" site.yml`);
+  const { all } = await run('paddock init --from inventories/production --rehearsal || echo "status $?"');
   expect(all).toContain(codeBlocks(page, ['text'])[0].text);
   expect(all).toContain('status 5');
 });

@@ -24,9 +24,10 @@ const inventoryKinds: LabelSet<InventoryFindingKind> = {
   labels: {
     inventory:
       'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
-    local_task: 'A play or a task acts on your computer instead of a node. Read it before you run the step.',
+    local_task:
+      'A play, task, lookup or plugin acts on your computer. Read it before you run a playbook. init --rehearsal skips such tasks, but not lookups and plugins.',
     real_address:
-      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or limit the nodes with init --internet packages, which does not limit local tasks and lookups.",
+      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or limit the nodes with init --rehearsal, which does not limit lookups.",
   },
 };
 

@@ -1,0 +1,84 @@
+// Reports the lookups and plugins that can use the network or run programs. No setting of a lab confines them.
+import { posix } from 'node:path';
+import type { Location, ProjectFiles } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
+import { pluginTypes } from './config.ts';
+import type { AnsibleProject } from './project.ts';
+import type { AnsibleTask } from './tasks.ts';
+
+/** These only compute values, read files or print. Every other name is reported. */
+const harmless = {
+  lookup:
+    /^(?:cartesian|config|csvfile|dependent|dict|env|file|fileglob|filetree|first_found|flattened|indexed_items|ini|inventory_hostnames|items|list|merge_variables|nested|random_\w+|sequence|subelements|template|together|unvault|varnames|vars)$/u,
+  callback:
+    /^(?:actionable|counter_enabled|debug|default|dense|jsonl?|minimal|null|oneline|profile_(?:roles|tasks)|selective|skippy|timer|unixy|yaml)$/u,
+  vars: /^host_group_vars$/u,
+};
+const standardCollection = /^(?:ansible\.\w+|community\.general)\./u;
+/** A password in /dev/null is not stored. */
+const lookupCall = /(?<![\w.>$])(?:lookup|query|q)\s*\(\s*[\\'"]+([\w.]+)[\\'"]+(\s*,[\s\\'"]*\/dev\/null)?/gu;
+const unconfined = 'can use the network or run programs on this computer, where vm_internet does not apply';
+
+interface LookupSearch {
+  readonly lines: readonly Line[];
+  readonly tasks: readonly AnsibleTask[];
+  readonly isRehearsal: boolean;
+}
+
+/** Gives one finding for each lookup plugin, at its first use. */
+export function checkLookups(search: LookupSearch, report: Reporter): void {
+  const uses = new Map<string, { readonly at: Location; readonly count: number }>();
+  for (const [plugin, at] of listLookups(search)) {
+    const name = plugin.replace(standardCollection, '');
+    if (harmless.lookup.test(name) || (name === 'password' && search.isRehearsal)) continue;
+    const earlier = uses.get(name) ?? { at, count: 0 };
+    uses.set(name, { ...earlier, count: earlier.count + 1 });
+  }
+  for (const [name, { at, count }] of uses) {
+    const message =
+      name === 'password'
+        ? 'creates a missing password file on this computer, which production may then use. To keep new files in the lab, repeat init with --rehearsal'
+        : `${unconfined}. Check ${count === 1 ? 'its use' : `its ${count} uses`}, or replace the value with -e or vm_ansible.overrides`;
+    report.behavior('local_task', `lookup ${name}`, at, message);
+  }
+}
+
+function* listLookups({ lines, tasks }: LookupSearch): Generator<readonly [string, Location]> {
+  for (const [index, { text, at }] of lines.entries()) {
+    // Ansible copies these files without evaluating them.
+    if (/\/files\/[^/]*(?<!\.j2|\.ya?ml)$/u.test(at.file) && !/\{[{%]/u.test(text)) continue;
+    const call = text.trimEnd().endsWith('(') ? text + (lines[index + 1]?.text ?? '') : text;
+    for (const { 1: name = '', 2: discarded, index: column } of call.matchAll(lookupCall))
+      if (discarded === undefined && column < text.length) yield [name, at];
+  }
+  for (const { entries, at, isRole } of tasks)
+    for (const key of entries.keys()) if (key.startsWith('with_') && !isRole) yield [key.slice('with_'.length), at];
+}
+
+/** `directories` are those of the playbooks, inventories and roles, from which Ansible loads plugins without a setting. */
+export function checkPlugins(
+  files: ProjectFiles,
+  { config, configFile }: AnsibleProject,
+  directories: readonly string[],
+  report: Reporter,
+): void {
+  const own = new Set<string>();
+  for (const type of pluginTypes) {
+    const paths = [...config.pluginPaths(type), ...directories.map((each) => posix.join(each, `${type}_plugins`))];
+    for (const file of new Set(paths)) {
+      for (const name of files.list(file).flatMap((each) => /^(?!__)(.+)\.py$/u.exec(each)?.[1] ?? [])) {
+        own.add(`${type} plugin ${name}`);
+        report.behavior('local_task', `${type} plugin ${name}`, { file, line: 0 }, `${unconfined}. Read it first`);
+      }
+    }
+  }
+  for (const type of ['callback', 'vars'] as const) {
+    for (const name of config.enabledPlugins[type]) {
+      const setting = `${type} plugin ${name}`;
+      if (own.has(setting) || harmless[type].test(name.replace(standardCollection, ''))) continue;
+      const message = `${unconfined}. To turn it off, set ANSIBLE_CONFIG to a configuration without it`;
+      report.behavior('local_task', setting, { file: configFile ?? files.root, line: 0 }, message);
+    }
+  }
+}

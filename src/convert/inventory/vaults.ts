@@ -1,0 +1,67 @@
+// Reports the vaults that a run would open, and the sources of their passwords.
+import type { Location, ProjectFiles } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
+import type { AnsibleConfig } from './config.ts';
+
+const header = '$ANSIBLE_VAULT;';
+/** Only a task opens these files of a role. */
+const openedOnDemand = /\/roles\/[^/]+\/(?:files\/|templates\/|(?:vars|defaults)\/(?!main\b))/u;
+
+interface VaultSearch {
+  /** The lines of the plays that match a node. */
+  readonly lines: readonly Line[];
+  /** The files of the inventory and of every play. Ansible loads a play's variables even if it matches no host. */
+  readonly loadedFiles: readonly string[];
+  readonly config: AnsibleConfig;
+  readonly hasOverrides: boolean;
+  readonly isRehearsal: boolean;
+}
+
+export function checkVaults(files: ProjectFiles, search: VaultSearch, report: Reporter): void {
+  const { config, hasOverrides, isRehearsal } = search;
+  const vaults = findVaults(files, search);
+  const password = config.hasVaultPassword
+    ? 'gives the nodes its real secrets'
+    : 'needs a password, as from --ask-vault-pass';
+  for (const at of vaults)
+    report[isRehearsal ? 'behavior' : 'note'](
+      'secret',
+      'vault',
+      at,
+      `${password}. To use test values, replace the file with vm_ansible.overrides`,
+    );
+  // With overrides, Ansible asks for the password only when it opens a vault.
+  if (hasOverrides && vaults.length === 0) return;
+  const remedy = 'set ANSIBLE_VAULT_PASSWORD_FILE, or replace every vault with vm_ansible.overrides';
+  for (const file of config.vaultPasswordFiles) {
+    if (files.inspect(file) === null)
+      report.behavior(
+        'secret',
+        'vault_password_file',
+        { file, line: 0 },
+        `the file does not exist. Create it, ${remedy}`,
+      );
+    else if (startsWith(files, file, '#!'))
+      report.behavior(
+        'local_task',
+        'vault password script',
+        { file, line: 0 },
+        `runs on this computer, and may ask a real secret store. Read it, ${remedy}`,
+      );
+  }
+}
+
+/** The first encrypted line of each file. */
+function findVaults(files: ProjectFiles, { lines, loadedFiles }: VaultSearch): readonly Location[] {
+  const vaults = new Map<string, Location>();
+  for (const { text, at } of lines) if (text.includes(header) && !vaults.has(at.file)) vaults.set(at.file, at);
+  for (const file of loadedFiles)
+    if (!openedOnDemand.test(file) && startsWith(files, file, header)) vaults.set(file, { file, line: 1 });
+  return [...vaults.values()];
+}
+
+function startsWith(files: ProjectFiles, path: string, start: string): boolean {
+  const file = files.inspect(path);
+  return file?.kind === 'file' && file.text.startsWith(start);
+}
