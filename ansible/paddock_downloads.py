@@ -101,6 +101,9 @@ def request(action: ActionBase, variables: Variables, url: str, is_redirect: boo
     if 'authorization' in hidden:
         arguments['force_basic_auth'] = False
     arguments.update(url=url, follow_redirects='none', status_code=list(range(200, 600)))
+    if hasattr(action._connection, 'on_action_run'):
+        # Mitogen prepares its connection only when the action starts.
+        action._connection.on_action_run(variables, task.delegate_to, action._loader.get_basedir())
     check_mode, task.check_mode = task.check_mode, False
     try:
         return dict(action._execute_module(module_name='ansible.builtin.uri', module_args=arguments, task_vars=variables))

@@ -69,7 +69,8 @@ export const localTaskRows = {
     },
   }),
   'a relative path': ({ id }) => write(`out/${id}`),
-  'a tilde': ({ id }) => write(`~/${id}`),
+  // copy would ignore HOME, and write to the real home directory.
+  'a tilde': ({ id }) => local({ file: { path: `~/${id}`, state: 'touch' } }),
   'the home directory': ({ id, home }) => write(`${home}/${id}`),
   'a template': ({ old }) => local({ template: { src: 'hosts', dest: old } }),
   'an edit': ({ old }) => local({ lineinfile: { destfile: old, line: 'new' } }),

@@ -9,8 +9,10 @@ import { openComputer, openListeners, versionsAndMitogen } from './rehearsal.ts'
 
 async function openTable(version) {
   const [computer, listeners] = [openComputer(version), await openListeners()];
-  // Mitogen fails on a connection plugin that it has not replaced.
-  const names = Object.keys(localTaskRows).filter((name) => version !== 'mitogen' || !/\.local|plugin/u.test(name));
+  // Debian's Mitogen fails on a connection plugin that it has not replaced, and on a raw command with a computed part.
+  const names = Object.keys(localTaskRows).filter(
+    (name) => version !== 'mitogen' || !/\.local|plugin|needs a skipped|lookup in/u.test(name),
+  );
   const rows = writeLocalTasks({ ...computer, ...listeners }, names);
   const changes = watchFiles(computer.project, computer.home);
   const effects = () => [...changes(), ...listeners.requests];

@@ -46,7 +46,13 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     });
     const { exitCode, output, reported } = await run({ localTasks: ['ca', 'Sign *', 'site.yml:4'] });
     expect(exitCode, output).toBe(0);
-    expect(reported('local').map(({ task }) => task)).toEqual(['Generate', 'raw', expect.stringMatching(/^Sign /u), 'Generate', 'Whole']);
+    expect(reported('local').map(({ task }) => task)).toEqual([
+      'Generate',
+      'raw',
+      expect.stringMatching(/^Sign /u),
+      'Generate',
+      'Whole',
+    ]);
     expect(reported('skipped')).toMatchObject([
       { allow: 'site.yml:6' },
       { allow: version === 'installed' ? 'Publish *' : 'Publish 1' },

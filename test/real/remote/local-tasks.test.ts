@@ -1,0 +1,73 @@
+/** @module-tag root */
+// In a remote lab, Ansible runs on the client, which `vm_ansible` therefore protects.
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { local, watchFiles, writeLocalTasks } from '../../lab/local-tasks.ts';
+import { remoteCli } from '../../lab/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+
+const sample = [
+  'computed delegation',
+  'the keyword on a block',
+  'a handler',
+  'until',
+  'async',
+  'a role of a collection',
+  'the home directory',
+  'a link to a directory',
+  'a password lookup',
+  'a host without a node',
+];
+
+let hosts: RemoteHosts;
+let options;
+const { check, json } = remoteCli(() => hosts);
+
+function writeManifest(localTasks) {
+  const a = { vm_address: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
+  const step = { name: 'site', playbook: 'site.yml', args: ['-i', 'hosts'], manual: true };
+  const vars = { vm_ansible: { local_tasks: localTasks }, vm_provision: [step] };
+  hosts.write(join(options.cwd, 'paddock.yml'), JSON.stringify({ all: { vars, hosts: { a } } }));
+}
+
+beforeAll(async () => {
+  hosts = await openRemoteHosts();
+  // The rows do not quote their paths.
+  options = { cwd: join(hosts.folder, 'project'), env: { TMPDIR: join(hosts.folder, 'scratch') }, timeoutMs: 400_000 };
+});
+afterAll(() => hosts.close());
+
+test('commands and steps leave the client alone, until the manifest allows local tasks', async () => {
+  const places = { project: options.cwd, temporary: options.env.TMPDIR, home: join(hosts.homes.client, 'documents') };
+  hosts.write(join(places.home, 'letter'), '');
+  const rows = writeLocalTasks(places, sample);
+  execFileSync('chown', ['-hR', `--reference=${places.home}`, places.project, places.temporary]);
+  writeManifest(false);
+  await check('up --remote server', options);
+  const changes = watchFiles(places.project, places.home);
+  const skipped = rows.flatMap(({ name, reason }) => (reason === null ? [] : name)).sort();
+  const { notRehearsed } = JSON.parse((await check('--json ansible-playbook site.yml', options)).stdout);
+  expect(notRehearsed.map(({ task }) => task).sort()).toEqual(skipped);
+  expect(JSON.stringify(await json('provision --step site', options))).toContain(JSON.stringify(notRehearsed));
+  expect(changes()).toEqual([]);
+
+  writeManifest(true);
+  await check('ansible-playbook site.yml', options);
+  expect(rows.filter(({ id }) => id !== null && !changes().join().includes(id))).toEqual([]);
+});
+
+test('a local wait_for follows the node, and a paused node becomes unreachable', async () => {
+  writeManifest(false);
+  const run = (task, exit = 0) => {
+    hosts.write(join(options.cwd, 'site.yml'), JSON.stringify([{ hosts: 'a', gather_facts: false, tasks: [task] }]));
+    return check('ansible-playbook site.yml', { ...options, exit });
+  };
+  const wait = (state, timeout) => local({ wait_for: { host: '{{ ansible_host }}', port: 22, state, timeout } });
+  expect((await run(wait('started', 60))).stdout).toContain('ok=1');
+  await run({ raw: 'true' });
+  await check('fault pause a', options);
+  expect((await run({ raw: 'true' }, 4)).stdout).toContain('unreachable=1');
+  expect((await run(wait('started', 1), 2)).stdout).toContain('does not answer');
+  expect((await run(wait('stopped', 60))).stdout).toContain('ok=1');
+});
