@@ -1,6 +1,7 @@
 """Applies vm_internet to the downloads of unlisted local tasks, and keeps them away from the inventory's servers."""
 from __future__ import annotations
 
+import copy
 import ipaddress
 import os
 import re
@@ -101,11 +102,9 @@ def request(action: ActionBase, variables: Variables, url: str, is_redirect: boo
     if 'authorization' in hidden:
         arguments['force_basic_auth'] = False
     arguments.update(url=url, follow_redirects='none', status_code=list(range(200, 600)))
-    if hasattr(action._connection, 'on_action_run'):
-        # Mitogen prepares its connection only when the action starts.
-        action._connection.on_action_run(variables, task.delegate_to, action._loader.get_basedir())
-    check_mode, task.check_mode = task.check_mode, False
-    try:
-        return dict(action._execute_module(module_name='ansible.builtin.uri', module_args=arguments, task_vars=variables))
-    finally:
-        task.check_mode = check_mode
+    probe = copy.copy(task)
+    probe.action, probe.args, probe.check_mode = 'ansible.builtin.uri', arguments, False
+    handler = action._shared_loader_obj.action_loader.get(
+        probe.action, task=probe, connection=action._connection, play_context=action._play_context, loader=action._loader,
+        templar=action._templar, shared_loader_obj=action._shared_loader_obj)
+    return dict(handler.run(task_vars=variables))
