@@ -101,7 +101,8 @@ def request(action: ActionBase, variables: Variables, url: str, is_redirect: boo
         arguments['headers'] = {name: value for name, value in arguments['headers'].items() if name.lower() not in hidden}
     if 'authorization' in hidden:
         arguments['force_basic_auth'] = False
-    arguments.update(url=url, follow_redirects='none', status_code=list(range(200, 600)))
+    # A failed result also has the status and the location, but no body, which might not be valid text.
+    arguments.update(url=url, follow_redirects='none')
     probe = copy.copy(task)
     probe.action, probe.args, probe.check_mode = 'ansible.builtin.uri', arguments, False
     handler = action._shared_loader_obj.action_loader.get(

@@ -17,6 +17,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     const installer = [
       { get_url: { url: `${listeners.allowed}/redirect?/file.tgz`, dest: `${temporary}/tool.tgz` } },
       { unarchive: { src: `${temporary}/tool.tgz`, dest: temporary, remote_src: true } },
+      { 'ansible.posix.synchronize': { src: `${project}/hosts`, dest: `a:${root}/sent`, rsync_path: 'rsync' } },
       { stat: { path: `${project}/hosts` }, register: 'found' },
       say('{{ found.stat.exists }}'),
     ];
@@ -32,6 +33,13 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['True', 'delegated'] });
     expect(readFileSync(`${root}/installed`, 'utf8')).toBe('version 1');
     expect([...changes(), ...reported('skipped'), ...reported('local')]).toEqual([]);
+  });
+
+  test('a name that vm_internet lacks is reported with its entry', async () => {
+    const { temporary, run, write } = openComputer(version);
+    write([local({ get_url: { url: 'https://files.invalid.other.invalid/a', dest: `${temporary}/file` } })]);
+    const { reported } = await run(guarded, { internet: ['files.invalid'] });
+    expect(reported('skipped')).toMatchObject([{ reason: 'download', allow: 'files.invalid.other.invalid' }]);
   });
 
   releaseTest('the other modules of the table run, and a download also runs in check mode', async () => {
@@ -60,6 +68,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     const { root, temporary, run, write } = openComputer(version);
     const { allowed, server, requests } = await openListeners();
     const dest = `${temporary}/file`;
+    execFileSync('mkfifo', [`${temporary}/pipe`]);
     // In check mode, a failed guard deletes nothing.
     const remove = (path) => ({ file: { path, state: 'absent' }, check_mode: true });
     const block = [
@@ -67,7 +76,15 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
       { uri: { url: `${allowed}/hook` } },
       { get_url: { url: server.replace('http', 'ftp'), dest } },
       { stat: { path: dest }, async: 60, poll: 0 },
-      ...[temporary, `${root}/lab/state.json`, '/paddock-elsewhere'].map(remove),
+      ...[
+        temporary,
+        `${root}/lab/state.json`,
+        '/paddock-elsewhere',
+        `${temporary}/pipe`,
+        '../tmp/new',
+        `${root}/home/..`,
+      ].map(remove),
+      { get_url: { url: `${allowed}/redirect?${server}/after-a-reset`, dest }, ignore_errors: true },
       { get_url: { url: `${allowed}/file`, dest } },
     ];
     write([local({ block })], { hosts: 'a\nother ansible_host=127.0.0.2' });
@@ -75,7 +92,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     expect(
       reported('skipped').map(({ reason }) => reason),
       output,
-    ).toEqual(['server', ...Array(6).fill('local')]);
+    ).toEqual(['server', ...Array(9).fill('local')]);
     expect([requests, existsSync(dest)]).toEqual([[], true]);
   });
 

@@ -38,7 +38,8 @@ const posix = {
   'action/synchronize.py': `from ansible.plugins.action import ActionBase
 class ActionModule(ActionBase):
     def run(self, tmp=None, task_vars=None):
-        self._connection = self._shared_loader_obj.connection_loader.get('local', self._play_context, '/dev/null')
+        if self._connection.transport != 'local':
+            self._connection = self._shared_loader_obj.connection_loader.get('local', self._play_context, '/dev/null')
         arguments = dict(self._task.args, _local_rsync_path='rsync')
         side = 'src' if arguments.get('mode') == 'pull' else 'dest'
         if ':' not in arguments[side]:
@@ -106,8 +107,10 @@ export const say = (text, keywords = {}) => ({ debug: { msg: `said ${text}` }, .
 /** Three web servers: one that `internet` allows, one that it refuses, and one on the address of the host `other`. */
 export async function openListeners(body = 'contents') {
   const requests = [];
+  let resets = 0;
   const listen = async (address) => {
     const server = createServer(({ url }, response) => {
+      if (url.endsWith('/after-a-reset') && resets++ === 0) return void response.destroy();
       const location = /^\/redirect\?(.*)/u.exec(url)?.[1];
       if (location === undefined && !url.startsWith('/file')) requests.push(url);
       response.writeHead(location === undefined ? 200 : 302, location === undefined ? {} : { location }).end(body);

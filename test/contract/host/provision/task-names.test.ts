@@ -1,7 +1,7 @@
 // The names in `skip` and `local_tasks`, and a run without `vm_ansible`.
 import { describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import { local } from '../../../lab/local-tasks.ts';
+import { local, watchFiles } from '../../../lab/local-tasks.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const inNode = { raw: 'test -n "$ROUTE"' };
@@ -63,7 +63,7 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
   });
 
   test('without vm_ansible, local tasks run and are counted, and connections stay in the lab', async () => {
-    const { run, write } = openComputer(version);
+    const { project, run, write } = openComputer(version);
     const refused = (task) => [
       { ...task, register: 'outcome', ignore_unreachable: true, ignore_errors: true },
       { assert: { that: '"paddock: " in outcome | string' } },
@@ -75,16 +75,20 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       ...refused({ ...inNode, delegate_to: '127.0.0.3' }),
       ...refused({ ...inNode, vars: { ansible_connection: 'libssh' } }),
       ...refused({ name: 'Sent', 'ansible.posix.synchronize': { src: 'hosts', dest: '127.0.0.3:/dev/null' } }),
+      { set_fact: { color: 'red', cacheable: true } },
       { meta: 'refresh_inventory' },
       { set_fact: { ansible_connection: 'local' } },
       inNode,
     ];
     write(tasks, {
+      'ansible.cfg': '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts',
       'host_vars/a.yml': { ansible_ssh_host: '127.0.0.2' },
       'connection_plugins/libssh.py':
         'from ansible.plugins.connection import local\nclass Connection(local.Connection):\n    transport = "libssh"\n',
     });
-    const { exitCode, output, said, reported } = await run(undefined);
+    const changes = watchFiles(project);
+    const { exitCode, output, said, reported } = await run(undefined, { args: ['-e', 'ansible_connection=ssh'] });
+    expect(changes()).toEqual([]);
     expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['10.10.10.10 10.10.10.10'] });
     expect([reported('local').map(({ task }) => task), reported('skipped')]).toEqual([['Counted', 'Sent'], []]);
   });
