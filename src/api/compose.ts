@@ -29,6 +29,8 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
+export { rehearsalMarker } from '../host/state/rehearsal-files.ts';
+
 export { directories, isInstalled, labRegistry, userHome };
 
 /** Builds every port. The adapters are loaded on demand to keep them out of the start-up of read-only commands. */

@@ -1,6 +1,7 @@
 // Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
 import { shellQuote } from '../core/base/text.ts';
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { rehearsalName } from '../core/guest/ssh.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import {
   checkBridge,
@@ -29,6 +30,7 @@ import { readHostsFile, rewriteScript } from './adapters.ts';
 import { directories } from './compose.ts';
 import type { LabPorts } from './environment.ts';
 import { loadManifestOrApplied, readExtraHosts, readServerNames } from './manifest.ts';
+import { readRehearsal } from './rehearsal.ts';
 
 interface HostChange {
   /** The commands or changed lines to show to the user. */
@@ -167,7 +169,13 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
   if (!extra.ok) return extra;
   const servers = await readServerNames(ports, location);
   if (!servers.ok) return servers;
-  const hosts = [...labHosts(state.value), ...extra.value];
+  const rehearsal = await readRehearsal(ports, location.cwd);
+  if (!rehearsal.ok) return rehearsal;
+  const nodes = labHosts(state.value);
+  const hosts =
+    rehearsal.value === null
+      ? [...nodes, ...extra.value]
+      : nodes.map(({ name, address }) => ({ name: rehearsalName(name, ports.layout.name), address, aliases: [] }));
   const change = await planHostsBlock(
     ports,
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),

@@ -8,6 +8,7 @@ import { type OperationContext, type RemoteCalls } from './context.ts';
 import type { Environment, LabPorts } from './environment.ts';
 import { userSshConfig } from './operations/connections.ts';
 import { claimLab } from './selection/projects.ts';
+import { findRehearsal } from './rehearsal.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */
 export function openContext(choice: Result<unknown>, environment: Environment): OperationContext {
@@ -63,7 +64,9 @@ async function finishLocally(command: string, context: OperationContext): Promis
   const ports = context.sshConfigPorts();
   if (!ports.ok) return [];
   const { refreshSshConfig } = await import('../engine/commands/guests/access.ts');
-  return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path });
+  return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path }, () =>
+    findRehearsal({}, context),
+  );
 }
 
 export function describeException(error: unknown): { readonly problem: string; readonly stack: string } {

@@ -21,6 +21,7 @@ import * as network from './operations/network.ts';
 import * as nodes from './operations/nodes.ts';
 import * as port from './operations/port.ts';
 import { provision } from './operations/provision.ts';
+import { findRehearsal, readMarker } from './rehearsal.ts';
 
 const table = {
   validate: apply.validate,
@@ -114,6 +115,8 @@ const table = {
   'find guest': access.findGuest,
   overview: access.overview,
   'server names': connections.listServerNames,
+  'find rehearsal': findRehearsal,
+  'rehearsal marker': readMarker,
   'ssh hosts': connections.listSshHosts,
   'ansible hosts': connections.listAnsibleHosts,
   'ansible targets': ansible.findTargets,

@@ -11,9 +11,9 @@ import type { Part } from '../core/provision/parts.ts';
 import { pathsInArguments, playbookSettings } from '../core/provision/playbook-arguments.ts';
 import { filePart, prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
-import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
+import { copyOptions, directorySource, type FileTree, runsOnControl, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
-import { readAnsiblePolicy } from './ansible-policy.ts';
+import { digestPolicy, readAnsiblePolicy } from './ansible-policy.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
 
@@ -42,7 +42,11 @@ export async function readProvisioning(
   const [files, certificates, policy] = await Promise.all([
     readStepFiles(ports, manifest, excluded),
     readCaFiles(ports, manifest),
-    readAnsiblePolicy(ports.manifests, manifest),
+    readAnsiblePolicy(
+      ports.manifests,
+      manifest,
+      desired.steps?.some(runsOnControl) === true ? { excluded } : undefined,
+    ),
   ]);
   if (!files.ok || !certificates.ok || !policy.ok)
     return fail(...[files, certificates, policy].flatMap((each) => (each.ok ? [] : each.failures)));
@@ -128,6 +132,8 @@ export async function readPlaybookInputs(
 ): Promise<Result<StepFiles['playbooks']>> {
   if (client !== undefined) return client.readPlaybookInputs();
   const { steps, inventory } = provisioning;
+  const policy = await digestPolicy({ manifests, identifiers, layout }, provisioning.policy);
+  if (!policy.ok) return policy;
   const playbooks = new Map<string, PlaybookInputs>();
   for (const step of steps) {
     const { name, action, inputs } = step;
@@ -147,6 +153,7 @@ export async function readPlaybookInputs(
     if (!read.ok) return read;
     const { declared } = read.value;
     const confidential = [
+      ...policy.value,
       { name: manifestPart, digest: identifiers.sha256(withoutDestinations(inventory.text)) },
       ...read.value.confidential,
     ];

@@ -153,6 +153,8 @@ export const traits = {
   'ssh-config install': { ...clientChange, runsOn: 'both' },
   'ssh-config remove': clientChange,
   'server names': { ...query, manifest: 'definitions' },
+  'find rehearsal': query,
+  'rehearsal marker': query,
   'ssh hosts': query,
   inventory: { ...query, manifest: 'definitions', runsOn: 'both' },
   'ansible hosts': { ...query, manifest: 'definitions' },

@@ -352,6 +352,28 @@ export interface PlaybookReport {
   }[];
   /** The ways in which the run differed from a run on real servers. */
   readonly warnings: readonly string[];
+  /** The tasks and plays that Paddock skipped. */
+  readonly notRehearsed: readonly (PlaybookTask & {
+    readonly role: string | null;
+    readonly hosts: readonly string[];
+    readonly reason: 'local' | 'fetch' | 'download' | 'server' | 'no_node' | 'skip' | 'play';
+    /** The host of a download or a delegation, or the matching entry of `skip`. */
+    readonly detail: string | null;
+    /** The entry that would allow the task: in `vm_internet` for a download, and otherwise in `local_tasks`. */
+    readonly allow: string | null;
+  })[];
+  /** The distinct tasks that ran unconfined on this computer. */
+  readonly localTasks: readonly PlaybookTask[];
+  readonly localTaskCount: number;
+  /** The files of the project that `vm_ansible.overrides` replaced. */
+  readonly overrides: readonly string[];
+}
+
+export interface PlaybookTask {
+  readonly task: string;
+  /** Relative to the manifest if it is in the project. Null for an ad hoc task. */
+  readonly file: string | null;
+  readonly line: number | null;
 }
 
 export interface Status {

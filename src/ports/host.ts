@@ -116,6 +116,8 @@ export interface ManifestFiles {
   inspectStepFile(file: NamedFile): Promise<Result<StepFile>>;
   /** Checks the size of a tree and computes its digest. Fails with `step_file_unusable`. */
   inspectTree(tree: FileTree): Promise<Result<StepFile>>;
+  /** Fails with `step_file_unusable`. */
+  checkOverrides(directory: OverridesDirectory): Promise<Result<void>>;
   /** Lists everything below a shared directory, up to a limit. */
   listShare(directory: string): Promise<ShareListing>;
   /** Returns the certificates of a PEM or DER file as PEM. Fails with `step_file_unusable`. */
@@ -129,6 +131,12 @@ export interface NamedFile {
   readonly subject: string;
   /** Absolute. */
   readonly path: string;
+}
+
+export interface OverridesDirectory extends NamedFile {
+  readonly project: string;
+  /** Present if the directory must reach the control node as a part of the project. */
+  readonly sent?: Pick<FileTree, 'excluded'> | undefined;
 }
 
 export interface ManifestText {

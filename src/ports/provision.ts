@@ -36,6 +36,8 @@ export interface AnsibleTargets {
   readonly blockedHosts: readonly string[];
   readonly policy?: AnsiblePolicy | undefined;
   readonly facts: FactScope;
+  /** The hosts have no nodes, so the run must not use the lab directory. */
+  readonly isWithoutLab?: true;
 }
 
 export interface AnsibleCommand extends AnsibleTargets {

@@ -131,7 +131,7 @@ function writeDisk(arch: Arch, root: string, directory: string) {
   run('cp', '-al', root, tree);
   if (arch === nativeArch) cpSync(process.execPath, join(tree, 'usr/bin/node'));
   else run(process.execPath, program, 'image', 'build', 'mini', '--arch', arch, '--json');
-  for (const part of ['dist', 'qemu', 'package.json']) {
+  for (const part of ['dist', 'qemu', 'ansible', 'package.json']) {
     cpSync(join(checkout, part), join(tree, 'opt/paddock', part), { recursive: true });
   }
   run('chmod', '-R', 'a+rX', join(tree, 'opt'));

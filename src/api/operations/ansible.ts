@@ -1,20 +1,18 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
+import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { inventoriesInArguments } from '../../core/provision/playbook-arguments.ts';
 import type { PlaybookReport } from '../../core/provision/playbook-report.ts';
-import { accessOf } from '../../core/spec/nics.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
-import { readAnsiblePolicy } from '../ansible-policy.ts';
+import { findSubject, type LabQueries } from '../ansible-subject.ts';
 import { userHome } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
-import { loadManifest, locateManifest } from '../manifest.ts';
-import { requireOwnProject } from '../selection/playbook-guard.ts';
+import { readMarker } from '../rehearsal.ts';
 import type { ManifestRequest } from './apply.ts';
 import { findManifestPath } from './inspect.ts';
 import { type NetworkLog, readNetworkLog } from './network-log.ts';
@@ -36,9 +34,7 @@ export interface AnsibleResult extends PlaybookReport {
 }
 
 /** Ansible runs on the user's machine, and the lab may be on a server. */
-interface LabAccess extends Pick<LabPorts, 'stepHost' | 'events'> {
-  findManifest(): Promise<Result<ManifestOptions>>;
-  findTargets(query: Engine.TargetQuery): ReturnType<typeof Engine.findTargets>;
+interface LabAccess extends LabQueries, Pick<LabPorts, 'stepHost' | 'events'> {
   checkLogins(nodes: readonly string[]): Promise<unknown>;
   readNetworkLog(): Promise<Result<NetworkLog>>;
 }
@@ -65,6 +61,7 @@ export function runLocally(request: AnsibleRequest, context: OperationContext): 
     return runAnsible(request, context, {
       ...ports,
       findManifest: () => findManifestPath({}, context),
+      readMarker: () => readMarker({}, context),
       findTargets: (query) => engine.findTargets(ports, query, context.signal),
       checkLogins: (nodes) => engine.checkLogins(ports, nodes, context.signal),
       readNetworkLog: () => readNetworkLog({}, context),
@@ -79,15 +76,10 @@ export async function runAnsible(
 ): Promise<Result<AnsibleResult>> {
   const { cwd, signal } = context;
   if (cwd === null) return fail(failure('working_directory_gone', { wanted: program }));
-  const manifest = await loadOwnManifest(file, context, lab);
-  if (!manifest.ok) return manifest;
-  const { desired, inventory } = manifest.value;
-  const ports = context.readOnlyPorts();
-  const policy = ports.ok ? await readAnsiblePolicy(ports.value.manifests, manifest.value) : ports;
-  if (!policy.ok) return policy;
-  const nodes = desired.nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
-  const targets = await lab.findTargets({ command: program, nodes });
-  if (!targets.ok) return targets;
+  const subject = await findSubject({ program, args, file }, context, lab);
+  if (!subject.ok) return subject;
+  const { manifest, policy, targets } = subject.value;
+  const { desired, inventory } = manifest;
   const { maxCapturedCharacters, OutputTail } = await import('../../engine/commands/guests/exec.ts');
   const tail = new OutputTail(maxCapturedCharacters);
   const capture: AnsibleCommand['output'] = (chunk) => {
@@ -95,23 +87,25 @@ export async function runAnsible(
     return Promise.resolve();
   };
   const ended = await lab.stepHost.runAnsible({
-    ...{ program, arguments: args, cwd, signal, inventory, hosts: targets.value.hosts, facts: targets.value.facts },
+    ...{ program, arguments: args, cwd, signal, inventory, policy },
+    ...targets,
     blockedHosts: desired.skipped.map(({ hostKey }) => hostKey),
-    policy: policy.value,
-    inventories: convertedInventories(manifest.value, context),
+    inventories: convertedInventories(manifest, context),
     output: terminal ? 'terminal' : capture,
   });
   if (!ended.ok) return ended;
-  const report = await readReport(ended.value.report, targets.value.hosts, lab);
+  const report = await readReport(ended.value.report, targets.hosts, lab);
   const touched = report.hosts.flatMap(({ node, changed, unreachable }) =>
     changed + unreachable > 0 ? (node ?? []) : [],
   );
   if (touched.length > 0 && !signal.aborted) await lab.checkLogins([...new Set(touched)]);
   const { exitCode } = ended.value;
-  const refused = await readRefused(lab, targets.value.filteredAt);
+  const refused = await readRefused(lab, targets.filteredAt);
   const hasFailed = exitCode !== 0;
   if (refused.length > 0)
     lab.events.emit({ kind: 'warning', node: null, warning: warning('destinations_refused', { refused, hasFailed }) });
+  const { describeRehearsal } = await import('../../core/provision/rehearsal-report.ts');
+  for (const text of describeRehearsal(report, policy)) lab.events.emit({ kind: 'note', text });
   return ok({ exitCode, ...report, ...(refused.length > 0 && { refused }), ...tail.finish() });
 }
 
@@ -134,28 +128,6 @@ async function readReport(
   const report = reader.finish(hosts);
   if (report.warnings.includes(noNodeReached)) events.emit({ kind: 'note', text: `paddock: ${noNodeReached}` });
   return report;
-}
-
-/** Without `file`, reads the manifest that was last applied. Its saved copy on a server is out of reach. */
-async function loadOwnManifest(
-  file: string | null,
-  context: OperationContext,
-  lab: LabAccess,
-): Promise<Result<LoadedManifest>> {
-  const { selected, cwd } = context;
-  const ports = context.readOnlyPorts();
-  if (!ports.ok) return ports;
-  const applied = await lab.findManifest();
-  if (!applied.ok) return applied;
-  const path = file === null || file === '-' ? null : resolve(cwd ?? '/', file);
-  const own = selected === undefined ? ok(undefined) : await requireOwnProject(selected, { ...context, file: path });
-  if (!own.ok) return own;
-  const server = selected?.remote && { name: selected.remote.server, home: null };
-  const loaded = await loadManifest(ports.value, { file: file ?? applied.value.file, cwd }, server);
-  const isElsewhere = !loaded.ok && server !== undefined && file === null && applied.value.file !== null;
-  return isElsewhere && (await locateManifest(ports.value, { file: applied.value.file, cwd })) === null
-    ? loadManifest(ports.value, { file, cwd }, server)
-    : loaded;
 }
 
 function convertedInventories({ desired, inventory }: LoadedManifest, { env }: OperationContext): readonly string[] {

@@ -22,6 +22,7 @@ import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type Protection
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './changes.ts';
 import type { NodesRequest } from './nodes.ts';
+import { keepingRehearsal } from '../rehearsal.ts';
 
 export interface ManifestRequest extends ProtectionRequest {
   /** A path, or `-` for stdin. Null or absent to search for the manifest. */
@@ -107,7 +108,9 @@ export async function plan(
 /** The operation applies the manifest, or the last applied specs if there is no manifest. */
 export function applyOperation(command: PlannedCommand) {
   return (request: ApplyRequest, context: OperationContext): Promise<Result<Applied>> =>
-    withManifest(command, request, context, (ports, application) => applyManifest(ports, application, context));
+    withManifest(command, request, context, (ports, application) =>
+      keepingRehearsal(ports, application.manifest, () => applyManifest(ports, application, context)),
+    );
 }
 
 export function previewRecreate(request: ApplyRequest, context: OperationContext): Promise<Result<Preview>> {

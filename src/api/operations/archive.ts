@@ -10,6 +10,7 @@ import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../selection/new-lab.ts';
 import { isAtOrBelow } from '../selection/select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
+import { findRehearsal, markRehearsal, rehearsalPath } from '../rehearsal.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
   /** Absolute. */
@@ -28,6 +29,10 @@ export async function exportLab(
     const manifest = await loadManifest(ports, { file: await lastManifestPath(ports, cwd), cwd });
     const steps = manifest.ok ? (manifest.value.desired.steps ?? []) : [];
     const controlSteps = steps.filter(runsOnControl).map(({ name }) => name);
+    const rehearsal = await findRehearsal({}, context);
+    const text =
+      'note: an archive holds no manifest. To keep vm_ansible.local_tasks, use the imported lab with the same manifest';
+    if (rehearsal.ok && rehearsal.value !== null) ports.events.emit({ kind: 'note', text });
     return engine.exportLab(ports, { ...request, controlSteps, signal });
   });
 }
@@ -43,7 +48,14 @@ export async function importLab(
     const { thisMachine, withNewLab } = await import('../selection/new-lab.ts');
     return withNewLab(context, { ...lab, site: thisMachine(context) }, create);
   };
-  return withPorts(context, (ports) => engine.importLab(ports, { ...request, withLab, signal: context.signal }));
+  return withPorts(context, async (ports) => {
+    const report = await engine.importLab(ports, { ...request, withLab, signal: context.signal });
+    if (!report.ok) return report;
+    const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
+    const rehearsal = manifest.ok ? rehearsalPath(manifest.value) : null;
+    if (rehearsal !== null) await markRehearsal(ports, rehearsal);
+    return report;
+  });
 }
 
 /**

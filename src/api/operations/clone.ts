@@ -5,6 +5,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { type LabPorts, labAt } from '../environment.ts';
 import type { ChangeResult, ChangeRequest } from './changes.ts';
 import type { EmptyRequest } from './nodes.ts';
+import { findRehearsal, markRehearsal } from '../rehearsal.ts';
 
 interface CloneRequest extends Pick<ChangeRequest, 'parallel'> {
   /** A lab name, the absolute path of a temporary lab's directory or, on a server, a directory beside the source's. */
@@ -29,9 +30,12 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
   const options = { snapshot, diskOnly, keepClock, writableShares, parallel, signal: context.signal };
   return withPorts(context, async (source) => {
     const { cloneLab } = await import('../../engine/commands/copies/clone.ts');
+    const rehearsal = await findRehearsal({}, context);
+    if (!rehearsal.ok) return rehearsal;
     const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
       const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;
       const report = await cloneLab(source, withOwnEvents(ports, target, context), { ...options, isTemporary });
+      if (report.ok && rehearsal.value !== null) await markRehearsal(ports, rehearsal.value);
       return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
     };
     if ('name' in target) {

@@ -6,18 +6,16 @@ import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { checkSshPath, absoluteSshFiles, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { LabHost, SshConfigPorts } from '../../engine/commands/guests/access.ts';
+import type { LabHost, LabSshConfig, SshConfigPorts } from '../../engine/commands/guests/access.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationContext } from '../context.ts';
 import { lastManifestPath, loadManifest, readExtraHosts, readServerNames } from '../manifest.ts';
 import type { ManifestRequest } from './apply.ts';
 import type { EmptyRequest } from './nodes.ts';
+import { findRehearsal } from '../rehearsal.ts';
 
-export interface LabSshConfig {
-  readonly text: string;
-  readonly hosts: readonly SshConfigHost[];
-}
+export type { LabSshConfig };
 
 interface ConfigRequest {
   /** The absolute path of the file to edit. */
@@ -44,13 +42,21 @@ interface UserSshConfig {
   readonly accountConfig: string | null;
 }
 
-export async function readSshConfig(_request: EmptyRequest, context: OperationContext): Promise<Result<LabSshConfig>> {
+export function readSshConfig(_request: EmptyRequest, context: OperationContext): Promise<Result<LabSshConfig>> {
+  return renderConfig(context, false);
+}
+
+async function readConfigToInstall(context: OperationContext): Promise<Result<LabSshConfig>> {
+  const rehearsal = await findRehearsal({}, context);
+  return rehearsal.ok ? renderConfig(context, rehearsal.value !== null) : rehearsal;
+}
+
+async function renderConfig(context: OperationContext, isRehearsal: boolean): Promise<Result<LabSshConfig>> {
   const lab = await readLab(context, 'ssh-config');
   if (!lab.ok) return lab;
   const { layout, state } = lab.value;
-  const { sshConfigHosts, renderLabSshConfig } = await import('../../engine/commands/guests/access.ts');
-  const text = renderLabSshConfig(layout, state);
-  return text.ok ? ok({ text: text.value, hosts: sshConfigHosts(state, layout.name) }) : text;
+  const { renderLabSshConfig } = await import('../../engine/commands/guests/access.ts');
+  return renderLabSshConfig(layout, state, isRehearsal);
 }
 
 export async function listSshHosts(
@@ -66,11 +72,11 @@ export async function listSshHosts(
 export async function installSshConfig(
   { config }: ConfigRequest,
   context: OperationContext,
-  read = readSshConfig,
+  read = readConfigToInstall,
 ): Promise<Result<Installation>> {
   const ports = context.sshConfigPorts();
   if (!ports.ok) return ports;
-  const lab = await read({}, context);
+  const lab = await read(context);
   if (!lab.ok) return lab;
   const { sshConfig, layout } = ports.value;
   await sshConfig.updateIncludeAfterMove(config);

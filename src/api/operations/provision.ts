@@ -5,6 +5,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { loadManifest } from '../manifest.ts';
 import type { Applied, ManifestRequest } from './apply.ts';
 import type { ChangeRequest } from './changes.ts';
+import { keepingRehearsal } from '../rehearsal.ts';
 
 interface ProvisionRequest extends ManifestRequest, ChangeRequest {
   /** Runs only this step, even if it has run before. */
@@ -35,7 +36,9 @@ export async function provision(request: ProvisionRequest, context: OperationCon
     if (!scope.ok) return scope;
     const { provisionSteps } = await import('../../engine/commands/guests/provision.ts');
     const work = { provisioning: provisioning.value, scope: scope.value, step, markDone, addedArguments, terminal };
-    const report = await provisionSteps(ports, { ...work, parallel, signal: context.signal });
+    const report = await keepingRehearsal(ports, manifest.value, () =>
+      provisionSteps(ports, { ...work, parallel, signal: context.signal }),
+    );
     return report.ok
       ? ok({ report: report.value, scope: scope.value, source, notices: [], savedManifest: null })
       : report;

@@ -1,6 +1,6 @@
 // Lets this machine's OpenSSH and Ansible reach the guests of a remote lab through the server.
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { absoluteSshFiles, checkSshPath, renderSshConfig } from '../../core/guest/ssh.ts';
+import { absoluteSshFiles, checkSshPath, rehearsalName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
 import type { GuestAccess } from '../../engine/commands/guests/access.ts';
 import { composeState } from '../compose.ts';
@@ -52,7 +52,16 @@ export async function withRemoteGuests<T>(
   return run({ ...context, guestAccess });
 }
 
-export async function readSshConfig(lab: RemoteLab, context: OperationContext): Promise<Result<LabSshConfig>> {
+export async function readConfigToInstall(lab: RemoteLab, context: OperationContext): Promise<Result<LabSshConfig>> {
+  const rehearsal = await callServer(lab, 'find rehearsal', {}, context);
+  return rehearsal.ok ? readSshConfig(lab, context, rehearsal.value !== null) : rehearsal;
+}
+
+export async function readSshConfig(
+  lab: RemoteLab,
+  context: OperationContext,
+  isRehearsal = false,
+): Promise<Result<LabSshConfig>> {
   const state = composeState(lab.environment);
   if (!state.ok) return state;
   const { layout } = state.value;
@@ -61,9 +70,10 @@ export async function readSshConfig(lab: RemoteLab, context: OperationContext): 
   const keys = await fetchKeys(lab);
   if (!keys.ok) return keys;
   const hosts = listed.value.map((host) => {
-    const qualified = layout.name === undefined ? [] : [`${host.names[0] ?? ''}.${layout.name}`];
+    const [node = ''] = host.names;
+    const qualified = layout.name === undefined ? [] : [`${node}.${layout.name}`];
     // A block for the server's own name would make its proxy command call itself.
-    const names = [...host.names, ...qualified].filter(
+    const names = (isRehearsal ? [rehearsalName(node, layout.name)] : [...host.names, ...qualified]).filter(
       (name) => /^[\w.-]+$/u.test(name) && name !== hostOf(lab.record.server),
     );
     return { ...throughServer(lab, host), names };
@@ -79,7 +89,7 @@ export async function refreshSshConfig(lab: RemoteLab, context: OperationContext
   const installed = await ports.value.sshConfig.current();
   if (!installed.ok) return installed.failures;
   if (installed.value === null) return [];
-  const config = await readSshConfig(lab, context);
+  const config = await readConfigToInstall(lab, context);
   if (!config.ok && !config.failures.some(({ reason }) => reason === 'no_deployment')) return config.failures;
   const text = config.ok ? config.value.text : '';
   const written = text === installed.value ? ok(undefined) : await ports.value.sshConfig.write(text);
@@ -113,6 +123,7 @@ export async function runAnsibleHere(
     stepHost: createClientPorts(lab.environment, state.value.layout).stepHost,
     events: await lab.events(),
     findManifest: () => callServer(lab, 'manifest path', {}, context),
+    readMarker: () => callServer(lab, 'rehearsal marker', {}, context),
     async findTargets(query) {
       const targets = await callServer(lab, 'ansible targets', query, context);
       if (!targets.ok) return targets;

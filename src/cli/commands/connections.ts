@@ -115,7 +115,11 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
       ...conflicts.map(conflictWarning),
       ...warnings.map((text) => `warning: ${text}`),
       ...target.notes,
-      ...hosts.slice(0, 1).map(({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name + suffix])}`),
+      ...hosts
+        .slice(0, 1)
+        .map(
+          ({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name.includes('.') ? name : name + suffix])}`,
+        ),
     ].join('\n'),
   });
 }

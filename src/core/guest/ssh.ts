@@ -285,6 +285,15 @@ export function renderSshConfig(
   return ok([heading, ...hosts.map((host) => hostBlock(host, quoted))].join('\n'));
 }
 
+/** The only name that a rehearsal installs for a node, because any other could be that of a real server. */
+export function rehearsalName(node: string, lab = 'paddock'): string {
+  return `${node}.${lab}`;
+}
+
+export function withRehearsalNames(hosts: readonly SshConfigHost[], lab: string | undefined): readonly SshConfigHost[] {
+  return hosts.map((host) => ({ ...host, names: host.names.slice(0, 1).map((node) => rehearsalName(node, lab)) }));
+}
+
 /** Fails if OpenSSH would expand or unquote a character of the path. */
 export function checkSshPath(path: string): Result<void> {
   const [character] = unsafePathCharacter.exec(path) ?? [];

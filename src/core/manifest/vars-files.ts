@@ -20,6 +20,9 @@ export interface VarsFile {
   readonly text: string;
 }
 
+/** Starts a file that git-crypt has locked. */
+export const gitCryptHeader = '\0GITCRYPT\0';
+
 /** Ansible does not load the files of a group without hosts. */
 export function varsOwners({ groups, hosts }: Manifest): VarsOwners {
   const used = new Set(['all', ...hosts.map(({ group }) => group)]);
@@ -71,8 +74,9 @@ function parseVarsFile(
   lookAlikes: LookAlike[],
 ): readonly Assignment[] {
   const at = { file, line: 1, column: 1 };
-  if (text.startsWith('$ANSIBLE_VAULT;')) {
-    const message = 'skipped this Ansible Vault file; its variables do not affect the lab';
+  if (text.startsWith('$ANSIBLE_VAULT;') || text === gitCryptHeader) {
+    const tool = text === gitCryptHeader ? 'git-crypt' : 'Ansible Vault';
+    const message = `skipped this ${tool} file; its variables do not affect the lab`;
     notify({ level: 'note', reason: 'vault_skipped', at, message });
     return [];
   }

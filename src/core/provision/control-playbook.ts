@@ -6,32 +6,53 @@ import { quote } from './quote.ts';
 /** Where the playbook finds the manifest's directory, relative to the login user's home. */
 const projectDirectory = 'paddock-project';
 
-interface ControlPlaybook {
+interface GeneratedFiles {
   /** Written into the project. */
   readonly files: Variables;
   /** The files of ansible/, routes.sh and lab.yml. */
   readonly scripts: Variables;
+}
+
+interface ControlPlaybook {
+  /** The size of the text from `renderFileWriter`. */
+  readonly writerBytes: number;
+  /** Relative to the project. */
+  readonly overrides: string | undefined;
   readonly nodes: readonly FactOwner[];
   readonly args: readonly string[];
   readonly extraVars?: string;
   readonly galaxy?: readonly string[];
 }
 
+/** These commands travel in the payload, because Linux limits the launch text to 128 KiB. */
+export function renderFileWriter({ files, scripts }: GeneratedFiles): string {
+  return `${[...write(files, ''), ...write(scripts, '"$paddock_work"/')].join(' &&\n')}\n`;
+}
+
 /**
- * The payload is an archive of the project, in which ansible-playbook runs. `extraVars` may hold passwords, so their file
- * is private and is deleted afterwards.
+ * The payload is an archive of the project, in which ansible-playbook runs, followed by the file writer. `extraVars` may
+ * hold passwords, so their file is private and is deleted afterwards.
  */
-export function controlPlaybookCommand({ files, scripts, nodes, args, extraVars, galaxy }: ControlPlaybook): string {
+export function controlPlaybookCommand({
+  writerBytes,
+  overrides,
+  nodes,
+  args,
+  extraVars,
+  galaxy,
+}: ControlPlaybook): string {
   const commands = [
+    // The project is unpacked over its last copy, in which a deleted override would still apply.
+    ...(overrides === undefined ? [] : [`rm -rf ${quote(`${projectDirectory}/${overrides}`)}`]),
     `to=${projectDirectory}; ${extractCommand}`,
     'paddock_state=$PWD/.paddock-ansible',
     'cd "$to"',
     'mkdir -p -m 700 "$paddock_state"',
     'paddock_work=$(mktemp -d "$paddock_state/run.XXXXXX")',
-    `trap 'rm -rf "$paddock_work" "$paddock_vars"' EXIT`,
+    `trap 'echo; cat "$paddock_work/report" 2>/dev/null; rm -rf "$paddock_work" "$paddock_vars"' EXIT`,
     "trap 'exit 143' TERM",
-    ...write(files, ''),
-    ...write(scripts, '"$paddock_work"/'),
+    `tail -c ${writerBytes} "$1" >"$paddock_work/write-files"`,
+    '. "$paddock_work/write-files"',
     'chmod 700 "$paddock_work/ssh.sh"',
     expireFacts,
     ...nodes.map(
@@ -46,7 +67,7 @@ export function controlPlaybookCommand({ files, scripts, nodes, args, extraVars,
     words.unshift('--extra-vars="@$paddock_vars"');
   }
   const run = `sh "$paddock_work/run-ansible.sh" "$paddock_work" "$paddock_state/facts" ansible-playbook ${words.join(' ')}`;
-  commands.push(`{ ${run}; paddock_status=$?; echo; cat "$paddock_work/report" 2>/dev/null; exit $paddock_status; }`);
+  commands.push(`{ ${run}; exit $?; }`);
   return `paddock_vars=; ${commands.join(' && ')}`;
 }
 

@@ -19,7 +19,7 @@ export type StepEnd = (
   readonly unsent?: readonly Failure[];
 };
 
-/** Every chunk of a payload but the last has this size. */
+/** Every chunk of a packed tree but the last has this size. */
 export const payloadChunkBytes = 512 * 1024;
 
 /** The files of a step, which need not fit in memory. */

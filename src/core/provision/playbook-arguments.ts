@@ -38,6 +38,13 @@ export function inventoriesInArguments(args: readonly string[]): readonly string
   return valuesOf(args, options.inventory);
 }
 
+/** True if Ansible only checks or lists, and so runs no task. */
+export function onlyLists(args: readonly string[]): boolean {
+  const words = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+  const names = ['--syntax-check', '--list-hosts', '--list-tags', '--list-tasks'];
+  return words.some((word) => /^--(?:sy|lis)/u.test(word) && names.some((name) => name.startsWith(word)));
+}
+
 export function setsLimit(args: readonly string[]): boolean {
   return valuesOf(args, options.limit).length > 0;
 }

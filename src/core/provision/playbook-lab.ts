@@ -41,9 +41,8 @@ export function renderHostLab(settings: PluginSettings, files: SshFiles, paths: 
  * variables of an inventory that the step adds.
  */
 export function renderControlLab(settings: PluginSettings, routesFrom: string | null): Variables {
-  const { policy, project } = settings;
-  // Ansible runs in the node's copy of the project.
-  const overrides = policy?.overrides?.slice(project.length).replace(/^\/?/u, './');
+  const { policy } = settings;
+  const overrides = overridesOnControl(settings);
   const paths = { project: '.', passwords: null, ownDirectories: [] };
   const moved = policy && { ...policy, ...(overrides !== undefined && { overrides }) };
   return renderLab({ ...settings, ...paths, policy: moved, onControlNode: true }, (host) => ({
@@ -52,6 +51,11 @@ export function renderControlLab(settings: PluginSettings, routesFrom: string | 
     ansible_host: host.address,
     paddock_private_interface: host.privateInterface,
   }));
+}
+
+/** On the control node, Ansible runs in a copy of the project, which contains the overrides. */
+export function overridesOnControl({ policy, project }: PluginSettings): string | undefined {
+  return policy?.overrides?.slice(project.length).replace(/^\/?/u, './');
 }
 
 /** `paddock_route` tells ansible/ssh.sh which node a host is. */

@@ -1,7 +1,8 @@
 // Reads the lines in which the plugin in ansible/ reports what Ansible did.
 import * as z from 'zod';
 
-const prefix = 'paddock-report: ';
+export const reportPrefix = 'paddock-report: ';
+const maxMessageLength = 2000;
 
 const hostSchema = z.object({
   name: z.string(),
@@ -15,11 +16,29 @@ const hostSchema = z.object({
   failure: z.object({ task: z.string(), message: z.string() }).exactOptional(),
 });
 
+/** An ad hoc task has no file. */
+const taskSchema = z.object({ task: z.string(), file: z.string().nullable(), line: z.int().nullable() });
+
+const skippedSchema = taskSchema.extend({
+  role: z.string().nullable(),
+  reason: z.enum(['local', 'fetch', 'download', 'server', 'no_node', 'skip', 'play']),
+  detail: z.string().nullable(),
+  /** The entry for `vm_internet` after a download, and otherwise for `local_tasks`. */
+  allow: z.string().nullable(),
+});
+
 const lineSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('host'), host: hostSchema, address: z.string().nullable() }),
   z.object({ kind: z.literal('end'), reachedNode: z.boolean(), matchedNoHost: z.boolean() }),
   z.object({ kind: z.enum(['warning', 'output']), text: z.string() }),
+  skippedSchema.extend({ kind: z.literal('skipped'), host: z.string() }),
+  taskSchema.extend({ kind: z.literal('local') }),
+  z.object({ kind: z.literal('override'), file: z.string() }),
 ]);
+
+type Line = z.infer<typeof lineSchema>;
+type LocalTask = Readonly<z.infer<typeof taskSchema>>;
+export type SkippedTask = Readonly<z.infer<typeof skippedSchema>> & { readonly hosts: readonly string[] };
 
 /** One line of Ansible's recap. `name` is the host's name in the inventory. */
 export type HostRecap = Readonly<z.infer<typeof hostSchema>> & { readonly node: string | null };
@@ -27,23 +46,59 @@ export type HostRecap = Readonly<z.infer<typeof hostSchema>> & { readonly node: 
 export interface PlaybookReport {
   readonly hosts: readonly HostRecap[];
   readonly warnings: readonly string[];
+  readonly notRehearsed: readonly SkippedTask[];
+  /** The distinct tasks that ran unconfined on this computer. */
+  readonly localTasks: readonly LocalTask[];
+  readonly localTaskCount: number;
+  /** The files of the project that were replaced. */
+  readonly overrides: readonly string[];
 }
 
 export const noNodeReached = 'no play ran a task on a node';
+export const unreadableLine = 'the report is incomplete, because a part of it could not be read';
 
 export class ReportReader {
-  readonly #hosts = new Map<string, Extract<z.infer<typeof lineSchema>, { kind: 'host' }>>();
+  readonly #hide: (text: string) => string;
+  readonly #hosts = new Map<string, Extract<Line, { kind: 'host' }>>();
   readonly #warnings = new Set<string>();
+  readonly #skipped: SkippedTask[] = [];
+  readonly #local: LocalTask[] = [];
+  readonly #overrides = new Set<string>();
   #end = { reachedNode: true, matchedNoHost: false };
+
+  /** `hide` masks the secrets in a text. */
+  constructor(hide = (text: string): string => text) {
+    this.#hide = hide;
+  }
 
   /** Returns null if the line is not part of the report, and otherwise any text that Ansible wrote to the terminal. */
   read(line: string): string | null {
-    if (!line.startsWith(prefix)) return null;
-    const entry = parseLine(line.slice(prefix.length));
-    if (entry?.kind === 'host') this.#hosts.set(entry.host.name, entry);
-    else if (entry?.kind === 'end') this.#end = entry;
-    else if (entry?.kind === 'warning') this.#warnings.add(entry.text);
-    return entry?.kind === 'output' ? `${entry.text}\n` : '';
+    if (!line.startsWith(reportPrefix)) return null;
+    const entry = parseLine(line.slice(reportPrefix.length), this.#hide);
+    switch (entry.kind) {
+      case 'output':
+        return `${entry.text}\n`;
+      case 'host':
+        this.#hosts.set(entry.host.name, entry);
+        break;
+      case 'end':
+        this.#end = entry;
+        break;
+      case 'warning':
+        this.#warnings.add(entry.text);
+        break;
+      case 'skipped': {
+        const { kind: _, host, ...task } = entry;
+        this.#skipped.push({ ...task, hosts: [host] });
+        break;
+      }
+      case 'local':
+        this.#local.push({ task: entry.task, file: entry.file, line: entry.line });
+        break;
+      case 'override':
+        this.#overrides.add(entry.file);
+    }
+    return '';
   }
 
   /** True if a play names an unknown group and no play had a host. Ansible exits with 0 in that case. */
@@ -56,15 +111,44 @@ export class ReportReader {
       ...host,
       node: nodes.find((node) => node.address === address)?.name ?? null,
     }));
-    return { hosts, warnings: [...this.#warnings, ...(this.#end.reachedNode ? [] : [noNodeReached])] };
+    const warnings = [...this.#warnings, ...(this.#end.reachedNode ? [] : [noNodeReached])];
+    const overrides = [...this.#overrides];
+    return mergeReports([{ hosts, warnings, notRehearsed: this.#skipped, localTasks: this.#local, overrides }]);
   }
 }
 
-/** Hiding a very short secret can damage a line. */
-function parseLine(text: string): z.infer<typeof lineSchema> | undefined {
+/** Lists a task once, however many runs, hosts and loop items have reported it. */
+export function mergeReports(reports: readonly Omit<PlaybookReport, 'localTaskCount'>[]): PlaybookReport {
+  const skipped = new Map<string, Omit<SkippedTask, 'hosts'> & { readonly hosts: Set<string> }>();
+  for (const { hosts, ...task } of reports.flatMap((report) => report.notRehearsed)) {
+    const key = JSON.stringify(task);
+    const merged = skipped.get(key) ?? { ...task, hosts: new Set<string>() };
+    for (const host of hosts) merged.hosts.add(host);
+    skipped.set(key, merged);
+  }
+  const local = new Map(reports.flatMap((report) => report.localTasks).map((task) => [JSON.stringify(task), task]));
+  return {
+    hosts: reports.flatMap((report) => report.hosts),
+    warnings: [...new Set(reports.flatMap((report) => report.warnings))],
+    notRehearsed: [...skipped.values()].map((task) => ({ ...task, hosts: [...task.hosts].sort() })),
+    localTasks: [...local.values()],
+    localTaskCount: local.size,
+    overrides: [...new Set(reports.flatMap((report) => report.overrides))].sort(),
+  };
+}
+
+/** Hiding a very short secret would damage these values, which are never the user's text. */
+const fixedKeys: ReadonlySet<string> = new Set(['kind', 'reason', 'address']);
+
+/** A message is cut after masking, because the cut could split a secret. */
+function parseLine(text: string, hide: (text: string) => string): Line {
+  const revive = (key: string, value: unknown): unknown => {
+    if (typeof value !== 'string' || fixedKeys.has(key)) return value;
+    return key === 'message' ? hide(value).slice(0, maxMessageLength) : hide(value);
+  };
   try {
-    return lineSchema.parse(JSON.parse(text));
+    return lineSchema.parse(JSON.parse(text, revive));
   } catch {
-    return undefined;
+    return { kind: 'warning', text: unreadableLine };
   }
 }

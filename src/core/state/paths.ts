@@ -15,14 +15,17 @@ export const labDirectories = {
   keys: 'keys',
   /** Ansible's cached facts, on the machine that runs the playbooks. */
   facts: 'facts',
-  /** The files that Ansible's `password` lookup would have created in the project, on the same machine. */
-  passwords: 'passwords',
+  /** For `vm_ansible.local_tasks`. A purge deletes all of it, so its name must not be one that a user would choose. */
+  rehearsal: 'paddock-rehearsal',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
   waiting: 'waiting',
 } as const;
 
 /** Paths relative to the lab directory. Each private key has a `.pub` file next to it. */
 export const labPaths = {
+  rehearsalMarker: `${labDirectories.rehearsal}/manifest-path`,
+  /** The files that Ansible's `password` lookup would have created in the project, on the machine that runs it. */
+  passwords: `${labDirectories.rehearsal}/passwords`,
   /** The UUID prefix distinguishes instances of the same node. */
   nodeFolder: (name: NodeName, uuid: Uuid): string => `nodes/${name}-${uuid.slice(0, 8)}`,
   /** Written once, before the instance's other files, so that lost state can be rebuilt. */

@@ -1,13 +1,13 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
-import { controlPlaybookCommand } from '../../core/provision/control-playbook.ts';
+import { controlPlaybookCommand, renderFileWriter } from '../../core/provision/control-playbook.ts';
 import { copyCommand, copyScript } from '../../core/provision/copy-command.ts';
 import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
 import { labVariables, type Payload, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { addsInventory, extractLimit, playbookSettings } from '../../core/provision/playbook-arguments.ts';
-import { renderControlLab, renderFactsPlaybook } from '../../core/provision/playbook-lab.ts';
+import { overridesOnControl, renderControlLab, renderFactsPlaybook } from '../../core/provision/playbook-lab.ts';
 import { renderControlRoutes } from '../../core/provision/playbook-routes.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
@@ -18,7 +18,7 @@ import { namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import type { StepClocks } from './clocks.ts';
-import type { RoundPayloads } from './payloads.ts';
+import { type RoundPayloads, withTrailer } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
 import { guestTarget, sshEndpoint } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -147,10 +147,12 @@ async function controlPlaybook(
     'routes.sh': renderControlRoutes(hosts, site.address, guestNames(context.state)),
   };
   const nodes = factOwners(context, job);
+  const writer = new TextEncoder().encode(renderFileWriter({ files, scripts }));
+  const overrides = overridesOnControl(lab);
   // Only the login user has the key to the other nodes.
   return ok({
-    command: controlPlaybookCommand({ files, scripts, nodes, args, ...settings }),
-    payload: payload.value,
+    command: controlPlaybookCommand({ writerBytes: writer.length, overrides, nodes, args, ...settings }),
+    payload: withTrailer(payload.value, writer),
     sudo: false,
   });
 }

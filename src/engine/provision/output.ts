@@ -1,8 +1,9 @@
 // Shows and logs the output of one attempt, with secrets hidden.
 import type { StepPhase } from '../../core/events.ts';
 import { MaskedLines } from '../../core/provision/masking.ts';
-import { type PlaybookReport, ReportReader } from '../../core/provision/playbook-report.ts';
+import { type PlaybookReport, reportPrefix, ReportReader } from '../../core/provision/playbook-report.ts';
 import type { Job, JobOutcome } from '../../core/provision/progress.ts';
+import { describeRehearsal } from '../../core/provision/rehearsal-report.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { JobContext } from './launch.ts';
 
@@ -19,12 +20,18 @@ export class StepOutput {
   #tail: readonly string[] = [];
   #loggedCharacters = 0;
   #receivedCharacters = 0;
-  readonly #report = new ReportReader();
+  readonly #report = new ReportReader((text) => this.#lines.hide(text));
 
   constructor(context: JobContext, job: Job) {
     this.#context = context;
     this.#job = job;
-    this.#lines = new MaskedLines(context.run.secrets.masked);
+    this.#lines = new MaskedLines(context.run.secrets.masked, {
+      prefix: reportPrefix,
+      read: (line) => {
+        const onTerminal = this.#report.read(line) ?? '';
+        if (onTerminal !== '') this.#logOutput(onTerminal);
+      },
+    });
   }
 
   begin(phase: StepPhase): void {
@@ -32,13 +39,7 @@ export class StepOutput {
   }
 
   readonly add = (text: string): void => {
-    const shown: string[] = [];
-    for (const line of this.#lines.add(text)) {
-      const onTerminal = this.#report.read(line);
-      if (onTerminal === null) shown.push(line);
-      else if (onTerminal !== '') this.#logOutput(onTerminal);
-    }
-    this.#show(shown);
+    this.#show(this.#lines.add(text));
   };
 
   /** Returns the receiver for one guest session. Each session sends the output from its beginning. */
@@ -73,11 +74,15 @@ export class StepOutput {
   /** Undefined if Ansible has reported nothing. */
   playbook(): PlaybookReport | undefined {
     const report = this.#report.finish(this.#job.records);
-    return report.hosts.length + report.warnings.length === 0 ? undefined : report;
+    const { localTaskCount: _, ...lists } = report;
+    return Object.values(lists).every(({ length }) => length === 0) ? undefined : report;
   }
 
   end(status: JobOutcome['status']): void {
     this.#show(this.#lines.end());
+    const report = this.playbook();
+    const lines = report === undefined ? [] : describeRehearsal(report, this.#context.run.provisioning.policy);
+    if (lines.length > 0) this.#log(`${lines.join('\n')}\n`);
     if (status === 'absent') this.#announce('pending');
     else this.#announce(status === 'open' ? 'unfinished' : status);
   }

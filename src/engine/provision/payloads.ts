@@ -33,6 +33,19 @@ export class RoundPayloads {
   }
 }
 
+export function withTrailer(payload: Payload, trailer: Uint8Array): Payload {
+  return {
+    sizeBytes: payload.sizeBytes + trailer.length,
+    async *read() {
+      for await (const chunk of payload.read()) {
+        yield chunk;
+        if (!chunk.ok) return;
+      }
+      yield ok(trailer);
+    },
+  };
+}
+
 /** Reports the sum of all reads that have begun. */
 function withProgress({ clock, events }: Ports, subject: string, payload: Payload): Payload {
   const sum = { receivedBytes: 0, totalBytes: 0 };

@@ -8,7 +8,7 @@ import { dirname, extname, isAbsolute, join, relative, resolve } from 'node:path
 import type { Readable } from 'node:stream';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { checkUserData, type UserData, userDataKind } from '../../core/guest/cloud-init.ts';
-import type { VarsFile, VarsOwners } from '../../core/manifest/vars-files.ts';
+import { gitCryptHeader, type VarsFile, type VarsOwners } from '../../core/manifest/vars-files.ts';
 import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
 import type { DigestCache } from '../provision/digest-cache.ts';
 import { replacePrivateFile } from './atomic-write.ts';
@@ -43,6 +43,7 @@ export function createManifestFiles(stdin: Readable, digests?: DigestCache): Man
     readUserData,
     inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
     inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree, digests),
+    checkOverrides: async (directory) => (await import('../provision/files.ts')).checkOverrides(directory),
     listShare: async (directory) => (await import('../provision/share-listing.ts')).listShare(directory),
     readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
   };
@@ -137,7 +138,7 @@ async function readVarsFiles(manifest: ManifestText, owners: VarsOwners): Promis
   let bytes = 0;
   try {
     for await (const { directory, owner, path } of findVarsFiles(base, owners)) {
-      const read = await readInventoryFile(displayPath(path), path);
+      const read = await readVarsFile(displayPath(path), path);
       if (!read.ok) return read;
       const { file, text } = read.value;
       bytes += Buffer.byteLength(text);
@@ -157,6 +158,13 @@ async function readVarsFiles(manifest: ManifestText, owners: VarsOwners): Promis
     return fail(failure('manifest_unreadable', { path: displayPath(error.path), code: errorCode(error) }));
   }
   return ok(files);
+}
+
+/** Of a file that git-crypt has locked, returns only the header, because the rest is not text. */
+async function readVarsFile(file: string, path: string): Promise<Result<Pick<ManifestText, 'file' | 'text'>>> {
+  const read = await readBounded(await realpath(path).catch(() => path), maxManifestBytes);
+  const start = read.kind === 'read' ? String.fromCharCode(...read.bytes.subarray(0, gitCryptHeader.length)) : '';
+  return start === gitCryptHeader ? ok({ file, text: start }) : toManifestText(read, { file, path, folder: null });
 }
 
 async function* findVarsFiles(

@@ -17,7 +17,7 @@ import {
 } from '../../core/provision/playbook-lab.ts';
 import { renderHostRoutes } from '../../core/provision/playbook-routes.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
-import { labDirectories } from '../../core/state/paths.ts';
+import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Programs, RelayRequest } from '../../ports/host.ts';
 import type { AnsibleCommand, AnsibleTargets, PlaybookRequest, StepHost } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
@@ -115,7 +115,7 @@ function run(
 
 async function withProtection(
   { layout, scripts }: Dependencies,
-  { inventory, hosts, blockedHosts: skipped, policy, facts }: AnsibleTargets,
+  { inventory, hosts, blockedHosts: skipped, policy, facts, isWithoutLab }: AnsibleTargets,
   settings: Pick<PluginSettings, 'inventories' | 'step' | 'confinesPlays'>,
   work: (workspace: Workspace) => Promise<Result<number>>,
 ): Promise<{ readonly exit: Result<number>; readonly report: string }> {
@@ -127,19 +127,22 @@ async function withProtection(
     const files = absoluteSshFiles(layout);
     const manifest = inventory.path ?? join(directory, 'manifest.yml');
     if (inventory.path === null) await writeFile(manifest, inventory.text);
+    const home = isWithoutLab ? join(directory, 'lab') : layout.home;
     const lab = { ...settings, hosts, skipped, manifest, policy, project: inventory.directory };
-    for (const [name, text] of Object.entries(renderHostLab(lab, files, hostPaths(layout))))
+    for (const [name, text] of Object.entries(renderHostLab(lab, files, hostPaths(layout, home))))
       await writeFile(join(directory, name), text);
     await writeFile(join(directory, 'routes.sh'), renderHostRoutes(hosts, files));
-    const cache = { saved: layout.absolute(labDirectories.facts), working: join(directory, 'facts') };
+    const cache = { saved: join(home, labDirectories.facts), working: join(directory, 'facts') };
     const factCache = new FactCache(cache, facts);
     await factCache.load();
     const launcher = [join(scripts, 'run-ansible.sh'), directory, cache.working];
     const exit = await work({ directory, manifest, launcher });
     const read = await readBounded(join(directory, 'report'), maxReportBytes);
     let report = read.kind === 'read' ? new TextDecoder().decode(read.bytes) : '';
+    if (read.kind === 'too_large')
+      report = `paddock: cannot list the skipped tasks, because the report exceeds ${maxReportBytes} bytes\n`;
     // The lab may have been purged meanwhile. Ansible has run, so an error must not hide its outcome.
-    if (existsSync(files.loginKey)) {
+    if (!isWithoutLab && existsSync(files.loginKey)) {
       await factCache.save().catch((error: unknown) => {
         report += `paddock: cannot save the cached facts in ${cache.saved}: ${errorCode(error)}\n`;
       });
@@ -156,9 +159,9 @@ async function withProtection(
   }
 }
 
-function hostPaths(layout: Layout): HostPaths {
+function hostPaths(layout: Layout, home: string): HostPaths {
   return {
-    passwords: { directory: layout.absolute(labDirectories.passwords), seedFile: join(layout.cache, 'password-seed') },
+    passwords: { directory: join(home, labPaths.passwords), seedFile: join(layout.cache, 'password-seed') },
     ownDirectories: [layout.home, layout.cache, ...layout.runtimeDirectories],
   };
 }

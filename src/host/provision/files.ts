@@ -7,10 +7,11 @@ import type { Payload } from '../../core/provision/launch.ts';
 import type { StepFile } from '../../core/provision/prepare.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
-import type { NamedFile } from '../../ports/host.ts';
+import type { NamedFile, OverridesDirectory } from '../../ports/host.ts';
 import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
 import { type DigestCache, loadDigests, storeDigests } from './digest-cache.ts';
+import { requireOverrides } from './overrides.ts';
 import { packTree } from './tree-archive.ts';
 import { digestTree, isLarge, isSmallCopy } from './tree-digest.ts';
 import { type Listing, listTree, maxSmallTreeBytes, UnusableFile } from './tree.ts';
@@ -61,6 +62,10 @@ export function checkSize(tree: FileTree): Promise<Result<void>> {
   return reportingProblems(tree, async () => {
     await listTree(tree);
   });
+}
+
+export function checkOverrides(directory: OverridesDirectory): Promise<Result<void>> {
+  return reportingProblems(directory, () => requireOverrides(directory));
 }
 
 export function pack(tree: FileTree): Promise<Result<Payload>> {

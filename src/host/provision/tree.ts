@@ -26,7 +26,7 @@ const maxEntries = maxSmallTreeBytes / headerBytes;
 const maxLargeTreeEntries = 100_000;
 const readBytes = 2 ** 20;
 
-const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
+export const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
 
 /** The message follows the path in an error. */
 export class UnusableFile extends Error {}

@@ -15,6 +15,7 @@ import {
   removeKnownDirectory,
 } from '../files/fs.ts';
 import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
+import { removeRehearsalFiles } from '../state/rehearsal-files.ts';
 
 const maxFileBytes = 1024 * 1024;
 
@@ -61,8 +62,10 @@ export async function writeKeys(home: string, keys: ReadonlyMap<string, string>)
   return all(await Promise.all([...keys].map(([name, text]) => writeIfChanged(join(directory, name), text))));
 }
 
-/** Also deletes the generated SSH configuration and the cached facts. */
+/** Also deletes the generated SSH configuration, the cached facts and the passwords. */
 export async function removeKeys(home: string): Promise<Result<unknown>> {
+  const cleared = await removeRehearsalFiles(home);
+  if (!cleared.ok) return cleared;
   const directory = join(home, labDirectories.keys);
   const names = await listDirectory(directory);
   if (!names.ok) return names;

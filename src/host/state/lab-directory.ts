@@ -27,6 +27,7 @@ import { ignoreFileName } from './git-ignore.ts';
 import { truncateLog } from './logs.ts';
 import { isOrderFile, operationFileNames } from './operations.ts';
 import { isVersionFile, listState, versionFileName } from './read.ts';
+import { removeRehearsalFiles } from './rehearsal-files.ts';
 import { isAuxiliaryStateFile } from './store.ts';
 import { isTicketName } from './wait-queue.ts';
 
@@ -221,6 +222,8 @@ async function eraseLabDirectory(layout: Pick<Layout, 'absolute' | 'cache'>, soc
     const removed = await removeKnownDirectory(directory, isKnown);
     if (!removed.ok) return removed;
   }
+  const cleared = await removeRehearsalFiles(layout.absolute('.'));
+  if (!cleared.ok) return cleared;
   const frozen = await listFrozenFiles(layout);
   const released = frozen.ok ? await removeFrozenFiles(layout, frozen.value) : frozen;
   const pruned = released.ok ? await pruneBases(layout, []) : released;

@@ -89,6 +89,18 @@ test('a project that is too large stops a recreate, and a chmod is an edit', asy
   expect(await inGuest('stat -c "%a %h" /etc/app/link')).toBe('600 2\n');
 });
 
+test('a rehearsal skips and reports local tasks, and installs only qualified names', async () => {
+  hosts.write('paddock.yml', manifest.replace('vm_cache: true', 'vm_ansible: { local_tasks: false }'));
+  const tasks = [{ name: 'Announce', command: 'touch announced', delegate_to: 'localhost' }];
+  hosts.write('site.yml', JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
+  const report = { notRehearsed: [{ task: 'Announce', file: 'site.yml', reason: 'local' }] };
+  expect((await json('provision --step host')).provisioning.steps).toMatchObject([{ playbook: report }]);
+  expect((await check('ansible-playbook site.yml')).stderr).toContain('site.yml:1: Announce');
+  const { fragment } = await json('ssh-config --install --config ssh-config');
+  await check('up');
+  await shell(`test ! -e announced && grep -qx 'Host meta.default' '${fragment}'`);
+});
+
 test('export warns about the project', async () => {
   expect((await check('export lab.tar.gz')).stderr).toContain('~/paddock-project');
 });

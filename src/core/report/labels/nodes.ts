@@ -4,6 +4,7 @@ import type { BootStage } from '../../guest/boot-console.ts';
 import type { ChangeRule } from '../../plan/changes.ts';
 import type { PlanAction, PlanSource } from '../../plan/model.ts';
 import type { StepDescription, StepStatus } from '../../provision/model.ts';
+import type { SkippedTask } from '../../provision/playbook-report.ts';
 import type { GuestStage } from '../../state/model.ts';
 import type { LabStatus, NodeReport, NodeStatus } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';
@@ -199,10 +200,25 @@ const stepOptions: LabelSet<StepDescription['rerun' | 'runsOn']> = {
   },
 };
 
+const skipReasons: LabelSet<SkippedTask['reason']> = {
+  title: 'reason for a skipped task',
+  shownIn: 'the JSON key notRehearsed of an Ansible run',
+  labels: {
+    local: 'The task would act on this computer. To run it unconfined, list it in vm_ansible.local_tasks.',
+    fetch: 'The task would copy files to this computer. To run it, list it in vm_ansible.local_tasks.',
+    download: 'The task would download from a host that vm_internet does not allow. To run it, add that host.',
+    server: 'The task would download from a real server of the inventory.',
+    no_node: 'The task is delegated to a host without a node. To run it, give that host a node.',
+    skip: 'The task or its role matches an entry of vm_ansible.skip.',
+    play: 'The whole play is for this computer. To run it, list it in vm_ansible.local_tasks, or name its host in --limit.',
+  },
+};
+
 export const nodeLabels: readonly LabelSet[] = [
   planActions,
   changeNeeds,
   manifestSources,
+  skipReasons,
   nodeStates,
   labStates,
   vmExits,

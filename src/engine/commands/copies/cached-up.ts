@@ -88,6 +88,12 @@ class CachedBuild {
     if (report.status === 'complete' && start !== null) {
       const { template, nodes } = start;
       await copyProvisionLogs(this.#ports, { direction: 'restore', directory: template.directory, nodes });
+      const { policy, steps = [] } = this.#request.provisioning ?? {};
+      const cached = steps.filter(({ name }) => template.record.key.steps.some((step) => step.name === name));
+      if (policy !== undefined && cached.some(({ action }) => action.kind === 'playbook'))
+        this.#note(
+          'note: the cached playbooks ran with the same vm_ansible. The provision log lists any tasks that they did not rehearse',
+        );
     }
     return hasBuiltAll(report) ? this.#saver?.checkpointsAfter(start?.template.record ?? null) : undefined;
   }

@@ -2,7 +2,7 @@
 // Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import { renderSshConfig, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
+import { renderSshConfig, withRehearsalNames, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
 import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -190,6 +190,7 @@ export interface SshConfigPorts {
 export async function refreshSshConfig(
   ports: SshConfigPorts,
   finished: { readonly command: string; readonly config: string | null },
+  findRehearsal: () => Promise<Result<string | null>>,
 ): Promise<readonly Failure[]> {
   const installed = await ports.sshConfig.current();
   // Most labs have no installed configuration, so avoid reading the state again.
@@ -199,13 +200,14 @@ export async function refreshSshConfig(
   if (finished.command === 'purge' && state.value === null) return removeInclude(ports, finished.config);
   if (!installed.ok) return installed.failures;
   if (installed.value === null) return [];
-  const text = renderLabSshConfig(ports.layout, state.value);
-  if (!text.ok) return text.failures;
-  if (text.value === installed.value) return [];
+  const rehearsal = await findRehearsal();
+  const config = rehearsal.ok ? renderLabSshConfig(ports.layout, state.value, rehearsal.value !== null) : rehearsal;
+  if (!config.ok) return config.failures;
+  if (config.value.text === installed.value) return [];
   // If the lab directory has moved, the Include line in the user's configuration must point to the new location.
   const includeUpdated =
     finished.config === null ? ok(undefined) : await ports.sshConfig.updateIncludeAfterMove(finished.config);
-  const written = await ports.sshConfig.write(text.value);
+  const written = await ports.sshConfig.write(config.value.text);
   return [includeUpdated, written].flatMap((result) => (result.ok ? [] : result.failures));
 }
 
@@ -215,12 +217,17 @@ async function removeInclude(ports: SshConfigPorts, config: string | null): Prom
   return excluded.ok ? [] : excluded.failures;
 }
 
+export interface LabSshConfig {
+  readonly text: string;
+  readonly hosts: readonly SshConfigHost[];
+}
+
 /** Renders the ssh_config text for the lab's nodes. */
-export function renderLabSshConfig(layout: Layout, state: LabState | null): Result<string> {
-  return renderSshConfig(sshConfigHosts(state, layout.name), {
-    home: layout.home,
-    ...absoluteSshFiles(layout),
-  });
+export function renderLabSshConfig(layout: Layout, state: LabState | null, isRehearsal: boolean): Result<LabSshConfig> {
+  const all = sshConfigHosts(state, layout.name);
+  const hosts = isRehearsal ? withRehearsalNames(all, layout.name) : all;
+  const text = renderSshConfig(hosts, { home: layout.home, ...absoluteSshFiles(layout) });
+  return text.ok ? ok({ text: text.value, hosts }) : text;
 }
 
 /** Returns a Host entry for each node that has an SSH port. With a lab name, each entry also matches NODE.LAB. */

@@ -24,7 +24,7 @@ export interface TargetQuery {
   readonly nodes: readonly Pick<ProvisionedHost, 'name' | 'hostKey' | 'internet' | 'destinations'>[];
 }
 
-interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts'> {
+export interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts' | 'isWithoutLab'> {
   /** The time on the lab's host. Present if a node has a `vm_internet` list. */
   readonly filteredAt?: string;
 }

@@ -7,7 +7,8 @@ import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
-import type { PlaybookReport } from '../../../core/provision/playbook-report.ts';
+import { mergeReports, type PlaybookReport } from '../../../core/provision/playbook-report.ts';
+import { describeRehearsal } from '../../../core/provision/rehearsal-report.ts';
 import {
   type ForcedOptions,
   isRunning,
@@ -212,6 +213,10 @@ async function runSelected(
     between,
     secrets: secrets.value,
   });
+  // One report covers all steps, so that its manifest lines do too.
+  const reports = selection.steps.flatMap(({ name }) => playbookOf(result.tally, name, selection.nodes).playbook ?? []);
+  for (const text of describeRehearsal(mergeReports(reports), selection.provisioning.policy))
+    ports.events.emit({ kind: 'note', text });
   await warnAboutLockouts(ports, changedGuests(selection, result), signal);
   return ok(await withRefusals(ports, result, startedAt));
 }
@@ -289,8 +294,7 @@ function withSteps(
 /** A serial step runs its playbook once for each node. Of several attempts, the last counts. */
 function playbookOf(tally: Tally, step: string, nodes: readonly NodeName[]): { readonly playbook?: PlaybookReport } {
   const reports = [...new Set(nodes.flatMap((node) => tally.of(step, node).at(-1)?.playbook ?? []))];
-  const warnings = [...new Set(reports.flatMap((report) => report.warnings))];
-  return reports.length === 0 ? {} : { playbook: { hosts: reports.flatMap(({ hosts }) => hosts), warnings } };
+  return reports.length === 0 ? {} : { playbook: mergeReports(reports) };
 }
 
 /** Another command may have stopped the node during a step. */

@@ -122,11 +122,12 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     );
     const { said, output } = await run(guarded);
     expect(said, output).toHaveLength(4);
-    const stored = (lab, name) => readFileSync(`${root}/${lab}/passwords/project/keys/${name}`, 'utf8');
+    const stored = (lab, name) =>
+      readFileSync(`${root}/${lab}/paddock-rehearsal/passwords/project/keys/${name}`, 'utf8');
     await run(guarded, { lab: 'clone' });
     expect(stored('lab', 'db')).toMatch(/^\S{20}\n$/u);
     expect(stored('clone', 'db')).toBe(stored('lab', 'db'));
     expect(stored('lab', 'web')).not.toBe(stored('lab', 'db'));
-    expect([`${project}/keys`, `${root}/lab/passwords/project/old`].filter(existsSync)).toEqual([]);
+    expect([`${project}/keys`, `${root}/lab/paddock-rehearsal/passwords/project/old`].filter(existsSync)).toEqual([]);
   });
 });

@@ -61,6 +61,60 @@ test.each([
   expect((await digests()) !== before).toBe(areChanged);
 });
 
+test('vm_ansible, its overrides and its downloads count for the cache, but are no edit of a step', async () => {
+  const outside = temporaryDirectory('paddock-overrides-');
+  const set = (tasks, internet) => () =>
+    write(
+      'paddock.yml',
+      withSteps(steps, {
+        vars: `vm_ansible: { local_tasks: ${tasks}, overrides: ${outside} }\n    vm_internet: [${internet}]`,
+      }),
+    );
+  const stepDigests = async () => valueOf(await read()).provisioning.steps.map((step) => step.digests);
+  const [before, keys] = [await stepDigests(), new Set([await digests()])];
+  const replace = (text) => () => writeFileSync(join(outside, 'vault.yml'), text);
+  for (const edit of [
+    set('no', 'a.test'),
+    set('x', 'a.test'),
+    set('x', 'a.test, b.test'),
+    replace('a'),
+    replace('b'),
+  ]) {
+    edit();
+    keys.add(await digests());
+    expect(await stepDigests()).toEqual(before);
+  }
+  expect(keys.size).toBe(6);
+});
+
+test.each([
+  ['gone', 'host', false],
+  ['plays/site.yml', 'host', false],
+  ['.', 'host', false],
+  ['links', 'host', true],
+  ['roles/', 'control', true],
+  ['links', 'control', false],
+  ['links/outside', 'control', false],
+  ['.git/lab', 'control', false],
+])('overrides: %s with run_on: %s', async (path, site, isUsable) => {
+  for (const directory of ['links', '.git/lab']) write(`${directory}/a.yml`, '');
+  symlinkSync(temporaryDirectory('paddock-overrides-'), join(cwd, 'links/outside'));
+  const vars = `vm_ansible: { overrides: ${path} }`;
+  write('paddock.yml', withSteps([`name: a, playbook: plays/site.yml, run_on: ${site}`], { vars }));
+  const failures = [{ reason: 'step_file_unusable', subject: 'vm_ansible.overrides' }];
+  expect(await read()).toMatchObject(isUsable ? { ok: true } : { failures });
+});
+
+test.each([
+  '$ANSIBLE_VAULT;1.1;AES256\n6162\n',
+  'token: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  6162\n',
+  '\0GITCRYPT\0\xff\xfe',
+])('the encrypted variables %j need no key', async (text) => {
+  mkdirSync(join(cwd, 'group_vars'));
+  writeFileSync(join(cwd, 'group_vars/all.yml'), text, 'latin1');
+  expect(await read()).toMatchObject({ ok: true });
+});
+
 test.each(['later', 'spare', '10.10.10.20', 'node-21'])(
   'the files of steps for the skipped %s need not exist',
   async (hosts) => {

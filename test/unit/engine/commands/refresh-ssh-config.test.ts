@@ -4,6 +4,7 @@ import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts
 import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/guests/access.ts';
 import { bringUp, type Lab, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
+const noRehearsal = async () => ({ ok: true, value: null });
 let testLab: Lab;
 let fragment: string | null;
 let excluded: string[];
@@ -46,10 +47,10 @@ const hostsOf = (text: string | null) => [...(text ?? '').matchAll(/^Host (.*)$/
 describe('refreshSshConfig', () => {
   it('lists the existing nodes with aliases and addresses', async () => {
     await bringUp(testLab, twoNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [pg.lab],'));
-    expect(await refreshSshConfig(ports(), { command: 'up', config: null })).toEqual([]);
+    expect(await refreshSshConfig(ports(), { command: 'up', config: null }, noRehearsal)).toEqual([]);
     expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10', 'node-1 pg.lab 10.10.10.11']);
     valueOf(await destroy(testLab.ports, stateRequest({ scope: ['node-1'] })));
-    await refreshSshConfig(ports(), { command: 'destroy', config: '/c' });
+    await refreshSshConfig(ports(), { command: 'destroy', config: '/c' }, noRehearsal);
     expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10']);
     expect([excluded, followed]).toEqual([[], ['/c']]);
   });
@@ -57,20 +58,20 @@ describe('refreshSshConfig', () => {
   it('writes nothing if the configuration is not installed or is up to date', async () => {
     await bringUp(testLab, oneNode);
     fragment = null;
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
     expect(fragment).toBeNull();
     fragment = '';
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
     const write = () => Promise.reject(new Error('written again'));
-    expect(await refreshSshConfig(ports({ write }), { command: 'stop', config: '/c' })).toEqual([]);
+    expect(await refreshSshConfig(ports({ write }), { command: 'stop', config: '/c' }, noRehearsal)).toEqual([]);
   });
 
   it('removes the lab only after a completed purge', async () => {
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
     expect(excluded).toEqual([]);
     await bringUp(testLab, oneNode);
     valueOf(await purge(testLab.ports, stateRequest()));
-    await refreshSshConfig(ports(), { command: 'purge', config: '/c' });
+    await refreshSshConfig(ports(), { command: 'purge', config: '/c' }, noRehearsal);
     expect(excluded).toEqual(['/c']);
   });
 
@@ -78,6 +79,6 @@ describe('refreshSshConfig', () => {
     await bringUp(testLab, oneNode);
     const fault = failure('file_error', { path: '/f', doing: 'write it', code: 'EIO' });
     const write = () => Promise.resolve(fail(fault));
-    expect(await refreshSshConfig(ports({ write }), { command: 'up', config: '/c' })).toEqual([fault]);
+    expect(await refreshSshConfig(ports({ write }), { command: 'up', config: '/c' }, noRehearsal)).toEqual([fault]);
   });
 });

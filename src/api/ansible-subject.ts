@@ -1,0 +1,90 @@
+// Chooses the manifest and the nodes for the user's own Ansible command.
+import { resolve } from 'node:path';
+import { ok, type Result } from '../core/errors/result.ts';
+import type { LoadedManifest, ManifestOptions } from '../core/manifest/loaded.ts';
+import { commandFacts } from '../core/provision/facts.ts';
+import type { AnsiblePolicy } from '../core/provision/model.ts';
+import { onlyLists } from '../core/provision/playbook-arguments.ts';
+import { accessOf } from '../core/spec/nics.ts';
+import { labDirectories } from '../core/state/paths.ts';
+import type { FoundTargets, TargetQuery } from '../engine/commands/guests/ansible.ts';
+import { readAnsiblePolicy } from './ansible-policy.ts';
+import type { OperationContext } from './context.ts';
+import type { ReadOnlyPorts } from './environment.ts';
+import { loadManifest, locateManifest } from './manifest.ts';
+import { requireLocalTasks } from './rehearsal.ts';
+import { requireOwnProject } from './selection/playbook-guard.ts';
+
+/** The lab may be on a server. */
+export interface LabQueries {
+  findManifest(): Promise<Result<ManifestOptions>>;
+  readMarker(): Promise<Result<string | null>>;
+  findTargets(query: TargetQuery): Promise<Result<FoundTargets>>;
+}
+
+interface Subject {
+  readonly manifest: LoadedManifest;
+  readonly policy: AnsiblePolicy | undefined;
+  readonly targets: FoundTargets;
+}
+
+/** A command that only checks or lists also works before the project has a lab. */
+export async function findSubject(
+  { program, args, file }: { readonly program: string; readonly args: readonly string[]; readonly file: string | null },
+  context: OperationContext,
+  lab: LabQueries,
+): Promise<Result<Subject>> {
+  const { selected, cwd } = context;
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const applied = await lab.findManifest();
+  if (!applied.ok) return applied;
+  const path = file === null || file === '-' ? null : resolve(cwd ?? '/', file);
+  const own = selected === undefined ? ok(undefined) : await requireOwnProject(selected, { ...context, file: path });
+  if (!own.ok && !onlyLists(args)) return own;
+  const loaded = own.ok
+    ? await loadLabManifest(ports.value, { file, applied: applied.value.file }, context, lab)
+    : await loadManifest(ports.value, { file, cwd });
+  if (!loaded.ok) return loaded;
+  const manifest = loaded.value;
+  const policy = await readAnsiblePolicy(ports.value.manifests, manifest);
+  if (!policy.ok) return policy;
+
+  const subject = { manifest, policy: policy.value };
+  const { nodes } = manifest.desired;
+  if (own.ok) {
+    const wanted = nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
+    const targets = await lab.findTargets({ command: program, nodes: wanted });
+    if (targets.ok) return ok({ ...subject, targets: targets.value });
+    const isAbsent = targets.failures.every(({ reason }) => reason === 'no_deployment' || reason === 'not_created');
+    if (!isAbsent || !onlyLists(args)) return targets;
+  }
+  const hosts = nodes.map(({ hostKey, spec: { name, address } }) => ({ name, hostKey, address, connection: null }));
+  return ok({
+    ...subject,
+    targets: { hosts, facts: commandFacts([], ports.value.identifiers.sha256), isWithoutLab: true },
+  });
+}
+
+/** Without `file`, reads the manifest that was last applied. Its saved copy on a server is out of reach. */
+async function loadLabManifest(
+  ports: ReadOnlyPorts,
+  { file, applied }: { readonly file: string | null; readonly applied: string | null },
+  { selected, cwd }: OperationContext,
+  lab: LabQueries,
+): Promise<Result<LoadedManifest>> {
+  const marked = await lab.readMarker();
+  if (!marked.ok) return marked;
+  const server = selected?.remote && { name: selected.remote.server, home: null };
+  const ifPresent = async (path: string | null): Promise<string | null> =>
+    path === null || path === '-' ? null : locateManifest(ports, { file: path, cwd });
+  const chosen = file ?? (await ifPresent(marked.value)) ?? (server === undefined ? applied : await ifPresent(applied));
+  const loaded = await loadManifest(ports, { file: chosen, cwd }, server);
+  if (!loaded.ok) return loaded;
+  const allowed = requireLocalTasks(loaded.value, marked.value);
+  if (!allowed.ok) return allowed;
+  const { inventory } = loaded.value;
+  // The overrides mirror the project, and a saved copy is not in it.
+  const isSaved = inventory.directory.startsWith(`${ports.layout.absolute(labDirectories.operations)}/`);
+  return isSaved && cwd !== null ? ok({ ...loaded.value, inventory: { ...inventory, directory: cwd } }) : loaded;
+}
