@@ -1,3 +1,4 @@
+import { ansibleSuites } from './groups/ansible.ts';
 import { cacheSuites } from './groups/cache.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
@@ -16,6 +17,7 @@ const withoutGuests = [startupSuites, engineSuites];
 const withGuests = [
   upSuites,
   provisionSuites,
+  ansibleSuites,
   fileCopySuites,
   clientSuites,
   shareSuites,

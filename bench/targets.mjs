@@ -24,6 +24,7 @@ export const targets = {
   steps: { goal: 0.6 },
   finishedSteps: { goal: 1.05 },
   ansible: { goal: 2 },
+  rehearsal: { goal: 1.3 },
   warmCache: { goal: 0.015 },
   editedCache: { goal: 0.05 },
   firstCache: { goal: 1.05 },

@@ -1,7 +1,4 @@
-import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { execa } from 'execa';
-import { writeProject } from '../../test/lab/ansible-project.ts';
 import { baselineVm } from '../baseline.ts';
 import { miniManifest, openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
@@ -9,7 +6,7 @@ import type { Measurement, Suite } from '../runner.ts';
 import { targets } from '../targets.mjs';
 
 export function provisionSuites(options: Options): Suite[] {
-  return [[steps(options)], [playbook(options)]];
+  return [[steps(options)]];
 }
 
 /** Compares ten steps with the same commands over a new SSH login each. Both sides run a step on all nodes at once. */
@@ -42,27 +39,6 @@ function steps({ guests, guestRounds }: Options): Measurement {
         await timeSecondUp('finished');
         writeFileSync(lab.manifest, plain);
         await timeSecondUp('noSteps');
-      };
-    },
-  };
-}
-
-/** Times a playbook with one `debug` task, which opens no connection, with and without `paddock` in front. */
-function playbook({ rounds }: Options): Measurement {
-  const args = ['-i', 'paddock.yml', 'debug.yml'];
-  return {
-    groups: ['default', 'ansible'],
-    rounds,
-    skipReason: () => (spawnSync('ansible-playbook', ['--version']).error ? 'it needs ansible-playbook' : null),
-    rows: [{ name: 'ansible-playbook with one task', series: 'wrapped', baseline: 'plain', target: targets.ansible }],
-    async open(subject) {
-      const lab = await openMiniLab(subject, { manifest: miniManifest(1) });
-      writeProject(lab.folder, { 'debug.yml': [{ hosts: 'all', gather_facts: false, tasks: [{ debug: {} }] }] });
-      await run(lab, ['up']);
-      const options = { cwd: lab.folder, env: { ...lab.env, LC_ALL: 'C.UTF-8' }, extendEnv: false };
-      return async () => {
-        await subject.time('wrapped', () => run(lab, ['ansible-playbook', ...args]));
-        await subject.time('plain', () => execa('ansible-playbook', args, options));
       };
     },
   };
