@@ -92,9 +92,11 @@ test('a project that is too large stops a recreate, and a chmod is an edit', asy
 test('a rehearsal skips and reports local tasks, and installs only qualified names', async () => {
   hosts.write('paddock.yml', manifest.replace('vm_cache: true', 'vm_ansible: { local_tasks: false }'));
   const tasks = [{ name: 'Announce', command: 'touch announced', delegate_to: 'localhost' }];
-  hosts.write('site.yml', JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
+  // Ansible keeps no positions for a file that is plain JSON.
+  hosts.write('site.yml', `--- ${JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }])}`);
   const report = { notRehearsed: [{ task: 'Announce', file: 'site.yml', reason: 'local' }] };
-  expect((await json('provision --step host')).provisioning.steps).toMatchObject([{ playbook: report }]);
+  const { steps } = (await json('provision --step host')).provisioning;
+  expect(steps.find(({ name }) => name === 'host').playbook).toMatchObject(report);
   expect((await check('ansible-playbook site.yml')).stderr).toContain('site.yml:1: Announce');
   const { fragment } = await json('ssh-config --install --config ssh-config');
   await check('up');
