@@ -70,7 +70,7 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     ];
     const tasks = [
       here('Counted'),
-      local(say('{{ hostvars.a.ansible_ssh_host }} {{ ansible_ssh_host }}')),
+      local(say('{{ hostvars.a.ansible_ssh_host }} {{ primary }}')),
       { ...inNode, connection: 'local' },
       ...refused({ ...inNode, delegate_to: '127.0.0.3' }),
       ...refused({ ...inNode, vars: { ansible_connection: 'libssh' } }),
@@ -82,12 +82,14 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     ];
     write(tasks, {
       'ansible.cfg': '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts',
+      'live/hosts': 'a',
+      'live/group_vars/all.yml': { primary: '127.0.0.2' },
       'host_vars/a.yml': { ansible_ssh_host: '127.0.0.2' },
       'connection_plugins/libssh.py':
         'from ansible.plugins.connection import local\nclass Connection(local.Connection):\n    transport = "libssh"\n',
     });
     const changes = watchFiles(project);
-    const { exitCode, output, said, reported } = await run(undefined, { args: ['-e', 'ansible_connection=ssh'] });
+    const { exitCode, output, said, reported } = await run(undefined, { args: ['-i', 'live', '-e', 'ansible_connection=ssh'] });
     expect(changes()).toEqual([]);
     expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['10.10.10.10 10.10.10.10'] });
     expect([reported('local').map(({ task }) => task), reported('skipped')]).toEqual([['Counted', 'Sent'], []]);
