@@ -37,9 +37,16 @@ def normalize(name: str) -> str:
     return re.sub(' ?: ?', ':', ' '.join(name.lower().split()))
 
 
+def written_name(task: Task) -> str:
+    """Since version 2.19, a worker gets the evaluated name, which can differ for each host."""
+    name = (task.get_ds() or {}).get('name') or task.name or task.action
+    # str() would drop the tag that lets Ansible evaluate the text.
+    return name if isinstance(name, str) else str(name)
+
+
 def names_of(task: Task, variables: Variables) -> Iterator[str]:
     """A task also has the names of its role, and of the blocks and includes around it."""
-    part, name = task, task.name or task.action
+    part, name = task, written_name(task)
     while part is not None:
         roles = [part._role.get_name(), part._role.get_name(include_role_fqcn=False).split('/')[-1]] if part._role else []
         yield from roles
@@ -48,14 +55,14 @@ def names_of(task: Task, variables: Variables) -> Iterator[str]:
             yield spelling
             yield from (f'{role} : {spelling}' for role in roles)
         part = part._parent
-        name = getattr(part, 'name', None)
+        name = getattr(part, 'name', '')
 
 
 def narrowest_entry(task: Task, variables: Variables) -> str:
     """The manifest is an inventory, so an entry must not look like a template."""
     if not task.name:
         return place_of(task) or str(task.action)
-    name = re.sub(r'\{%.*%\}|\{\{.*?\}\}', '*', str(task.name), flags=re.DOTALL)
+    name = re.sub(r'\{%.*%\}|\{\{.*?\}\}', '*', written_name(task), flags=re.DOTALL)
     if not re.search(r'\w', name):
         name = str(evaluate(task._loader, variables, task.name) or task.name)
     return f'{task._role.get_name()} : {name}' if task._role else name
@@ -74,7 +81,7 @@ def place_of(task: Task) -> str | None:
 def report_skipped(task: Task, host: str, variables: Variables, skip: Skip) -> None:
     file, line = locate(task)
     allow = narrowest_entry(task, variables) if skip.reason in ('local', 'fetch') else skip.destination
-    report('skipped', task=mask(str(task.name or task.action)), role=task._role and task._role.get_name(), file=file, line=line,
+    report('skipped', task=mask(written_name(task)), role=task._role and task._role.get_name(), file=file, line=line,
            host=host, reason=skip.reason, detail=skip.detail and mask(skip.detail), allow=allow and mask(allow))
 
 
@@ -86,4 +93,4 @@ def report_skipped_play(play: Play, host: str, can_be_listed: bool) -> None:
 
 def report_local(task: Task) -> None:
     file, line = locate(task)
-    report('local', task=mask(str(task.name or task.action)), file=file, line=line)
+    report('local', task=mask(written_name(task)), file=file, line=line)

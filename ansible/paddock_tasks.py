@@ -34,11 +34,11 @@ Place = Literal['node', 'no_node', 'local', 'other']
 
 @dataclass
 class Attempt:
-    executor: TaskExecutor
     # As written. Ansible replaces the templates in its own object.
     task: Task
     # None until the first check.
     variables: Variables | None = None
+    is_in_action: bool = False
 
 
 # A worker process runs one task.
@@ -48,7 +48,7 @@ attempt: Attempt | None = None
 def execute(original: Original, executor: TaskExecutor, *args: Any, **options: Any) -> Any:
     """A false condition gives Ansible's own result for a skipped task, which ends until and notifies no handler."""
     global attempt
-    attempt = Attempt(executor, copy.copy(executor._task))
+    attempt = Attempt(copy.copy(executor._task))
     try:
         return original(executor, *args, **options)
     except Skip as skip:
@@ -106,12 +106,14 @@ def may_apply(task: Task, variables: Variables, templar: Templar) -> bool:
 
 
 def run_action(original: Original, action: ActionBase, *args: Any, **options: Any) -> Any:
-    # An action can use others, as template uses copy.
-    if attempt is None or attempt.executor._handler is action:
-        result = check_action(action, options['task_vars'])
-        if result is not None:
-            return result
-    return original(*args, **options)
+    """An action can use others, as template uses copy. The decision for the first covers them."""
+    if attempt is None or attempt.is_in_action:
+        return original(*args, **options)
+    attempt.is_in_action = True
+    try:
+        return check_action(action, options.get('task_vars') or attempt.variables or {}) or original(*args, **options)
+    finally:
+        attempt.is_in_action = False
 
 
 def check_action(action: ActionBase, variables: Variables) -> Variables | None:

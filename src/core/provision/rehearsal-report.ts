@@ -10,7 +10,7 @@ const headings: Readonly<Record<SkippedTask['reason'], string>> = {
   server: 'Downloads from a server of the inventory',
   no_node: 'Tasks for a host without a node (to run them, give that host a node)',
   skip: 'Tasks that match vm_ansible.skip',
-  play: 'Plays for this computer, which --limit or localhost: false leaves out',
+  play: 'Plays for this computer, which run only if local_tasks lists them or --limit names their host',
 };
 
 const maxNamedHosts = 3;

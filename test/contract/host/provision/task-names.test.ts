@@ -46,16 +46,10 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     });
     const { exitCode, output, reported } = await run({ localTasks: ['ca', 'Sign *', 'site.yml:4'] });
     expect(exitCode, output).toBe(0);
-    expect(reported('local').map(({ task }) => task)).toEqual([
-      'Generate',
-      'raw',
-      expect.stringMatching(/^Sign /u),
-      'Generate',
-      'Whole',
-    ]);
+    expect(reported('local').map(({ task }) => task)).toEqual(['Generate', 'raw', 'Sign {{ 1 }}', 'Generate', 'Whole']);
     expect(reported('skipped')).toMatchObject([
       { allow: 'site.yml:6' },
-      { allow: version === 'installed' ? 'Publish *' : 'Publish 1' },
+      { allow: 'Publish *' },
       { reason: 'play', allow: 'Create servers' },
       { allow: 'Unlisted' },
       { reason: 'play', allow: null },
@@ -89,7 +83,9 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
         'from ansible.plugins.connection import local\nclass Connection(local.Connection):\n    transport = "libssh"\n',
     });
     const changes = watchFiles(project);
-    const { exitCode, output, said, reported } = await run(undefined, { args: ['-i', 'live', '-e', 'ansible_connection=ssh'] });
+    const { exitCode, output, said, reported } = await run(undefined, {
+      args: ['-i', 'live', '-e', 'ansible_connection=ssh'],
+    });
     expect(changes()).toEqual([]);
     expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['10.10.10.10 10.10.10.10'] });
     expect([reported('local').map(({ task }) => task), reported('skipped')]).toEqual([['Counted', 'Sent'], []]);
