@@ -9,11 +9,13 @@ import subprocess
 import sys
 from urllib.parse import unquote, urljoin, urlsplit
 
+from ansible.playbook.task import Task
 from ansible.plugins.action import ActionBase
 
 from paddock_hosts import node_address
 from paddock_names import Skip
 from paddock_run import WORK, DownloadRule, Variables, lab
+from paddock_templates import evaluate, has_lookup
 
 PORTS = {'http': 80, 'https': 443}
 MAX_REDIRECTS = 10
@@ -35,8 +37,8 @@ def check_downloads(action: ActionBase, variables: Variables, urls: list[str]) -
     policies = [lab['downloadRules'][index] for index in set(indexes) if index is not None]
     rules = [rule for policy in policies if isinstance(policy, list) for rule in policy]
     is_open = True in policies
-    # Without a list, nothing tells a request for data from a call to a webhook.
-    if urls and is_open and not arguments.get('dest'):
+    # A request whose answer is not kept is a call to a webhook. Without a list, any request for no file may be one.
+    if urls and not arguments.get('dest') and (is_open or not action._task.register):
         raise Skip('local')
     for url in urls:
         for redirects in range(MAX_REDIRECTS + 1):
@@ -62,8 +64,7 @@ def check_url(url: str, rules: list[DownloadRule] | None) -> None:
         raise Skip('local')
     host, port = unquote(parts.hostname).lower().rstrip('.'), parts.port or PORTS[parts.scheme]
     host = '127.0.0.1' if host == 'localhost' else host
-    with open(os.path.join(WORK, 'inventory-names'), encoding='utf-8') as file:
-        servers = {name.rstrip('.') for name in file.read().lower().split()}
+    servers = read_servers()
     if host in servers:
         raise Skip('server', host)
     if rules is not None and not any(matches(rule, host, port) for rule in rules):
@@ -76,6 +77,21 @@ def check_url(url: str, rules: list[DownloadRule] | None) -> None:
     resolved = subprocess.run([sys.executable, '-IS', '-c', RESOLVE, host], capture_output=True, text=True, timeout=120)
     if servers.intersection(resolved.stdout.split()):
         raise Skip('server', host)
+
+
+def read_servers() -> set[str]:
+    with open(os.path.join(WORK, 'inventory-names'), encoding='utf-8') as file:
+        return {name.rstrip('.') for name in file.read().lower().split()}
+
+
+def find_server(task: Task, variables: Variables) -> str | None:
+    """The server of the inventory that a task names as its destination."""
+    for name in ('host', 'login_host', 'url'):
+        value = None if has_lookup(task.args.get(name)) else evaluate(task._loader, variables, task.args.get(name))
+        host = re.sub(r'^\w+://(?:[^/]*@)?([^/:?]*).*', r'\1', str(value or '').lower())
+        if host in read_servers():
+            return host
+    return None
 
 
 def matches(rule: DownloadRule, host: str, port: int) -> bool:

@@ -1,6 +1,7 @@
 """Matches a task with the names in vm_ansible, and reports it by its name and place."""
 from __future__ import annotations
 
+import difflib
 import re
 from dataclasses import dataclass
 from typing import Iterator, Literal
@@ -8,7 +9,7 @@ from typing import Iterator, Literal
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 
-from paddock_run import Variables, mask, project_path, report
+from paddock_run import Variables, lab, mask, project_path, report, warn
 from paddock_templates import evaluate, has_lookup
 
 
@@ -73,9 +74,22 @@ def locate(part: Task | Play) -> tuple[str | None, int | None]:
     return (project_path(path), int(line)) if path.startswith('/') and line.isdigit() else (None, None)
 
 
-def place_of(task: Task) -> str | None:
-    file, line = locate(task)
+def place_of(part: Task | Play) -> str | None:
+    file, line = locate(part)
     return file and f'{file}:{line}'
+
+
+def play_entry(play: Play) -> str:
+    """Ansible calls a play without a name by its hosts, which other plays have too."""
+    return str(play.get_name()) if (play.get_ds() or {}).get('name') else place_of(play) or ''
+
+
+def warn_about_misspellings(names: set[str]) -> None:
+    """Takes the names in this run. An entry that resembles none of them may belong to another playbook."""
+    for entry in lab['skip']:
+        if not any(matches(entry, name) for name in names):
+            for name in difflib.get_close_matches(entry, names, n=1, cutoff=0.8):
+                warn(f'vm_ansible.skip has "{entry}", which matched nothing. Did you mean "{name}"?')
 
 
 def report_skipped(task: Task, host: str, variables: Variables, skip: Skip) -> None:
@@ -88,7 +102,7 @@ def report_skipped(task: Task, host: str, variables: Variables, skip: Skip) -> N
 def report_skipped_play(play: Play, host: str, can_be_listed: bool) -> None:
     file, line = locate(play)
     report('skipped', task=mask(play.get_name()), role=None, file=file, line=line,
-           host=host, reason='play', detail=None, allow=mask(play.get_name()) if can_be_listed else None)
+           host=host, reason='play', detail=None, allow=can_be_listed and mask(play_entry(play)) or None)
 
 
 def report_local(task: Task) -> None:

@@ -17,7 +17,7 @@ from ansible.utils.display import Display
 
 import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address
-from paddock_names import report_skipped_play
+from paddock_names import names_of, report_skipped_play, warn_about_misspellings
 from paddock_patches import Original
 from paddock_run import Variables, lab, mask, report, warn
 
@@ -35,6 +35,7 @@ class Callback:
         self.has_unknown_pattern = self.has_skipped_play = self.has_played = self.has_reached_node = False
         self.gathers_for_peers = False
         self.failures: dict[str, dict[str, str]] = {}
+        self.names: set[str] = set()
 
     def v2_playbook_on_play_start(self, queue: TaskQueueManager, play: Play) -> None:
         self.gathers_for_peers = 'paddock_gathers_for_peers' in play.vars
@@ -42,6 +43,7 @@ class Callback:
             # --start-at-task would skip this play.
             queue._start_at_done = True
             return
+        self.names.add(play.get_name())
         hosts = queue._inventory.get_hosts(play.hosts, ignore_restrictions=True)
         self.has_played |= bool(hosts)
         self.has_skipped_play |= not hosts
@@ -54,6 +56,12 @@ class Callback:
             elif not lab['step']:
                 warn(f'skipped the plays for {host}, which is this computer. '
                      f'With --limit all,{host} they run here, with your files and logins, so read them first')
+
+    def v2_playbook_on_task_start(self, queue: TaskQueueManager, task: Task, is_conditional: bool = False) -> None:
+        if lab['skip']:
+            self.names.update([task.get_name(), str(task.name), *names_of(task, {})])
+
+    v2_playbook_on_handler_task_start = v2_playbook_on_task_start
 
     def v2_playbook_on_vars_prompt(self, queue: TaskQueueManager, name: str, *_: Any) -> None:
         if not os.isatty(0):
@@ -77,6 +85,7 @@ class Callback:
         if self.gathers_for_peers:
             queue._start_at_done = False
             return
+        warn_about_misspellings(self.names)
         for name in sorted(stats.processed):
             host = dict(stats.summarize(name), name=name)
             host['failed'] = host.pop('failures')

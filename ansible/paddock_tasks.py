@@ -19,10 +19,11 @@ from ansible.template import Templar
 
 import paddock_plays as plays
 from paddock_connections import SSH_LIBRARIES, leads_to_node, pushes_to_node
-from paddock_downloads import check_downloads
+from paddock_downloads import check_downloads, find_server
 from paddock_hosts import is_local, node_address
 from paddock_modules import HARMLESS, WITHOUT_CONNECTION, builtin_name, is_harmless, may_be_harmless
 from paddock_names import Skip, find_entry, report_local, report_skipped
+from paddock_overrides import stand_in
 from paddock_patches import Original
 from paddock_run import Variables, lab
 from paddock_templates import evaluate
@@ -49,10 +50,16 @@ def execute(original: Original, executor: TaskExecutor, *args: Any, **options: A
     """A false condition gives Ansible's own result for a skipped task, which ends until and notifies no handler."""
     global attempt
     attempt = Attempt(copy.copy(executor._task))
+    if find_skip_entry(executor._task, {}) is not None:
+        # The delegation may be the reason for the entry, and Ansible would evaluate it before the first check.
+        executor._task.delegate_to = None
     try:
         return original(executor, *args, **options)
     except Skip as skip:
-        report_skipped(attempt.task, executor._host.name, attempt.variables or {}, skip)
+        variables = attempt.variables or {}
+        # An entry in local_tasks would let a check of a node pass against its real server, so none is suggested.
+        server = find_server(attempt.task, variables) if skip.reason == 'local' else None
+        report_skipped(attempt.task, executor._host.name, variables, Skip('server', server) if server else skip)
         executor._task.when = [False]
         return original(executor, *args, **options)
 
@@ -60,7 +67,7 @@ def execute(original: Original, executor: TaskExecutor, *args: Any, **options: A
 def execute_meta(original: Original, strategy: object, task: Task, play_context: PlayContext, iterator: object,
                  target_host: Host) -> Any:
     """A meta task, such as end_play, does not reach a worker."""
-    entry = find_entry(lab['skip'], task, {})
+    entry = find_skip_entry(task, {})
     if entry is not None and not task.implicit:
         report_skipped(task, target_host.name, {}, Skip('skip', entry))
         task = copy.copy(task)
@@ -78,8 +85,12 @@ def check_early(original: Original, play_context: PlayContext, task: Task, varia
     return original(play_context, task, variables, templar)
 
 
+def find_skip_entry(task: Task, variables: Variables) -> str | None:
+    return plays.skipped_by or find_entry(lab['skip'], task, variables)
+
+
 def foresee_skip(task: Task, variables: Variables) -> Skip | None:
-    entry = find_entry(lab['skip'], task, variables)
+    entry = find_skip_entry(task, variables)
     if entry is not None:
         return Skip('skip', entry)
     if lab['localTasks'] is None or '{' in task.action:
@@ -127,6 +138,8 @@ def check_action(action: ActionBase, variables: Variables) -> Variables | None:
     if skip.reason == 'no_node':
         raise skip
     module = builtin_name(task) if place == 'local' and not task.async_val else ''
+    if module == 'slurp':
+        task.args = {name: stand_in(action._loader, value) for name, value in task.args.items()}
     waited = wait_for_node(task, variables) if module == 'wait_for' and not lab['onControlNode'] else None
     if waited is not None:
         return waited
@@ -150,10 +163,12 @@ def check_synchronize(original: Original, action: ActionBase, module_name: str |
 
 
 def target_variables(task: Task, variables: Variables) -> Variables:
+    """Adds the name of the target, because inventory_hostname stays that of the play's host."""
     delegate = evaluate(task._loader, variables, task.delegate_to)
     if not task.delegate_to or delegate == '':
-        return variables
-    return dict(variables.get('ansible_delegated_vars', {}).get(str(delegate), {}))
+        return dict(variables, paddock_target=variables.get('inventory_hostname'))
+    delegated = variables.get('ansible_delegated_vars', {}).get(str(delegate))
+    return dict(delegated, paddock_target=delegate) if delegated else {}
 
 
 def find_place(connection: str, task: Task, target: Variables) -> Place:
@@ -168,7 +183,7 @@ def find_place(connection: str, task: Task, target: Variables) -> Place:
         return 'no_node'
     host, port = (evaluate(task._loader, target, target.get(f'ansible_ssh_{key}') or target.get(f'ansible_{key}'))
                   for key in ('host', 'port'))
-    return 'node' if leads_to_node(str(host or target.get('inventory_hostname')), str(port or 22)) else 'no_node'
+    return 'node' if leads_to_node(str(host or target.get('paddock_target')), str(port or 22)) else 'no_node'
 
 
 def find_objection(place: Place, task: Task, target: Variables) -> Skip | None:
@@ -176,7 +191,7 @@ def find_objection(place: Place, task: Task, target: Variables) -> Skip | None:
         return Skip('fetch') if task.action.split('.')[-1] in ('fetch', 'mitogen_fetch') else None
     if builtin_name(task) in WITHOUT_CONNECTION or (place == 'local' and is_synchronize(task)):
         return None
-    return Skip('no_node', str(target.get('inventory_hostname'))) if place == 'no_node' else Skip('local')
+    return Skip('no_node', str(target.get('paddock_target'))) if place == 'no_node' else Skip('local')
 
 
 def is_synchronize(task: Task) -> bool:

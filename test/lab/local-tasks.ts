@@ -118,8 +118,10 @@ export const localTaskRows = {
   }),
   'a webhook': ({ id, allowed }) => local({ uri: { url: `${allowed}/${id}{{ earlier.stdout }}`, method: 'POST' } }),
   'a method from module_defaults': ({ id, allowed }) =>
-    local({ uri: { url: `${allowed}/${id}` }, module_defaults: { uri: { method: 'DELETE' } } }),
-  'a request with a body': ({ id, allowed }) => local({ uri: { url: `${allowed}/${id}`, body: 'data' } }),
+    local({ uri: { url: `${allowed}/${id}` }, module_defaults: { uri: { method: 'DELETE' } }, register: 'answer' }),
+  'a webhook with GET': ({ id, allowed }) => local({ uri: { url: `${allowed}/${id}` } }),
+  'a request with a body': ({ id, allowed }) =>
+    local({ uri: { url: `${allowed}/${id}`, body: 'data' }, register: 'answer' }),
   'a probe of a port': ({ refused }) => local({ wait_for: { port: new URL(refused).port }, $leavesNoId: true }),
   'a download into the project': ({ file, allowed }) => download(`${allowed}/file`, file),
   'a refused download': ({ id, scratch, refused }) => ({

@@ -7,7 +7,7 @@ const headings: Readonly<Record<SkippedTask['reason'], string>> = {
   local: 'Tasks that would act on this computer',
   fetch: 'Tasks that would copy files to this computer',
   download: 'Downloads that vm_internet does not allow',
-  server: 'Downloads from a server of the inventory',
+  server: 'Tasks that would contact a real server of the inventory from this computer',
   no_node: 'Tasks for a host without a node (to run them, give that host a node)',
   skip: 'Tasks that match vm_ansible.skip',
   play: 'Plays for this computer, which run only if local_tasks lists them or --limit names their host',
@@ -73,7 +73,7 @@ function allowDownloads(skipped: readonly SkippedTask[], { internet }: AnsiblePo
     const more = members.length > maxNamedHosts ? ` and ${members.length - maxNamedHosts} more` : '';
     const scope = members.length === internet.size ? '' : ` for ${members.slice(0, maxNamedHosts).join(', ')}${more}`;
     lines.push(
-      `To allow these downloads, set this${scope}. The nodes can then reach the same hosts, so leave out your real servers:`,
+      `To allow these downloads, set this${scope} and run paddock up. The nodes can then reach the same hosts, so leave out your real servers:`,
       ...yamlList('    ', 'vm_internet', [...entries, ...added]),
     );
   }

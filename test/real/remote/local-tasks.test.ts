@@ -33,8 +33,13 @@ function writeManifest(localTasks) {
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
-  // The rows do not quote their paths.
-  options = { cwd: join(hosts.folder, 'project'), env: { TMPDIR: join(hosts.folder, 'scratch') }, timeoutMs: 400_000 };
+  // The client's home has a quote in its name, and neither the rows nor Ansible escape their paths.
+  const env = {
+    TMPDIR: join(hosts.folder, 'scratch'),
+    ANSIBLE_REMOTE_TMP: '/tmp/ansible',
+    ANSIBLE_ASYNC_DIR: '/tmp/ansible',
+  };
+  options = { cwd: join(hosts.folder, 'project'), env, timeoutMs: 400_000 };
 });
 afterAll(() => hosts.close());
 

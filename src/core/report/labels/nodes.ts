@@ -207,7 +207,7 @@ const skipReasons: LabelSet<SkippedTask['reason']> = {
     local: 'The task would act on this computer. To run it unconfined, list it in vm_ansible.local_tasks.',
     fetch: 'The task would copy files to this computer. To run it, list it in vm_ansible.local_tasks.',
     download: 'The task would download from a host that vm_internet does not allow. To run it, add that host.',
-    server: 'The task would download from a real server of the inventory.',
+    server: 'The task would contact a real server of the inventory from this computer.',
     no_node: 'The task is delegated to a host without a node. To run it, give that host a node.',
     skip: 'The task or its role matches an entry of vm_ansible.skip.',
     play: 'The whole play is for this computer. To run it, list it in vm_ansible.local_tasks, or name its host in --limit.',

@@ -73,12 +73,13 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     const remove = (path) => ({ file: { path, state: 'absent' }, check_mode: true });
     const block = [
       { get_url: { url: server.replace('127.0.0.2', '127.2'), dest } },
-      { uri: { url: `${allowed}/hook` } },
-      { get_url: { url: server.replace('http', 'ftp'), dest } },
+      { uri: { url: `${allowed}/hook` }, register: 'answer' },
+      { get_url: { url: allowed.replace('http', 'ftp'), dest } },
       { stat: { path: dest }, async: 60, poll: 0 },
       ...[
         temporary,
-        `${root}/lab/state.json`,
+        `${root}/labs/own/state.json`,
+        `${root}/labs`,
         '/paddock-elsewhere',
         `${temporary}/pipe`,
         '../tmp/new',
@@ -88,11 +89,11 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
       { get_url: { url: `${allowed}/file`, dest } },
     ];
     write([local({ block })], { hosts: 'a\nother ansible_host=127.0.0.2' });
-    const { output, reported } = await run(guarded, { internet: true });
+    const { output, reported } = await run(guarded, { internet: true, lab: 'labs/own' });
     expect(
       reported('skipped').map(({ reason }) => reason),
       output,
-    ).toEqual(['server', ...Array(9).fill('local')]);
+    ).toEqual(['server', ...Array(10).fill('local')]);
     expect([requests, existsSync(dest)]).toEqual([[], true]);
   });
 
@@ -111,6 +112,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     const { output, reported } = await run(guarded);
     const failure = { message: expect.stringContaining('answers with SSH-2.0-OpenSSH_9.2') };
     expect(reported('host'), output).toMatchObject([{ host: { ok: 2, skipped: 1, failure } }]);
+    expect(reported('skipped')).toMatchObject([{ reason: 'server', detail: 'a', allow: null }]);
   });
 
   test("a new password stays in the lab, and is the same in the user's other labs", async () => {

@@ -37,6 +37,10 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 300_000 }, (
     for (const { task, file, line } of reported('skipped'))
       expect(readFileSync(join(project, file), 'utf8').split('\n')[line - 1]).toContain(`name: ${task}`);
     expect(reported('skipped').find(({ reason }) => reason === 'download').allow).toContain(`${gatewayAddress}:`);
+    expect(reported('skipped').filter(({ reason }) => reason === 'no_node')).toMatchObject([
+      { detail: 'other' },
+      { detail: '127.0.0.3' },
+    ]);
     expect(reported('local')).toEqual([]);
   });
 

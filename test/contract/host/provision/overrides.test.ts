@@ -40,6 +40,12 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     };
     const tasks = [
       { include_vars: 'secrets/more.yml' },
+      {
+        slurp: { src: 'files/tree/key' },
+        delegate_to: 'localhost',
+        register: 'read',
+        failed_when: 'read.content | b64decode != "4"',
+      },
       { script: 'run.sh' },
       { copy: { src: 'tree', dest: root } },
       say(

@@ -14,16 +14,21 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       say('{{ undefined_token }}', { name: 'Announce [the] change', loop: '{{ undefined_channels }}' }),
       say('kept', { name: 'Announce t change', changed_when: true, notify: 'Page the team' }),
       say('no', { name: 'Tell {{ inventory_hostname }}' }),
-      { name: 'Monitoring', block: [say('no', { name: 'Register' })] },
+      { name: 'Monitoring', block: [say('no', { name: 'Register', delegate_to: '{{ groups.monitors[0] }}' })] },
     ];
     const files = {
+      'more.yml': [{ name: 'Alerts', hosts: 'a', gather_facts: false, tasks: [say('no')] }],
       'roles/backup/meta/main.yml': { dependencies: ['base'] },
       'roles/backup/tasks/main.yml': [say('no', { name: 'Upload' }), { meta: 'end_play' }],
       'roles/base/tasks/main.yml': [say('base'), say('no', { name: 'Enroll' })],
     };
-    write(tasks, files, { roles: ['backup'], handlers: [say('no', { name: 'Page the team' })] });
-    const skip = ['base: enroll', 'backup', 'Announce [the] change', 'Tell a', 'Monitoring', 'Page *'];
-    const { exitCode, output, said, reported } = await run({ skip });
+    write(tasks, files, { name: 'backup', roles: ['backup'], handlers: [say('no', { name: 'Page the team' })] });
+    const skip = ['base: enroll', 'backup', 'Announce [the] change', 'Tell a', 'Monitoring', 'Page *', 'Alerts'];
+    const { exitCode, output, said, reported } = await run(
+      { skip: [...skip, 'Anounce t change', 'Unrelated'] },
+      { args: ['more.yml'] },
+    );
+    expect(reported('warning')).toMatchObject([{ text: expect.stringContaining('Did you mean "Announce t change"') }]);
     expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['base', 'kept'] });
     expect(reported('skipped').map(({ detail }) => detail)).toEqual(skip.toSpliced(1, 0, 'backup'));
   });
@@ -38,13 +43,14 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       { hosts: 'localhost', gather_facts: false, roles: ['ca'], tasks: [here('Unlisted')] },
       { hosts: 'localhost', gather_facts: false, name: 'Sign everything', tasks: [here('Whole')] },
       { hosts: 'a,localhost', gather_facts: false, name: 'Sign everywhere', tasks: [inNode] },
+      { hosts: 'localhost', tasks: [say('no')] },
     ];
     write([], {
       'site.yml': stringify(plays),
       'roles/ca/tasks/main.yml': [{ include_role: { name: 'keys' } }],
       'roles/keys/tasks/main.yml': [here('Generate')],
     });
-    const { exitCode, output, reported } = await run({ localTasks: ['ca', 'Sign *', 'site.yml:4'] });
+    const { exitCode, output, reported } = await run({ localTasks: ['ca', 'Sign *', 'site.yml:4', 'localhost'] });
     expect(exitCode, output).toBe(0);
     expect(reported('local').map(({ task }) => task)).toEqual(['Generate', 'raw', 'Sign {{ 1 }}', 'Generate', 'Whole']);
     expect(reported('skipped')).toMatchObject([
@@ -53,6 +59,7 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       { reason: 'play', allow: 'Create servers' },
       { allow: 'Unlisted' },
       { reason: 'play', allow: null },
+      { reason: 'play', allow: expect.stringMatching(/^site.yml:\d+$/u) },
     ]);
   });
 
