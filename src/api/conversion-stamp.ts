@@ -20,14 +20,15 @@ export function withStamp(text: string, options: ConversionOptions): string {
   return `${stamped} ${createHash('sha256').update(stamped).digest('hex').slice(0, 12)}\n`;
 }
 
-/** Returns null unless the file is exactly as a conversion wrote it. */
-export function readStamp(manifest: string): ConversionOptions | null {
+/** Returns null if the file has no readable stamp. */
+export function readStamp(manifest: string): { readonly options: ConversionOptions; readonly isEdited: boolean } | null {
   const file = inspectPath(manifest);
   if (file?.kind !== 'file') return null;
   const start = file.text.lastIndexOf(prefix);
+  const json = start < 0 ? undefined : /^.*\}/u.exec(file.text.slice(start + prefix.length))?.[0];
   try {
-    const options = optionsSchema.parse(JSON.parse(file.text.slice(start + prefix.length, file.text.lastIndexOf(' '))));
-    return withStamp(file.text.slice(0, start), options) === file.text ? options : null;
+    const options = optionsSchema.parse(JSON.parse(json ?? ''));
+    return { options, isEdited: withStamp(file.text.slice(0, start), options) !== file.text };
   } catch {
     return null;
   }

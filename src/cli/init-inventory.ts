@@ -44,8 +44,11 @@ async function convert(
   typed: Invocation,
   paths: Pick<InventoryConversionRequest, 'from' | 'manifest' | 'listing'>,
 ): Promise<Result<Converted>> {
-  const earlier = readStamp(paths.manifest);
-  const options = mergeOptions(typed, paths, earlier);
+  const stamp = readStamp(paths.manifest);
+  const earlier = stamp?.isEdited === false ? stamp.options : null;
+  // Overrides are an edit, after which the user repeats the command to check the same hosts.
+  const { from = '', limit = [], rehearsal } = stamp?.options ?? {};
+  const options = mergeOptions(typed, paths, earlier ?? (rehearsal === undefined ? null : { from, limit }));
   if (!options.ok) return options;
   const invocation = { ...typed, options: options.value };
   const replaces = earlier !== null && canonicalJson(earlier) !== canonicalJson(options.value);

@@ -196,6 +196,16 @@ test('an edited manifest gets the lines of a rehearsal', async () => {
   });
 });
 
+test('an edited rehearsal keeps its limit', async () => {
+  const { run, file } = openProject();
+  appendFileSync(file.replace('paddock.yml', 'hosts'), '\nspare\n');
+  await run('init --from hosts --limit web1 --rehearsal');
+  appendFileSync(file, '# edited\n');
+  const findAdditions = async (options) => JSON.parse((await run(`init --from hosts ${options}`)).stdout).additions;
+  expect(await findAdditions('--json')).toBe('');
+  expect(await findAdditions('--json --limit all')).toContain('spare');
+});
+
 test('a rehearsal also allows the hosts of local downloads', () => {
   const files = withTasks(
     `${download('a.test')}\n  delegate_to: localhost\n- local_action: get_url url=https://b.test/`,
