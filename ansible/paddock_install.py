@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from typing import Any
 
 from ansible import context
@@ -104,3 +105,13 @@ def start(original: Original, manager: VariableManager, loader: DataLoader, inve
     os.environ['PATH'] = os.path.join(WORK, 'commands') + ':' + os.environ['PATH']
     original(manager, loader, inventory, **options)
     variables.check_extra_variables(manager._extra_vars)
+    wait_for_guests()
+
+
+def wait_for_guests() -> None:
+    """Paddock corrects their clocks while Ansible starts, and then deletes the file. It may be killed before that."""
+    deadline = time.monotonic() + 600
+    while os.path.exists(os.path.join(WORK, 'hold')):
+        if time.monotonic() > deadline:
+            raise AnsibleError('paddock: the nodes did not become ready')
+        time.sleep(0.01)

@@ -1,6 +1,8 @@
 """Collects the real addresses and accounts of the inventory's servers."""
 from __future__ import annotations
 
+import functools
+import os
 from typing import Any, Callable, Collection, Iterable
 
 from ansible import constants
@@ -78,7 +80,10 @@ def refuse_names(names: Iterable[str]) -> None:
         append('inventory-names', ''.join(name + '\n' for name in names))
 
 
+@functools.lru_cache(maxsize=None)
 def read_vars_files(loader: DataLoader, path: str, entity: Host | Group) -> Variables:
+    if not os.path.isdir(os.path.join(path, 'host_vars' if isinstance(entity, Host) else 'group_vars')):
+        return {}
     try:
         return dict(VarsFiles().get_vars(loader, path, [entity]))
     except AnsibleError:

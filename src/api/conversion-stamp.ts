@@ -21,7 +21,9 @@ export function withStamp(text: string, options: ConversionOptions): string {
 }
 
 /** Returns null if the file has no readable stamp. */
-export function readStamp(manifest: string): { readonly options: ConversionOptions; readonly isEdited: boolean } | null {
+export function readStamp(
+  manifest: string,
+): { readonly options: ConversionOptions; readonly isEdited: boolean } | null {
   const file = inspectPath(manifest);
   if (file?.kind !== 'file') return null;
   const start = file.text.lastIndexOf(prefix);

@@ -45,6 +45,8 @@ export interface AnsibleCommand extends AnsibleTargets {
   readonly arguments: readonly string[];
   /** Absolute paths or lists of hosts, which follow the manifest if Ansible has no inventory. */
   readonly inventories: readonly string[];
+  /** No play starts before this settles. */
+  readonly guestsReady?: Promise<unknown> | undefined;
   readonly cwd: string;
   readonly signal: AbortSignal;
   readonly output: 'terminal' | RelayRequest['onOutput'];

@@ -35,6 +35,8 @@ export interface AnsibleResult extends PlaybookReport {
 
 /** Ansible runs on the user's machine, and the lab may be on a server. */
 interface LabAccess extends LabQueries, Pick<LabPorts, 'stepHost' | 'events'> {
+  /** Absent if `findTargets` leaves no work running. */
+  guestsReady?(): Promise<unknown>;
   checkLogins(nodes: readonly string[]): Promise<unknown>;
   readNetworkLog(): Promise<Result<NetworkLog>>;
 }
@@ -58,11 +60,14 @@ export function checkLogins(
 export function runLocally(request: AnsibleRequest, context: OperationContext): Promise<Result<AnsibleResult>> {
   return withPorts(context, async (ports) => {
     const engine = await loadEngine();
+    // The guests check their clocks while Ansible starts.
+    const clocks: Promise<unknown>[] = [];
     return runAnsible(request, context, {
       ...ports,
+      guestsReady: () => Promise.all(clocks),
       findManifest: () => findManifestPath({}, context),
       readMarker: () => readMarker({}, context),
-      findTargets: (query) => engine.findTargets(ports, query, context.signal),
+      findTargets: (query) => engine.findTargets(ports, query, context.signal, (correction) => clocks.push(correction)),
       checkLogins: (nodes) => engine.checkLogins(ports, nodes, context.signal),
       readNetworkLog: () => readNetworkLog({}, context),
     });
@@ -86,13 +91,15 @@ export async function runAnsible(
     tail.add(chunk);
     return Promise.resolve();
   };
+  const guestsReady = lab.guestsReady?.();
   const ended = await lab.stepHost.runAnsible({
-    ...{ program, arguments: args, cwd, signal, inventory, policy },
+    ...{ program, arguments: args, cwd, signal, inventory, policy, guestsReady },
     ...targets,
     blockedHosts: desired.skipped.map(({ hostKey }) => hostKey),
     inventories: convertedInventories(manifest, context),
     output: terminal ? 'terminal' : capture,
   });
+  await guestsReady;
   if (!ended.ok) return ended;
   const report = await readReport(ended.value.report, targets.hosts, lab);
   const touched = report.hosts.flatMap(({ node, changed, unreachable }) =>

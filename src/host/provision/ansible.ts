@@ -66,9 +66,18 @@ export async function runAnsible(deps: Dependencies, command: AnsibleCommand): R
   if (!installed.ok) return installed;
   const options = { cwd, signal, env: ansibleEnvironment(deps.env, {}), timeoutMs: commandTimeoutMs };
   const settings = { inventories, step: null, confinesPlays: true };
-  const { exit, report } = await withProtection(deps, command, settings, ({ launcher }) =>
-    run(deps, { ...options, executable: '/bin/sh', arguments: [...launcher, program, ...command.arguments] }, output),
-  );
+  const { exit, report } = await withProtection(deps, command, settings, async ({ directory, launcher }) => {
+    // The plugin starts no play while this file exists.
+    const hold = join(directory, 'hold');
+    await writeFile(hold, '');
+    const released = Promise.allSettled([command.guestsReady]).then(() => rm(hold, { force: true }));
+    const words = [...launcher, program, ...command.arguments];
+    const [status] = await Promise.all([
+      run(deps, { ...options, executable: '/bin/sh', arguments: words }, output),
+      released,
+    ]);
+    return status;
+  });
   if (!exit.ok && signal.aborted) return fail(failure('interrupted', { command: program }));
   return exit.ok ? ok({ exitCode: exit.value, report }) : exit;
 }

@@ -29,11 +29,15 @@ export interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts' | '
   readonly filteredAt?: string;
 }
 
-/** A node that is stopped or paused stays a target, because a drill may want an unreachable server. */
+/**
+ * A node that is stopped or paused stays a target, because a drill may want an unreachable server. `awaitClocks` may
+ * return before the clocks are correct, if the caller holds back the first play until then.
+ */
 export async function findTargets(
   ports: EnginePorts,
   { command, nodes }: TargetQuery,
   signal: AbortSignal,
+  awaitClocks = (correction: Promise<unknown>): unknown => correction,
 ): Promise<Result<FoundTargets>> {
   const lab = await findNodes(ports, { scope: null, command });
   if (!lab.ok) return lab;
@@ -67,7 +71,7 @@ export async function findTargets(
   });
   await finishSkippedWork(ports, state, running, signal);
   const withoutFaults = running.filter((record) => vmRefusals({ record }, 'script').length === 0);
-  await Promise.all(withoutFaults.map((record) => catchUpClock(ports, record, { signal })));
+  await awaitClocks(Promise.all(withoutFaults.map((record) => catchUpClock(ports, record, { signal }))));
   return ok({
     hosts,
     facts: commandFacts(created, ports.identifiers.sha256),

@@ -1,5 +1,7 @@
 // The plugin in an Ansible that differs from the tested ones, and the parts of its report that need a patch.
+import { existsSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { until } from '../../../lab/until.ts';
 import { openComputer, say } from './rehearsal.ts';
 
 /** Python runs `code` before it starts Ansible. */
@@ -27,4 +29,19 @@ test('a newer Ansible gets a warning, and a terminal gets no secret', async () =
 
 test('a play for an unknown group is reported', async () => {
   expect((await runAfter('', {}, { hosts: 'misspelled' })).reported('end')).toMatchObject([{ matchedNoHost: true }]);
+});
+
+test('no play starts before the guests are ready', async () => {
+  const { project, run, write } = openComputer();
+  const noticeWait = `import sys, time
+def sleep(seconds, original=time.sleep):
+    if sys._getframe(1).f_code.co_name == 'wait_for_guests':
+        open('waiting', 'w').close()
+    original(seconds)
+time.sleep = sleep`;
+  write([say('{{ lookup("file", "clock") }}')], { clock: 'behind', 'python/sitecustomize.py': noticeWait });
+  const waiting = until('the plugin to wait', () => existsSync(`${project}/waiting`));
+  const guestsReady = waiting.then(() => writeFileSync(`${project}/clock`, 'correct'));
+  const { said } = await run(undefined, { guestsReady, variables: { PYTHONPATH: `${project}/python` } });
+  expect(said).toEqual(['correct']);
 });

@@ -69,7 +69,7 @@ export function openComputer(version = 'installed') {
   };
 
   /** `policy` is the `vm_ansible`. Returns the plugin's report as it wrote it. */
-  async function run(policy, { args = [], internet = false, lab = 'lab', variables = {}, secrets } = {}) {
+  async function run(policy, { args = [], internet = false, lab = 'lab', variables = {}, secrets, guestsReady } = {}) {
     const layout = {
       home: join(root, lab),
       cache: join(root, 'cache'),
@@ -88,6 +88,7 @@ export function openComputer(version = 'installed') {
       ...{ blockedHosts: [], inventories: [], facts: { nodes: [] }, signal: new AbortController().signal },
       hosts: [{ hostKey: 'a', address: '10.10.10.10', connection: { uuid: 'a', user: 'dba', port: 2200 } }],
       inventory: { directory: project, path: null, text: '{}' },
+      guestsReady,
       policy: policy && { ...policy, internet: [['a', internet]] },
       output: async ({ text }) => void (output += text),
     });
