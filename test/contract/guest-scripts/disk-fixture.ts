@@ -187,7 +187,8 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       existsSync(join(root, 'formats')) ? readFileSync(join(root, 'formats'), 'utf8').trim().split('\n').length : 0,
     isMounted: () => spawnSync('mountpoint', ['-q', path]).status === 0,
     close: () => {
-      unmount();
+      // Any process on the host that looks at the mount makes it busy for a moment.
+      spawnSync('umount', ['--lazy', path]);
       spawnSync('losetup', ['-d', device]);
       rmSync(root, { recursive: true, force: true });
     },
