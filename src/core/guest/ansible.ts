@@ -15,6 +15,8 @@ export interface AnsibleHost {
   readonly privateInterface?: string | undefined;
   /** The guest ports on which the SSH server may listen, if it can move. */
   readonly guestSshPorts?: readonly number[];
+  /** The node is known not to answer, as when it is paused. */
+  readonly isSilent?: boolean;
   readonly rootLogin?: boolean | undefined;
 }
 

@@ -59,7 +59,8 @@ function renderRoutes(
       guest_ports: guestSshPorts.join(' '),
       address,
       user: connection.user,
-      socket: `${controlSocketPrefix(connection)}%r`,
+      // ssh would wait for the open connection to time out, and then again for a new one.
+      socket: host.isSilent === true ? 'no shared connection' : `${controlSocketPrefix(connection)}%r`,
     };
     const patterns = [...new Set([address, hostKey, ...names])].map((name) => shellQuote([name]));
     const assignments = Object.entries(values).map(([name, value]) => `paddock_${name}=${shellQuote([String(value)])}`);

@@ -65,6 +65,7 @@ export async function findTargets(
     return {
       ...{ name, hostKey, address: record.address, guestSshPorts: guestSshPorts(record) },
       connection: target.ok && isOwn ? target.value : null,
+      isSilent: problems.length > 0,
       rootLogin: state.lab?.applied[name]?.spec.rootLogin,
       privateInterface: record.guestSetup.outputs.privateInterface ?? undefined,
     };

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { renderHostRoutes } from '../../../../src/core/provision/playbook-routes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { checkout } from '../../../lab/checkout.ts';
 
@@ -33,6 +34,13 @@ test.each([
 ])('with %s, a connection checks its node every %i seconds', (option, seconds) => {
   const settings = execFileSync('sh', [ssh, '-GT', option, 'web'], { encoding: 'utf8' });
   expect(settings).toContain(`serveraliveinterval ${seconds}\n`);
+});
+
+test.each([false, true])('only a node that answers shares its connection (silent: %s)', (isSilent) => {
+  const host = { hostKey: 'web', address: '10.10.10.10', connection: { uuid: 'own', user: 'dba', port: 22 }, isSilent };
+  writeFileSync(join(work, 'routes.sh'), renderHostRoutes([host], { loginKey: '/key', knownHosts: '/hosts' }));
+  const settings = execFileSync('sh', [ssh, '-GT', '-o', 'ControlPath=/own-%r', 'web'], { encoding: 'utf8' });
+  expect(settings.includes('controlpath /own-dba')).toBe(!isSilent);
 });
 
 test('no connection is made before the plugin has listed the real servers', () => {
