@@ -19,12 +19,11 @@ import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address
 from paddock_names import names_of, report_skipped_play, warn_about_misspellings
 from paddock_patches import Original
-from paddock_run import Variables, lab, mask, report, warn
+from paddock_run import Variables, is_main_process, lab, mask, report, warn
 
 # Paddock hides secrets in a message, and then shortens it further.
 MAX_MESSAGE_LENGTH = 100_000
 COLOR = re.compile(r'\x1b\[[\d;]*m')
-MAIN_PROCESS = os.getpid()
 
 # The secrets of a step whose output goes to the terminal. None for any other run.
 terminal_secrets: list[str] | None = None
@@ -146,6 +145,6 @@ def display(original: Original, screen: Display, msg: str, *args: Any, **options
         for secret in terminal_secrets:
             msg = msg.replace(secret, '***')
         # Workers pass their messages to the main process.
-        if os.getpid() == MAIN_PROCESS and not options.get('log_only'):
+        if is_main_process() and not options.get('log_only'):
             report('output', text=COLOR.sub('', mask(msg)))
     original(screen, msg, *args, **options)

@@ -10,6 +10,7 @@ from ansible.utils import display
 
 WORK = os.path.dirname(os.path.dirname(__file__))
 START_DIRECTORY = os.getcwd()
+MAIN_PROCESS = os.getpid()
 
 Variables = Dict[str, Any]
 
@@ -56,6 +57,10 @@ class Lab(TypedDict):
 
 lab = cast(Lab, {})
 warnings: set[str] = set()
+
+
+def is_main_process() -> bool:
+    return os.getpid() == MAIN_PROCESS
 
 
 def is_within(path: str, directory: str) -> bool:

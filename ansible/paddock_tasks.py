@@ -40,6 +40,8 @@ class Attempt:
     # None until the first check.
     variables: Variables | None = None
     is_in_action: bool = False
+    # Each retry and each poll of an async task is another action.
+    is_counted: bool = False
 
 
 # A worker process runs one task.
@@ -208,7 +210,8 @@ def is_allowed(variables: Variables) -> bool:
 def run_unconfined(variables: Variables, otherwise: Skip) -> None:
     if not is_allowed(variables):
         raise otherwise
-    if attempt and not lab['onControlNode']:
+    if attempt and not attempt.is_counted and not lab['onControlNode']:
+        attempt.is_counted = True
         report_local(attempt.task)
 
 

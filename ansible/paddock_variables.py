@@ -14,13 +14,16 @@ from ansible.vars.manager import VariableManager
 from paddock_accounts import choose_account, replace_project_user, warn_about_account
 from paddock_hosts import is_local, is_this_computer, node_address, records
 from paddock_patches import Original
-from paddock_run import Variables, lab, warn
+from paddock_run import Variables, is_main_process, lab, warn
 from paddock_servers import ADDRESS_VARIABLES, record_pending_addresses, record_servers, refuse_names, renumber
 from paddock_templates import evaluate, is_literal
 
 # As extra variables, these would also apply to local tasks and to hosts without a node.
 NODE_VARIABLES = ADDRESS_VARIABLES + ('ansible_user', 'ansible_connection', 'ansible_control_path')
 CREDENTIALS = ('ansible_ssh_pass', 'ansible_ssh_password', 'ansible_ssh_private_key_file')
+
+# By the ID of a task.
+connection_keywords: dict[str, object] = {}
 
 
 def get_vars_from_path(original: Original, loader: DataLoader, path: str, entities: list[Host | Group], stage: str) -> Variables:
@@ -64,22 +67,30 @@ def get_variables(original: Original, manager: VariableManager, play: Play | Non
     return variables
 
 
+def connection_keyword(task: Task) -> object:
+    """In version 2.22, a worker overwrites the keyword with the connection of the previous loop item."""
+    if is_main_process():
+        connection_keywords[task._uuid] = task.connection
+    return connection_keywords.get(task._uuid, task.connection)
+
+
 def choose_connection(loader: DataLoader, play: Play | None, host: Host, task: Task, variables: Variables) -> None:
     """Only its own variables, a delegation or, with local_tasks, its keyword move a task from a server to this computer."""
+    written = connection_keyword(task)
     if is_this_computer(host):
         return
     if 'ansible_connection' in task.get_vars():
         return
-    if lab['localTasks'] is not None and play and task.connection != play.connection and not records[host].has_connection:
-        keyword = evaluate(loader, variables, task.connection)
+    if lab['localTasks'] is not None and play and written != play.connection and not records[host].has_connection:
+        keyword = evaluate(loader, variables, written)
         if keyword is None or is_local(keyword):
-            variables['ansible_connection'] = task.connection
+            variables['ansible_connection'] = written
             return
     chosen = evaluate(loader, variables, variables.get('ansible_connection') or context.CLIARGS.get('connection'))
     is_added = 'paddock_route' not in host.vars and 'ansible_connection' in host.vars
     if lab['confinesPlays'] and not is_added and (chosen is None or is_local(chosen)):
         variables['ansible_connection'] = 'ssh'
-    elif is_local(chosen) or not (is_local(task.connection) and 'ansible_connection' in variables):
+    elif is_local(chosen) or not (is_local(written) and 'ansible_connection' in variables):
         return
     if not task.delegate_to and task.action != 'meta':
         warn('ignored a local connection, so its tasks run in the node. For this computer, use delegate_to: localhost')
