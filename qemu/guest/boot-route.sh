@@ -10,13 +10,17 @@ route_main() {
 }
 
 # Sets $REPLY to `GATEWAY:ADDRESS`, or fails if the node needs no route. The VM carries this setting, so a change holds
-# from the start of the next boot, and a disk that boots outside Paddock gets no route.
+# from the start of the next boot, and a disk that boots outside Paddock gets no route. The gateway is `none`
+# if the node needs only the routes of boot-addresses.sh.
 route_find() {
   ! read -r REPLY 2>/dev/null </run/paddock-filter || return 0
   read -r REPLY 2>/dev/null </sys/class/dmi/id/chassis_asset_tag || REPLY=''
   case $REPLY in
     paddock-route:*) REPLY=${REPLY#*:} ;;
-    *) [ -e /run/paddock-closed ] && REPLY=10.0.2.2:10.0.2.15 ;;
+    *)
+      REPLY=10.0.2.2:10.0.2.15
+      [ -e /run/paddock-closed ] || { route_has_addresses && REPLY=none:none; }
+      ;;
   esac
 }
 
@@ -30,19 +34,23 @@ route_device() {
 
 # route_add GATEWAY ADDRESS: fails if the address is missing. A route that the user adds without a metric wins.
 route_add() {
-  local gateway="$1" address="$2" device
+  local gateway="$1" address="$2" source="$2" device status=0
+  if route_has_addresses; then
+    if route_add_addresses; then source=$REPLY; else status=1; fi
+  fi
+  [ "$gateway" != none ] || return "$status"
   route_device "$address" || return 1
   device=$REPLY
   if [ "$gateway" = 10.0.2.2 ]; then
     # Any other default route, such as one through a peer, is more useful to a closed node.
     ip route add default via "$gateway" dev "$device" metric 30000
-  else
-    ip route add "$gateway" dev "$device" src "$address"
-    ip route add default via "$gateway" dev "$device" src "$address" metric 50
+  elif [ "$status" -eq 0 ]; then
+    ip route add "$gateway" dev "$device" src "$source"
+    ip route add default via "$gateway" dev "$device" src "$source" metric 50
     route_demote_management
-    ! route_is_filtered || route_name_server "$gateway" "$address" "$device"
+    ! route_is_filtered || route_name_server "$gateway" "$source" "$device"
   fi
-  return 0
+  return "$status"
 } 2>/dev/null
 
 route_is_filtered() {
@@ -109,8 +117,10 @@ route_wait() {
 
 # route_keep GATEWAY ADDRESS: network managers delete the route whenever they configure the NIC.
 route_keep() {
-  local gateway="$1" address="$2" event
-  ip -4 -o monitor address route rule | {
+  local gateway="$1" address="$2" inventory="$2" family=-4 event
+  if route_has_addresses; then read -r inventory </etc/paddock/addresses && family=''; fi
+  # shellcheck disable=SC2086 # an optional word
+  ip $family -o monitor address route rule | {
     # The second attempt covers the time that the monitor needs to start.
     route_add "$@"
     sleep 1
@@ -118,8 +128,10 @@ route_keep() {
     while read -r event; do
       case "$event " in
         Deleted*" $gateway "* | Deleted*' 10.0.2.15 '* | Deleted*' table 215 '*) route_add "$@" ;;
+        Deleted*' metric 50 '* | Deleted*' metric 40000 '* | Deleted*' scope global '*) [ -n "$family" ] || route_add "$@" ;;
         Deleted* | *' table 215 '*) ;;
         *" inet $address/"* | *"scope link src $address "* | 'default via 10.0.2.2 '*) route_add "$@" ;;
+        *" inet $inventory/"* | *"scope link src $inventory "*) route_add "$@" ;;
       esac
     done
   }
@@ -128,7 +140,7 @@ route_keep() {
 
 # Replaces route_keep in a guest without systemd, whose BusyBox has no `ip monitor`. Only one instance runs.
 route_poll() {
-  mkdir /run/paddock-route 2>/dev/null || return 0
+  [ "$1" != none ] && mkdir /run/paddock-route 2>/dev/null || return 0
   while sleep 2; do route_exists || route_main add; done
 }
 

@@ -6,7 +6,7 @@
 
 UNITS_DIR=/etc/systemd/system
 # Each names a function `install_NAME LINES`, which must be safe to repeat. It also runs in guests without systemd.
-SYSTEM_PARTS='root_shell device_timeout route name_server search_list identity'
+SYSTEM_PARTS='root_shell device_timeout addresses route name_server search_list identity'
 
 stage_system() {
   local lines='' line

@@ -9,9 +9,9 @@ install_route() {
   if find_setting "$1" internet && [ "$REPLY" = no ]; then : >/run/paddock-closed; fi
   if find_setting "$1" filter; then echo "$REPLY" >/run/paddock-filter; fi
   has_systemd || route_find || return 0
-  install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route and vm_internet.
+  install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route, vm_internet and vm_server_addresses.
 PATH=\$PATH:/usr/sbin:/sbin
-$(sed -n '/^route_[a-z_]*() {$/,/^}/p' "$0")
+$(sed -n '/^route_[a-z0-9_]*() {$/,/^}/p' "$0")
 route_main \"\$1\"
 " || return 1
   if has_systemd; then install_route_units; else install_route_entry; fi || return 1

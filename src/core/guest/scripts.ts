@@ -9,6 +9,8 @@ const systemScripts = [
   'boot-root-shell',
   'system-root-shell',
   'boot-route',
+  'boot-addresses',
+  'system-addresses',
   'system-route',
 ] as const;
 

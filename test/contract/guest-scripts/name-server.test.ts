@@ -24,7 +24,7 @@ function openGuest() {
     'bin/networkctl': `#!/bin/sh\n${record}`,
     'bin/resolvectl': `#!/bin/sh\n[ $# -gt 2 ] || exec echo "Link 3 (ens3):$(cat ${root}/servers)"\n${record}`,
   };
-  const functions = ['boot-route', 'system-route']
+  const functions = ['boot-route', 'boot-addresses', 'system-route']
     .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
     .join('')
     .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`);
