@@ -158,6 +158,8 @@ export interface ManifestVariables {
   } | string | number>;
   /** Name of the interface that has the inventory address. Default: the name that the image chooses. */
   readonly vm_interface?: string;
+  /** The IPv4 and IPv6 addresses of the node's real server. The node has them on its inventory interface, inside the lab only. Default: none. */
+  readonly vm_server_addresses?: readonly (string)[] | string | null;
   /** Domain that follows the node name in hostname -f and in the hosts files. Default: none. */
   readonly vm_domain?: string | null;
   /** Use the cache in up, recreate and plan, unless they have --no-cache. Valid only in all.vars. Default: false. */

@@ -439,7 +439,8 @@ const manifestValueTexts = {
   }),
   bad_nic: valueError<{ rule: string }>({
     message: (f) => f.rule,
-    explanation: 'An entry in vm_nics or the value of vm_interface is invalid. The error states the rule.',
+    explanation:
+      'An entry in vm_nics or vm_server_addresses, or the value of vm_interface, is invalid. The error states the rule.',
   }),
   duplicate_nic_value: valueError<{ holder: string }>({
     message: (f) => `already used by ${f.holder}. Choose another value`,

@@ -1,5 +1,7 @@
 // Generates Ansible's inventories, which route each managed host to its node.
 import { Document, Scalar, visit } from 'yaml';
+import { serverAddressesOf } from '../spec/addresses.ts';
+import type { NodeSpec } from '../spec/spec.ts';
 import { blockedByDefault, blockedRoute, loopbackRoute } from './ansible-routes.ts';
 import { quietKeyExchange, type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
 
@@ -18,6 +20,13 @@ export interface AnsibleHost {
   /** The node is known not to answer, as when it is paused. */
   readonly isSilent?: boolean;
   readonly rootLogin?: boolean | undefined;
+  /** Without prefixes. Absent if the node has none. */
+  readonly serverAddresses?: readonly string[];
+}
+
+/** The fields of a host that come from the applied spec of its node. */
+export function appliedHostFields(spec: NodeSpec | undefined): Pick<AnsibleHost, 'rootLogin' | 'serverAddresses'> {
+  return { rootLogin: spec?.rootLogin, ...(spec?.serverAddresses && { serverAddresses: serverAddressesOf(spec) }) };
 }
 
 type Variables = Readonly<Record<string, string | number | boolean>>;

@@ -4,6 +4,7 @@ import type { NodeName, Sha256, SpecHash, Uuid } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { effectiveControlNode } from '../plan/desired.ts';
 import type { Plan } from '../plan/model.ts';
+import { isIpv6, serverAddressesOf } from '../spec/addresses.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { withNicLayout } from '../spec/nics.ts';
 import { isRawDisk, withMountOptions } from '../spec/disks.ts';
@@ -67,10 +68,11 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const spec = lab.specs[record.name] ?? record.spec;
   const node = isResizeOpen(record) ? withSizes(spec, sizesOf(requestedSpec(record))) : spec;
   const nics = nicLines(record, { labId: context.state.lab?.id, sha256 });
+  const members = labMembers(context);
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
-    system: systemLines(record),
-    names: labMembers(context).map(hostLine),
+    system: systemLines(record, members),
+    names: members.flatMap(hostLines),
     address: [`address ${record.address}`, ...nics],
     time: [],
     control: [
@@ -99,8 +101,17 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
 }
 
 /** `hostname -f` prints the first name. */
-function hostLine(node: NodeSpec): string {
-  return `host ${[node.address, ...new Set([fullName(node), ...namesOf(node)])].join(' ')}`;
+function hostLines(node: NodeSpec): readonly string[] {
+  const names = [...new Set([fullName(node), ...namesOf(node)])].join(' ');
+  const addresses = serverAddressesOf(node);
+  const ipv4 = addresses.find((address) => !isIpv6(address)) ?? node.address;
+  return [ipv4, ...addresses.filter(isIpv6).slice(0, 1)].map((address) => `host ${address} ${names}`);
+}
+
+/** The names and addresses under which the control node's SSH client knows a node. */
+function sshNames(node: NodeSpec): string {
+  const others = serverAddressesOf(node).filter((address) => address !== node.address);
+  return [...namesOf(node), ...others, node.address].join(',');
 }
 
 function shareLine({ guest, readonly }: ShareSpec, index: number): string {
@@ -142,7 +153,7 @@ function sshPortLines(context: SetupContext): readonly string[] {
   return labMembers(context).flatMap((node) => {
     const record = context.state.nodes[node.name];
     const ports = record === undefined || record.phase === 'destroyed' ? [] : guestSshPorts(withSshPort(record, node));
-    const names = [...namesOf(node), node.address].join(',');
+    const names = sshNames(node);
     return ports.length === 0 ? [] : [`ports ${names} ${ports.toSorted((a, b) => a - b).join(' ')}`];
   });
 }
@@ -157,7 +168,7 @@ function knownHostLines(node: NodeSpec, { nodes }: LabState): readonly string[] 
   const record = nodes[node.name];
   const hostKey = record?.phase === 'destroyed' ? null : record?.hostKey.outputs.publicKey;
   if (typeof hostKey !== 'string') return [];
-  return [`${[...namesOf(node), node.address].join(',')} ${hostKey}`];
+  return [`${sshNames(node)} ${hostKey}`];
 }
 
 /**
@@ -170,7 +181,13 @@ export function guestSpecHash(
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
-  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...fixed } = withNicLayout(node, {});
+  const {
+    domain: _domain,
+    sshPort: _sshPort,
+    rootLogin: _rootLogin,
+    serverAddresses: _addresses,
+    ...fixed
+  } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,

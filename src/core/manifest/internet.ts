@@ -4,7 +4,7 @@ import { failure, type Failure } from '../errors/result.ts';
 import { AllowList, packagesEntry } from '../network/destinations.ts';
 import { gatewayAddress } from '../network/gateway.ts';
 import { adviseOnOverlap, listedInSubnet } from '../network/subnet-overlap.ts';
-import { withoutPrefix } from '../spec/addresses.ts';
+import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
 import { hasInternet, type NicLayout } from '../spec/nics.ts';
 import { namesOf } from '../spec/spec.ts';
 import { ipv4Octets, subnetOf } from '../spec/units.ts';
@@ -62,6 +62,7 @@ export function checkClosedProxies(
 ): readonly Failure[] {
   const peers = hosts.flatMap(({ node: { spec } }) => [
     ...namesOf(spec),
+    ...serverAddressesOf(spec),
     ...(spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),
   ]);
   const failures: Failure[] = [];

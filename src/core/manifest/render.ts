@@ -77,6 +77,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     userDataSha256: userDataFile === null ? {} : { vm_user_data: userDataFile },
     nics: spec.nics === undefined ? {} : { vm_nics: spec.nics.map(writeNic) },
     internet: hasInternet(spec) ? {} : { vm_internet: writeAccess(spec) },
+    serverAddresses: spec.serverAddresses === undefined ? {} : { vm_server_addresses: spec.serverAddresses },
     domain: spec.domain === undefined ? {} : { vm_domain: spec.domain },
   };
   const direct = specVariables

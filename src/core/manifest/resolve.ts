@@ -2,6 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { collectImageUrls, type ImageSelector, normalizeImage } from '../image/selector.ts';
+import { withoutPrefix } from '../spec/addresses.ts';
 import { canonicalJson, type NodeSpec } from '../spec/spec.ts';
 import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
@@ -132,6 +133,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       address,
       ...fields,
       ...resolveInternet(named.name, vars, report),
+      ...resolveServerAddresses(named.name, address, vars, report),
       shares: shares.map(({ inputs: _inputs, ...share }) => share),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
@@ -153,6 +155,28 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,
     at,
   };
+}
+
+function resolveServerAddresses(
+  subject: NodeName,
+  address: string,
+  vars: HostVariables,
+  report: Report,
+): Pick<NodeSpec, 'serverAddresses' | 'defaultRoute'> {
+  const declared = vars.get('vm_server_addresses')?.value ?? [];
+  if (declared.length === 0) return {};
+  for (const [variable, needed, problem] of [
+    ['vm_default_route', 'inventory', 'vm_server_addresses needs the default route on the inventory interface'],
+    ['vm_network', 'user', 'a bridge would carry vm_server_addresses out of the lab'],
+  ] as const) {
+    const given = vars.get(variable);
+    if (given?.value === undefined || given.value === needed) continue;
+    const rule = `${problem}. Remove ${variable}, or set it to ${needed}`;
+    report(failure('bad_setting', { at: given.at, subject, variable, shown: given.shown, rule }));
+  }
+  // The interface already has the inventory address, with the prefix of its network.
+  const serverAddresses = declared.map(({ cidr }) => (withoutPrefix(cidr) === address ? `${address}/24` : cidr));
+  return { serverAddresses, defaultRoute: 'inventory' };
 }
 
 function resolveFields(vars: HostVariables): Omit<NodeSpec, DerivedField> {

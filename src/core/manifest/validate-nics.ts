@@ -1,4 +1,4 @@
-// Checks that the addresses, MAC addresses and names of added NICs are unique.
+// Checks that server addresses, and the addresses, MAC addresses and names of added NICs, are unique.
 import { failure, type Failure } from '../errors/result.ts';
 import { isLinkLocal, isWithin, withoutPrefix } from '../spec/addresses.ts';
 import type { NicSpec } from '../spec/nics.ts';
@@ -19,7 +19,18 @@ export function checkNics(hosts: readonly Host[]): readonly Failure[] {
     const name = vars.get('vm_interface')?.value;
     if (name !== undefined) holders.set(`${named.name}/${name}`, `vm_interface of node ${named.name}`);
   }
-  return hosts.flatMap((host) => [...claimValues(host, holders)]);
+  return hosts.flatMap((host) => [...claimValues(host, holders), ...claimServerAddresses(host, holders)]);
+}
+
+function* claimServerAddresses({ named, vars }: Host, holders: Map<string, string>): Generator<Failure> {
+  const [subject, variable] = [named.name, 'vm_server_addresses'] as const;
+  for (const { cidr, at } of vars.get(variable)?.value ?? []) {
+    const shown = withoutPrefix(cidr);
+    const holder = holders.get(shown);
+    // A server's private address can also be the inventory address of its node.
+    if (holder === undefined || holder === `node ${subject}`) holders.set(shown, `${variable} of node ${subject}`);
+    else yield failure('duplicate_nic_value', { at, subject, variable, shown, holder });
+  }
 }
 
 function* claimValues({ named, address, vars }: Host, holders: Map<string, string>): Generator<Failure> {

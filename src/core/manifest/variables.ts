@@ -27,6 +27,7 @@ import {
 } from './device-readers.ts';
 import { internetExample, readInternet } from './internet-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
+import { readServerAddresses, serverAddressesExample } from './server-address-readers.ts';
 import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readEnvironment, readPath, readSteps, readTimeout } from './step-readers.ts';
@@ -397,6 +398,21 @@ export const variables = {
       change: 'restart',
       field: 'interface',
       omitDefault: true,
+    },
+  ),
+  vm_server_addresses: variable(
+    valueType(readServerAddresses, (s) => s.oneOrMany(s.text).nullable()),
+    {
+      help: "The IPv4 and IPv6 addresses of the node's real server. The node has them on its inventory interface, inside the lab only.",
+      details: [
+        "The first address of each family is the node's default address and the source of its traffic. Its names resolve to them in the lab.",
+        'A prefix length, as in 203.0.113.11/24, sets the netmask and adds no route.',
+        'The variable implies vm_default_route: inventory. Ansible on the host then requires vm_ansible.local_tasks.',
+      ],
+      example: serverAddressesExample,
+      default: [],
+      change: 'record',
+      changeHelp: 'up applies it without a restart; if the default route changes too, reload NODE applies both',
     },
   ),
   vm_domain: variable(

@@ -114,6 +114,7 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     userDataSha256: value('fixed_property', 'vm_user_data', formatDigest(a), formatDigest(b)),
     nics: ['vm_nics', compareNics(a.nics ?? [], b.nics ?? [])],
     internet: value(accessKind(a, b), 'vm_internet', writeAccess(a), writeAccess(b)),
+    serverAddresses: value('setting', 'vm_server_addresses', a.serverAddresses ?? [], b.serverAddresses ?? []),
     domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),

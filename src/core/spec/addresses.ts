@@ -1,4 +1,4 @@
-// IPv4 and IPv6 addresses with a prefix length, as added NICs have them.
+// IPv4 and IPv6 addresses with a prefix length, as added NICs and servers have them.
 import ipaddr from 'ipaddr.js';
 
 type Address = ipaddr.IPv4 | ipaddr.IPv6;
@@ -28,6 +28,41 @@ export function parseInterfaceAddress(text: string): string | { readonly rule: s
   const management = managementSubnets.find((subnet) => isWithin(cidr, subnet) || isWithin(subnet, cidr));
   if (management === undefined) return cidr;
   return { rule: `it overlaps the management network ${management}. Use another subnet or a longer prefix` };
+}
+
+/**
+ * Like `parseInterfaceAddress`, but the prefix defaults to the whole address. A prefix adds no route, so only the
+ * address itself can collide with the management network.
+ */
+export function parseServerAddress(text: string): string | { readonly rule: string } {
+  const [host = '', prefix, ...rest] = text.split('/');
+  const written = parseAddress(host.replace(/^\[(.*)\]$/u, '$1'));
+  if (written === null || rest.length > 0)
+    return { rule: 'expected an IPv4 or IPv6 address, for example 203.0.113.11 or 2001:db8::11/64' };
+  const address = prefix === undefined ? ipaddr.process(written.toString()) : written;
+  const isIpv4 = address.kind() === 'ipv4';
+  const maxBits = isIpv4 ? 32 : 128;
+  const bits = prefix === undefined ? maxBits : parsePrefix(prefix, isIpv4);
+  if (bits === null || bits < 1 || bits > maxBits) return { rule: `the prefix length must be from 1 to ${maxBits}` };
+  const cidr = `${address.toString()}/${bits}`;
+  if (unusableRanges.includes(address.range()) || isLinkLocal(cidr))
+    return { rule: 'a server address must be unicast, and neither loopback nor link-local' };
+  if (isIpv4 && bits < 31 && isSubnetBoundary(cidr))
+    return { rule: "this is the network or broadcast address of its subnet. Use the server's own address" };
+  const management = managementSubnets.find((subnet) => isWithin(`${address.toString()}/${maxBits}`, subnet));
+  if (management === undefined) return cidr;
+  return { rule: `it is part of the management network ${management}, which every node has. Remove this address` };
+}
+
+/** The server addresses of a node, without their prefixes. */
+export function serverAddressesOf(
+  spec: { readonly serverAddresses?: readonly string[] } | undefined,
+): readonly string[] {
+  return spec?.serverAddresses?.map(withoutPrefix) ?? [];
+}
+
+export function isIpv6(address: string): boolean {
+  return address.includes(':');
 }
 
 function parseAddress(text: string): Address | null {

@@ -60,6 +60,8 @@ export const nodeSpecSchema = z.strictObject({
   /** The control node holds a key that its peers accept. */
   control: flag,
   ...nicLayoutShape,
+  /** In canonical CIDR notation. The first of each family is the default address. Absent if there are none. */
+  serverAddresses: z.array(text).exactOptional(),
   /** Follows the node name in its full name. */
   domain: text.exactOptional(),
   /** The guest port to which a step moves the SSH server. Absent for 22. */

@@ -1,6 +1,6 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import { type AnsibleHost, appliedHostFields } from '../../core/guest/ansible.ts';
 import { controlPlaybookCommand, renderFileWriter } from '../../core/provision/control-playbook.ts';
 import { copyCommand, copyScript } from '../../core/provision/copy-command.ts';
 import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
@@ -248,7 +248,7 @@ function ansibleHosts(context: JobContext, step: ProvisionStep): Promise<readonl
       address,
       connection: target.value,
       guestSshPorts: guestSshPorts(record),
-      rootLogin: context.state.lab?.applied[name]?.spec.rootLogin,
+      ...appliedHostFields(context.state.lab?.applied[name]?.spec),
       ...(privateInterface !== undefined && { privateInterface }),
     };
   });

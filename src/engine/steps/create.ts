@@ -3,7 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/cloud-init.ts';
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
-import { systemLines } from '../../core/guest/system-files.ts';
+import { appliedLab, desiredSetup } from '../../core/guest/setup.ts';
 import { canTakeHostIds, customLoginIds, mayTakeHostIds, writerIds } from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -95,7 +95,10 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   const userData = await readUserData(context, record);
   if (!userData.ok) return userData;
   const ids = origin === undefined ? await newLoginIds(context, record) : { uid: origin.loginUid };
-  const lines = nicLines(record, { labId: getLab(context).id, sha256: context.ports.identifiers.sha256 });
+  const { sha256 } = context.ports.identifiers;
+  const { state } = context.session;
+  const lines = nicLines(record, { labId: getLab(context).id, sha256 });
+  const { stages } = desiredSetup(record, { state, lab: context.lab ?? appliedLab(state), sha256 });
   return ok({
     uuid: instanceIdOf(record),
     hostname: record.name,
@@ -107,7 +110,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
     nics: { script: await guest.readScript('nics'), lines },
-    system: { script: await guest.readScript('system'), lines: systemLines(record) },
+    system: { script: await guest.readScript('system'), lines: stages.system.lines },
     ...(origin && { revokedKeys: origin.revokedKeys }),
   });
 }

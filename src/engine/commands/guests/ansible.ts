@@ -1,6 +1,7 @@
 // Finds the nodes for the user's own Ansible command, corrects their clocks, and checks their logins afterwards.
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { appliedHostFields } from '../../../core/guest/ansible.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import { commandFacts } from '../../../core/provision/facts.ts';
 import type { ProvisionedHost } from '../../../core/provision/model.ts';
@@ -66,7 +67,7 @@ export async function findTargets(
       ...{ name, hostKey, address: record.address, guestSshPorts: guestSshPorts(record) },
       connection: target.ok && isOwn ? target.value : null,
       isSilent: problems.length > 0,
-      rootLogin: state.lab?.applied[name]?.spec.rootLogin,
+      ...appliedHostFields(state.lab?.applied[name]?.spec),
       privateInterface: record.guestSetup.outputs.privateInterface ?? undefined,
     };
   });
