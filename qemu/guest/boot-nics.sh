@@ -28,11 +28,34 @@ nics_rename() {
   return "$status"
 }
 
+# Reads the lines of /etc/paddock/nics from stdin, and sets $REPLY to `OLD/NEW` if the management NIC must be renamed.
+# That NIC is the first on the bus and has no line. It is named mgmt0 while another NIC needs its original name.
+nics_find_management_move() {
+  local current original target mac name
+  set -- /sys/bus/pci/devices/*/virtio*/net/*
+  [ -e "$1" ] || return 1
+  current=${1##*/}
+  read -r original 2>/dev/null </run/paddock-nics/management || original=$current
+  target=$current
+  [ "$current" != mgmt0 ] || target=$original
+  while read -r _ mac name _; do
+    if [ "$name" = "$original" ] && nics_find "$mac" && [ "$REPLY" != "$current" ]; then target=mgmt0; fi
+  done
+  REPLY=$current/$target
+  [ "$current" != "$target" ]
+}
+
 # Renames in two rounds, because NICs can swap names. A NIC without a name in the file gets its original name, which
 # /run/paddock-nics keeps, unless another NIC needs that name.
 nics_name() {
   local mac name original wanted=' ' moves='' move number=0 status=0
   mkdir -p /run/paddock-nics
+  if nics_find_management_move </etc/paddock/nics; then
+    case $REPLY in
+      mgmt0/*) moves=$REPLY ;;
+      *) echo "${REPLY%/*}" >/run/paddock-nics/management && nics_rename "${REPLY%/*}" mgmt0 || return 1 ;;
+    esac
+  fi
   while read -r _ _ name _; do wanted="$wanted$name "; done </etc/paddock/nics
   while read -r _ mac name _; do
     number=$((number + 1))

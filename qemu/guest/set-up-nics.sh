@@ -17,6 +17,8 @@ UNUSED_MAC=01:00:00:00:00:00
 configure_nics() {
   local lines="$1" applied="$NICS_REVISION$NL$1" old='' manager
   [ -n "$lines" ] || [ -e "$NICS_FILE" ] || return 0
+  # For a new node on an inherited disk, cloud-init has written its files after the boot script renamed the NICs.
+  [ ! -e /run/paddock-nics/management ] || match_by_mac || return 1
   if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$applied" && has_all_addresses; then return 0; fi
   if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$lines"; then
     upgrade_first_revision && reset_failed_waits && write_file "$NICS_FILE.done" 644 0:0 "$applied"
@@ -27,8 +29,8 @@ configure_nics() {
   manager=$REPLY
   mkdir -p "${NICS_FILE%/*}" && rm -f "$NICS_FILE.done" || return 1
   # Without new lines, the NICs get their original names again.
-  write_file "$NICS_FILE" 644 0:0 "${lines:-$(printf '%s' "$old" | awk '{ print $1, $2, "-" }')$NL}" || return 1
-  nics_name && install_boot_script "$manager" "$lines" && "configure_$manager" || return 1
+  apply_names "$manager" "${lines:-$(printf '%s' "$old" | awk '{ print $1, $2, "-" }')$NL}" || return 1
+  install_boot_script "$manager" "$lines" && "configure_$manager" || return 1
   if [ -z "$lines" ]; then
     # cloud-init's configuration keeps the inventory address, which is in the first line.
     remove_old_addresses "${old#*"$NL"}"
@@ -37,6 +39,69 @@ configure_nics() {
   fi
   remove_old_addresses "$old"
   wait_for_addresses && reset_failed_waits && write_file "$NICS_FILE.done" 644 0:0 "$applied"
+}
+
+# apply_names MANAGER LINES: writes NICS_FILE and renames the NICs. The connection of setup outlasts a rename of the
+# management NIC, because DHCP gives that NIC the same address again.
+apply_names() {
+  local manager="$1" lines="$2" move was_online='' status
+  if ! move=$(printf '%s' "$lines" | { nics_find_management_move && echo "$REPLY"; }); then
+    write_file "$NICS_FILE" 644 0:0 "$lines" && nics_name
+    return
+  fi
+  if has_management_address; then was_online=yes; fi
+  release_management "$manager" "${move%/*}" || return 1
+  write_file "$NICS_FILE" 644 0:0 "$lines" && nics_name
+  status=$?
+  [ -e /sys/class/net/mgmt0 ] || ip link property add dev "${move#*/}" altname mgmt0 2>/dev/null
+  [ "$manager" != unmanaged ] || systemctl start networking.service
+  [ -z "$was_online" ] || wait_for_management_address || return 1
+  return "$status"
+}
+
+# release_management MANAGER NAME: makes the configuration of the management NIC independent of its name.
+release_management() {
+  local manager="$1" name="$2" file=/etc/network/interfaces.d/50-cloud-init mac
+  match_by_mac || return 1
+  case $manager in
+    networkd) reload_networkd ;;
+    network_manager) ! systemctl -q is-active NetworkManager || nmcli connection reload ;;
+    unmanaged)
+      if [ ! -f "$file" ] || ! systemctl -q is-enabled networking.service 2>/dev/null; then
+        echo "the management interface is named $name, and this guest's network manager does not support a rename"
+        return 1
+      fi
+      read -r mac <"/sys/class/net/$name/address"
+      # The DHCP client of ifupdown is bound to the name.
+      sed -i "s,^auto $name\$,auto mac/$mac/1=$name," "$file" && systemctl stop networking.service
+      ;;
+  esac
+}
+
+# In these two formats, cloud-init selects a NIC by its name as well as by its MAC address.
+match_by_mac() {
+  local file
+  for file in /etc/systemd/network/10-cloud-init-*.network /etc/sysconfig/network-scripts/ifcfg-*; do
+    if grep -qs '^MACAddress=' "$file" && grep -q '^Name=' "$file"; then
+      sed -i 's/^Name=.*/Driver=virtio_net/' "$file" || return 1
+    elif grep -qs '^# Created by cloud-init' "$file" && grep -q '^HWADDR=' "$file"; then
+      sed -i '/^DEVICE=/d' "$file" || return 1
+    fi
+  done
+}
+
+has_management_address() { [ -n "$(ip -4 -o addr show to 10.0.2.15/32)" ]; }
+
+# The first pause lets the network manager notice the rename.
+wait_for_management_address() {
+  local tries=0
+  until sleep 1 && has_management_address; do
+    tries=$((tries + 1))
+    [ "$tries" -lt 60 ] || {
+      echo 'the management interface got no address after its rename'
+      return 1
+    }
+  done
 }
 
 # Corrects the files for the next boot. The NICs did not change, so the running network and the user's edits are kept.

@@ -112,13 +112,11 @@ function parseMac(text: string): Parsed {
   return digits.replaceAll(/..(?=.)/gu, '$&:');
 }
 
-const managementNames: readonly string[] = ['eth0', 'enp0s1', 'mgmt0'];
 const kernelNames: readonly string[] = ['lo', 'all', 'default'];
 
 export function readInterfaceName(node: YamlNode, context: ReadContext): string | undefined {
   return readParsed(node, context, (name) => {
-    if (managementNames.includes(name))
-      return { rule: `images use ${name} for the management interface. Choose another name, for example eth1` };
+    if (name === 'mgmt0') return { rule: 'mgmt0 is the management interface. Choose another name, for example eth1' };
     if (kernelNames.includes(name)) return { rule: `Linux reserves ${name}. Choose another name, for example eth1` };
     if (/^[A-Za-z][\w.-]{0,14}$/u.test(name)) return name;
     const rule = 'an interface name must have 1–15 characters (letters, digits, _ . -) and start with a letter';

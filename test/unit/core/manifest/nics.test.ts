@@ -37,10 +37,15 @@ test.each([
   ...['1.2.3.0/24', '1.2.3.255/24', '127.0.0.2/8', '224.0.0.5', '"fe80::1%eth1"'].map(
     (a) => `network: a, address: ${a}`,
   ),
-  ...['eth0', 'lo', '"a b"', `"a'b"`, 'a/b', 'abcdefghijklmnop'].map((name) => `network: a, name: ${name}`),
+  ...['mgmt0', 'lo', '"a b"', `"a'b"`, 'a/b', 'abcdefghijklmnop'].map((name) => `network: a, name: ${name}`),
   ...['01:00:5e:00:00:01', '00:00:00:00:00:00', '52:54:00'].map((mac) => `network: a, mac: ${mac}`),
 ])('refuses { %s } at its line', (fields) => {
   expect(problems(oneHost('vm_nics:', '  - other', `  - { ${fields} }`))).toEqual(['bad_nic 6']);
+});
+
+test.each(['eth0', 'enp0s1'])('accepts %s, which an image may give to the management NIC', (name) => {
+  expect(specOf(`vm_interface: ${name}`).interface).toBe(name);
+  expect(specOf(`vm_nics: [{ network: a, name: ${name} }]`).nics).toMatchObject([{ name }]);
 });
 
 test('accepts 16 NICs and refuses 17', () => {
