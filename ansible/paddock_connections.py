@@ -78,7 +78,8 @@ def route_synchronize(action: ActionBase, arguments: Variables, task_vars: Varia
 def retarget(action: ActionBase, arguments: Variables, task_vars: Variables, address: str) -> bool:
     """Gives the remote path the node's address and port, and the user of its connection. False if it names another host."""
     side = 'src' if arguments.get('mode') == 'pull' else 'dest'
-    host = task_vars['hostvars'][task_vars['inventory_hostname']].get('ansible_host', address)
+    name = task_vars['inventory_hostname']
+    host = task_vars['hostvars'][name].get('ansible_host') or task_vars['hostvars'][name].get('ansible_ssh_host') or name
     login, separator, path = arguments[side].partition('%s]:' % host if ':' in host else '%s:' % host)
     login = login.lstrip('[')
     if not separator or '/' in login or login[-1:] not in ('', '@'):

@@ -21,6 +21,10 @@ class HostRecord:
     is_controller: bool | None = None
     # Whether the project sets ansible_connection, which outranks the connection keyword.
     has_connection: bool = False
+    # Whether its node has the server's addresses, so that the project's values stay.
+    keeps_addresses: bool = False
+    # For a host without a node.
+    facts: Variables = field(default_factory=dict)
     # Both are empty unless the manifest and another inventory list the host.
     manifest_groups: set[str] = field(default_factory=set)
     project_groups: set[str | None] = field(default_factory=set)

@@ -11,9 +11,11 @@ from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 
+from paddock_facts import stated_facts
 from paddock_hosts import is_local, node_address, records
 from paddock_run import Node, Variables, append, lab
-from paddock_servers import new_addresses, node_endpoints, read_vars_files, record_servers, renumber
+from paddock_servers import (ADDRESS_VARIABLES, new_addresses, node_endpoints, read_vars_files, record_servers, refuse_names,
+                             renumber)
 from paddock_templates import is_literal
 
 # A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
@@ -42,22 +44,33 @@ def route_hosts(inventory: InventoryManager) -> None:
     for host, node in nodes.items():
         target, port = endpoints[host]
         address = node['variables']['paddock_route']
-        node_endpoints.update(((name, port), address) for name in (target, host.name.lower(), address))
+        node_endpoints.update(((name, port), address) for name in (target, host.name.lower(), address, *node['serverAddresses']))
     for entity in list(variables) + list(inventory.groups.values()):
         entity.vars = renumber(entity.vars)
     for host in variables:
         records[host].is_controller = host not in nodes and is_controller(host, variables[host], endpoints[host])
         if records[host].is_controller:
             continue
-        route = nodes[host]['variables'] if host in nodes else NO_ROUTE
-        for name, value in route.items():
-            if not (records[host].is_server and name in PORT_VARIABLES):
-                # Templates read ansible_ssh_host, and ssh.sh does not need the loopback address in it.
-                host.set_variable(name, route['ansible_host'] if name == 'ansible_ssh_host' else value)
+        set_route(host, nodes.get(host))
+        if host not in nodes and any(node['serverAddresses'] for node in lab['nodes']):
+            records[host].facts = stated_facts(host.name, endpoints[host][0])
+    refuse_names(address for node in lab['nodes'] for address in node['serverAddresses'])
     for path in paths or [os.getcwd()]:
         record_servers(inventory._loader, path, list(variables))
     # ssh.sh refuses every connection until this list exists.
     append('inventory-names', '')
+
+
+def set_route(host: Host, node: Node | None) -> None:
+    record, route = records[host], node['variables'] if node else NO_ROUTE
+    record.keeps_addresses = bool(node and node['serverAddresses'])
+    for name, value in route.items():
+        if name in ADDRESS_VARIABLES:
+            # Templates read ansible_ssh_host, and ssh.sh does not need the loopback address in it.
+            if not record.keeps_addresses:
+                host.set_variable(name, route['ansible_host'])
+        elif not (record.is_server and name in PORT_VARIABLES):
+            host.set_variable(name, value)
 
 
 def reads_manifest(inventory: InventoryManager) -> bool:
@@ -94,7 +107,7 @@ def find_nodes(inventory: InventoryManager, endpoints: dict[Host, Endpoint]) -> 
     for node in lab['nodes']:
         host = inventory.hosts.get(node['key'])
         if host is None:
-            for name in node['names']:
+            for name in {*node['names'], *node['serverAddresses']}:
                 by_endpoint.setdefault((name, '22'), []).append(node)
             continue
         nodes[host] = node
@@ -118,11 +131,11 @@ def with_own_connection(node: Node, number: int) -> Node:
 
 def find_new_addresses(inventory: InventoryManager, nodes: dict[Host, Node], endpoints: dict[Host, Endpoint]) -> None:
     """Leaves out an address that has a second meaning: another server, a node, or a key of hostvars."""
-    taken = set(inventory.hosts).union(constants.LOCALHOST, *[node['names'] for node in lab['nodes']])
+    taken = set(inventory.hosts).union(constants.LOCALHOST, *[node['names'] + node['serverAddresses'] for node in lab['nodes']])
     routes: dict[str, set[str | None]] = {}
     for host, (target, _) in endpoints.items():
         if re.match(r'[\d.]+$', target) and target not in taken:
-            is_moved = host in nodes and records[host].is_server
+            is_moved = host in nodes and records[host].is_server and not nodes[host]['serverAddresses']
             routes.setdefault(target, set()).add(node_address(nodes[host]['variables']) if is_moved else None)
     for real, (new, *others) in routes.items():
         if new and not others:

@@ -18,6 +18,7 @@ Variables = Dict[str, Any]
 class Node(TypedDict):
     key: str
     names: list[str]
+    serverAddresses: list[str]
     variables: Variables
     downloads: int | None
 

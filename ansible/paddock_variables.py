@@ -12,6 +12,7 @@ from ansible.playbook.task import Task
 from ansible.vars.manager import VariableManager
 
 from paddock_accounts import choose_account, replace_project_user, warn_about_account
+from paddock_facts import add_facts
 from paddock_hosts import is_local, is_this_computer, node_address, records
 from paddock_patches import Original
 from paddock_run import Variables, is_main_process, lab, warn
@@ -19,7 +20,7 @@ from paddock_servers import ADDRESS_VARIABLES, record_pending_addresses, record_
 from paddock_templates import evaluate, is_literal
 
 # As extra variables, these would also apply to local tasks and to hosts without a node.
-NODE_VARIABLES = ADDRESS_VARIABLES + ('ansible_user', 'ansible_connection', 'ansible_control_path')
+NODE_VARIABLES = ('ansible_user', 'ansible_connection', 'ansible_control_path')
 CREDENTIALS = ('ansible_ssh_pass', 'ansible_ssh_password', 'ansible_ssh_private_key_file')
 
 # By the ID of a task.
@@ -35,6 +36,7 @@ def get_vars_from_path(original: Original, loader: DataLoader, path: str, entiti
                 record_servers(loader, path, entity.get_hosts())
         elif node_address(entity.vars):
             names = NODE_VARIABLES + (CREDENTIALS if records[entity].is_server else ())
+            names += () if records[entity].keeps_addresses else ADDRESS_VARIABLES
             kept = ('ansible_user',) if entity.vars.get('paddock_root_login') else ()
             variables.update((name, entity.vars[name]) for name in names if name in entity.vars and name not in kept)
         elif lab['confinesPlays'] and records[entity].is_controller is False:
@@ -53,6 +55,8 @@ def get_variables(original: Original, manager: VariableManager, play: Play | Non
                   task: Task | None = None, *args: Any, **options: Any) -> Variables:
     variables: Variables = original(manager, play, host, task, *args, **options)
     record_pending_addresses(manager._loader, lambda server: dict(original(manager, host=server)))
+    if host and records[host].facts:
+        add_facts(variables, records[host].facts)
     if host and task:
         choose_connection(manager._loader, play, host, task, variables)
     if host and node_address(variables):

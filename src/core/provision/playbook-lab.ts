@@ -68,6 +68,7 @@ function renderLab(
   const nodes = hosts.map((host) => ({
     key: host.hostKey,
     names: [host.address, ...(host.name === undefined ? [] : [host.name])],
+    serverAddresses: host.serverAddresses ?? [],
     downloads: indexes.get(host.hostKey) ?? null,
     variables: { ...variablesOf(host), paddock_route: host.address, paddock_root_login: host.rootLogin },
   }));

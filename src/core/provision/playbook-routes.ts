@@ -50,7 +50,7 @@ function renderRoutes(
 ): string {
   const cases: string[] = [];
   for (const host of hosts) {
-    const { hostKey, address, connection, guestSshPorts = [] } = host;
+    const { hostKey, address, connection, guestSshPorts = [], serverAddresses = [] } = host;
     if (connection === null) continue;
     const { names, options, port } = routeOf(host, connection);
     const values = {
@@ -62,7 +62,7 @@ function renderRoutes(
       // ssh would wait for the open connection to time out, and then again for a new one.
       socket: host.isSilent === true ? 'no shared connection' : `${controlSocketPrefix(connection)}%r`,
     };
-    const patterns = [...new Set([address, hostKey, ...names])].map((name) => shellQuote([name]));
+    const patterns = [...new Set([address, hostKey, ...serverAddresses, ...names])].map((name) => shellQuote([name]));
     const assignments = Object.entries(values).map(([name, value]) => `paddock_${name}=${shellQuote([String(value)])}`);
     cases.push(`${patterns.join('|')}) ${assignments.join(' ')} ;;`);
   }

@@ -25,7 +25,7 @@ const local = (task) => ({ ...task, delegate_to: 'localhost' });
 const refused = (task) => ({
   block: [
     { ...task, register: 'outcome', ignore_unreachable: true, ignore_errors: true },
-    { assert: { that: '"paddock: " in outcome | string' } },
+    { assert: { that: '"paddock: " in outcome | string or (skips_other_hosts and outcome is skipped)' } },
   ],
 });
 // The mini guest has no rsync, so the remote command only records the login.
@@ -148,19 +148,28 @@ const lab = openLab({ manifest: '', isolateNetwork: true, homeName: "the lab's h
 const cwd = join(lab.folder, 'project');
 const paddock = lab.with({ cwd, timeoutMs: 400_000 });
 let servers;
+/** The node's `vm_server_addresses`. They need `local_tasks`, which skips a task for a host without a node. */
+let serverAddresses = null;
 
 /** Paddock itself reads the host_vars beside the manifest, so those of a row are beside the playbook. */
 function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], args = [] }) {
   const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
-  const hosts = { web: node, balancer: { ansible_host: '192.0.2.6', vm_skip: true } };
+  const hosts = {
+    web: { ...node, ...(serverAddresses && { vm_server_addresses: serverAddresses }) },
+    balancer: { ansible_host: '192.0.2.6', vm_skip: true },
+  };
   const step = { name: 'site', playbook: 'plays/site.yml', manual: true, args };
   rmSync(join(cwd, 'group_vars'), { recursive: true, force: true });
   writeProject(cwd, {
-    'paddock.yml': { all: { hosts, vars: { vm_provision: [step] } } },
+    'paddock.yml': {
+      all: { hosts, vars: { vm_provision: [step], ...(serverAddresses && { vm_ansible: { local_tasks: true } }) } },
+    },
     'ansible.cfg': config,
     'facts/web': realFacts,
     'plays/host_vars/web.yml': hostVars,
-    'plays/site.yml': [{ hosts: 'all', gather_facts: false, vars, tasks }],
+    'plays/site.yml': [
+      { hosts: 'all', gather_facts: false, vars: { ...vars, skips_other_hosts: serverAddresses !== null }, tasks },
+    ],
     ...files,
   });
 }
@@ -246,6 +255,34 @@ fullTest('synchronize stays in the lab under Mitogen', () => {
   const tasks = rows.synchronize.tasks.with(2, { ...synchronize(), environment: { PATH: '/usr/bin:/bin' } });
   const row = { ...rows.synchronize, tasks, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
   return expectRoute(['provision --step site', playbookCommand(row)], row, mitogenEnvironment());
+});
+
+describe('with server addresses', () => {
+  const own = '192.0.2.50';
+  const apply = async (addresses) => {
+    serverAddresses = addresses;
+    writeRow({});
+    await paddock.check('stop');
+    await paddock.check('up');
+  };
+  beforeAll(() => apply([own]));
+  afterAll(() => apply(null));
+
+  const kept = 'an address, a port and a user in host_vars';
+  const addressRows = {
+    "the node's own server address": {
+      hostVars: { ansible_host: own },
+      tasks: [{ ...record(), delegate_to: own }, synchronize(), local({ raw: `ssh ${own} '${record().raw}'` })],
+      reached: 'dba@web\n'.repeat(3),
+    },
+    ...rows,
+    [kept]: { ...rows[kept], reached: `dba@web ${real} ${real} 192.0.2.6\ndba@web dba\n` },
+    ...commandRows,
+  };
+
+  test.each(sampleRows(10, Object.entries(addressRows)))('%s', (_, row) =>
+    expectRoute([playbookCommand(row)], { ...row, args: [] }, ansibleEnvironment('current')),
+  );
 });
 
 test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node', async (version) => {

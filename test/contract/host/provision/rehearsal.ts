@@ -69,7 +69,10 @@ export function openComputer(version = 'installed') {
   };
 
   /** `policy` is the `vm_ansible`. Returns the plugin's report as it wrote it. */
-  async function run(policy, { args = [], internet = false, lab = 'lab', variables = {}, secrets, guestsReady } = {}) {
+  async function run(
+    policy,
+    { args = [], internet = false, lab = 'lab', variables = {}, secrets, guestsReady, serverAddresses } = {},
+  ) {
     const layout = {
       home: join(root, lab),
       cache: join(root, 'cache'),
@@ -86,7 +89,9 @@ export function openComputer(version = 'installed') {
     ).runAnsible({
       ...{ program: 'ansible-playbook', arguments: ['-i', 'hosts', 'site.yml', ...args], cwd: project },
       ...{ blockedHosts: [], inventories: [], facts: { nodes: [] }, signal: new AbortController().signal },
-      hosts: [{ hostKey: 'a', address: '10.10.10.10', connection: { uuid: 'a', user: 'dba', port: 2200 } }],
+      hosts: [
+        { hostKey: 'a', address: '10.10.10.10', serverAddresses, connection: { uuid: 'a', user: 'dba', port: 2200 } },
+      ],
       inventory: { directory: project, path: null, text: '{}' },
       guestsReady,
       policy: policy && { ...policy, internet: [['a', internet]] },

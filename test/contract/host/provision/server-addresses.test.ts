@@ -1,0 +1,46 @@
+// What Ansible sees of a node that has `vm_server_addresses`, and of the hosts around it.
+import { existsSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { local } from '../../../lab/local-tasks.ts';
+import { firstRows } from '../../../setup/tiers.ts';
+import { openComputer, say, versions } from './rehearsal.ts';
+
+const serverAddresses = ['127.0.0.2', '2001:db8::11'];
+const inNode = { raw: 'test "$ROUTE" = 10.10.10.10' };
+
+describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) => {
+  test.each(
+    firstRows(1, [
+      [{ ansible_host: '127.0.0.2' }, '127.0.0.2 -'],
+      [{ ansible_host: 'web.invalid' }, 'web.invalid -'],
+      [{ ansible_ssh_host: '2001:db8::11' }, '- 2001:db8::11'],
+      [{}, '- -'],
+    ]),
+  )('a host with %j keeps its values, and its tasks reach the node', async (variables, seen) => {
+    const { root, run, write } = openComputer(version);
+    const tasks = [
+      say(
+        '{{ hostvars.a.ansible_host | default("-") }} {{ hostvars.a.ansible_ssh_host | default("-") }} {{ primary }}',
+      ),
+      say('{{ hostvars["db.invalid"].ansible_default_ipv4.address }} {{ hostvars["db.invalid"].ansible_hostname }}'),
+      say('{{ hostvars["db.invalid"].ansible_facts | sort | join(",") }} {{ hostvars.bare.ansible_facts | join }}'),
+      inNode,
+      { ...inNode, delegate_to: '127.0.0.2' },
+      { 'ansible.posix.synchronize': { src: 'hosts', dest: `${root}/sent` } },
+      local({
+        wait_for: { host: '{{ hostvars.a.ansible_host | default(inventory_hostname) }}', port: 22, timeout: 0 },
+      }),
+    ];
+    write(tasks, {
+      hosts: 'a primary=127.0.0.2\ndb.invalid ansible_host=192.0.2.7\nbare',
+      'host_vars/a.yml': variables,
+    });
+    const { exitCode, output, said, reported } = await run({ localTasks: [] }, { serverAddresses });
+    expect({ exitCode, said, skipped: reported('skipped') }, output).toEqual({
+      exitCode: 0,
+      said: [`${seen} 127.0.0.2`, '192.0.2.7 db', 'all_ipv4_addresses,default_ipv4,fqdn,hostname hostname'],
+      skipped: [],
+    });
+    expect(existsSync(`${root}/sent`)).toBe(true);
+  });
+});
