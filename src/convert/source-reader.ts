@@ -58,10 +58,10 @@ export class SourceReader {
     this.toHostPath = toHostPath;
   }
 
-  /** Leaves out the defaults of roles that the lab overrides. */
-  lines(): readonly Line[] {
+  /** Leaves out the defaults of roles that the lab overrides, in a line that `canOverride` accepts. */
+  lines(canOverride = (line: Line): boolean => line.user !== 'person'): readonly Line[] {
     const assigned = new Set<string>();
-    for (const line of this.#lines.filter((each) => !this.#defaults.has(each) && each.user !== 'person'))
+    for (const line of this.#lines.filter((each) => !this.#defaults.has(each) && canOverride(each)))
       for (const [, name = ''] of line.text.matchAll(/\b(\w+)["']?(?::|=(?!=))/gu)) assigned.add(name);
     return this.#lines.filter((line) => !assigned.has(this.#defaults.get(line) ?? ''));
   }

@@ -67,7 +67,7 @@ export const initCommand: Command = {
     {
       flags: '--rehearsal',
       description:
-        "Skip an inventory's tasks that would act on this computer, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
+        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
     },
     {
       flags: '--limit <pattern>',

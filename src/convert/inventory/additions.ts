@@ -42,13 +42,18 @@ export function findAdditions(
   const present = existing.nodes.flatMap(({ hostKey, spec: { address, name } }) =>
     project.hosts
       .filter(({ key }) => key === hostKey)
-      .map((server) => ({ server, address, node: name, variables: {} })),
+      .map((host) => ({
+        server: project.servers.find(({ key }) => key === hostKey) ?? host,
+        address,
+        node: name,
+        variables: {},
+      })),
   );
   if (present.length === 0 || from === manifest) return fail(failure('manifest_exists', { path: manifest }));
   const [network, access] = [networkOf(existing.envelope.subnet), internetOf(existing)];
   const placed = placeServers(project, request, { ...existing, network, present, access }, report);
   if (!placed.ok) return placed;
-  const { added, summary } = placed.value;
+  const { added, amended, summary } = placed.value;
   reportDifferences(project, existing, present, report);
   const needed = summary.internet === null ? null : lackingInternet(access, summary.internet);
   if (needed !== null && access.some((each) => each !== true)) {
@@ -63,7 +68,7 @@ export function findAdditions(
     ...(project.isRehearsal && !limitsLocalTasks && { vm_ansible: { local_tasks: false } }),
     ...(steps.length > 0 && { vm_provision: steps }),
   };
-  const hosts = added.length > 0 && layOutHosts(project.inventory, added);
+  const hosts = added.length + amended.size > 0 && layOutHosts(project.inventory, added, amended);
   const all = { ...(Object.keys(vars).length > 0 && { vars }), ...hosts };
   const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
   return ok({ exists: true, text, ...summary, next: [], findings: relativeFindings(findings, directory) });

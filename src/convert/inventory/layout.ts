@@ -38,8 +38,15 @@ export function machineVariables(sizing: Sizing, count: number): Options {
   };
 }
 
-/** The `hosts` and `children` of `all`. Maps keep the order of names that look like numbers. */
-export function layOutHosts(inventory: Inventory, nodes: readonly NamedServer[]): Options {
+/**
+ * The `hosts` and `children` of `all`. `amended` has variables for the hosts that the manifest already lists. Maps keep
+ * the order of names that look like numbers.
+ */
+export function layOutHosts(
+  inventory: Inventory,
+  nodes: readonly NamedServer[],
+  amended: ReadonlyMap<string, Options> = new Map(),
+): Options {
   const hosts = new Map(
     nodes.map(({ server: { key }, address, variables: own }) => [key, { vm_address: address, ...own }]),
   );
@@ -66,5 +73,5 @@ export function layOutHosts(inventory: Inventory, nodes: readonly NamedServer[])
       },
     ] as const;
   });
-  return { hosts, ...(groups.length > 0 && { children: new Map(groups) }) };
+  return { hosts: new Map([...amended, ...hosts]), ...(groups.length > 0 && { children: new Map(groups) }) };
 }

@@ -1,10 +1,11 @@
 // Reports the hosts outside `--limit` to which the nodes' plays delegate tasks, or whose facts they read.
+import { isIpv6, parseAddress } from '../../core/spec/addresses.ts';
 import type { Location } from '../files.ts';
-import type { Reporter } from '../findings.ts';
-import type { Line } from '../source-reader.ts';
-import type { Inventory } from './model.ts';
+import { Findings, type Reporter } from '../findings.ts';
 import { selectByPattern } from './patterns.ts';
-import { type AnsibleTask, keywordOf, scalarsOf } from './tasks.ts';
+import { findServers, keysOf, literalAddressesOf, type RealHost } from './servers.ts';
+import type { ProjectSurvey } from './survey.ts';
+import { keywordOf, scalarsOf } from './tasks.ts';
 
 const reference =
   /\b(?:groups|hostvars)(?:\[[\s\\'"]*['"]([^\\'"]+)[\s\\'"]+\]|\.(\w+))(\[-?\d+\]|\.0|\s*\|\s*first)?/gu;
@@ -13,23 +14,28 @@ const factOfOtherHost = /\bhostvars\b(?!\[\s*inventory_hostname\s*\]).*\bansible
 /** The distance in lines within which a loop is taken to supply the host of `hostvars[item]`. */
 const loopDistance = 5;
 
-interface HostSearch {
-  readonly inventory: Inventory;
-  readonly lines: readonly Line[];
-  readonly tasks: readonly AnsibleTask[];
-  /** The servers that have no node. */
-  readonly absent: ReadonlySet<string>;
-}
+const nameFacts = /\bansible_(?:facts\W+)?(?:hostname|fqdn)\b/gu;
+const addressFacts = /\bansible_(?:facts\W+)?(?:default_ipv[46]\W+address|all_ipv[46]_addresses)\b/gu;
 
 /** Gives one finding for each host or group, at its first use. */
-export function checkNeededHosts({ inventory, lines, tasks, absent }: HostSearch, report: Reporter): void {
-  const seen = new Set<string>();
-  const check = (patterns: readonly string[], at: Location, use: string): void => {
+export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boolean, report: Reporter): void {
+  const { inventory, nodeLines: lines, nodeTasks: tasks } = project;
+  const absent = findAbsentHosts(project);
+  const [seen, matches] = [new Set<string>(), new Map<string, readonly RealHost[]>()];
+  const check = (
+    patterns: readonly string[],
+    at: Location,
+    use: string,
+    needsNode: (host: RealHost) => boolean,
+  ): void => {
     for (const pattern of patterns) {
       if (seen.has(pattern)) continue;
-      seen.add(pattern);
-      const [first, ...others] = selectByPattern(inventory, pattern).filter((host) => absent.has(host));
+      const matched =
+        matches.get(pattern) ?? selectByPattern(inventory, pattern).flatMap((key) => absent.get(key) ?? []);
+      matches.set(pattern, matched);
+      const [first, ...others] = matched.filter(needsNode).map(({ key }) => key);
       if (first === undefined) continue;
+      seen.add(pattern);
       const [name, hosts] =
         others.length === 0
           ? [first, 'this host, which has']
@@ -42,7 +48,7 @@ export function checkNeededHosts({ inventory, lines, tasks, absent }: HostSearch
     if (delegate === '') continue;
     const loop = /\bitem\b/u.test(delegate) ? (task.entries.get('loop') ?? task.entries.get('with_items')) : undefined;
     for (const text of [delegate, ...scalarsOf(loop?.value).map((item) => item.text)])
-      check(absent.has(text) ? [text] : patternsIn(text), task.at, 'a task is delegated to');
+      check(absent.has(text) ? [text] : patternsIn(text), task.at, 'a task is delegated to', () => true);
   }
   for (const [index, { text, at }] of lines.entries()) {
     if (!factOfOtherHost.test(text)) continue;
@@ -50,8 +56,34 @@ export function checkNeededHosts({ inventory, lines, tasks, absent }: HostSearch
       .slice(Math.max(0, index - loopDistance), index + loopDistance + 1)
       .filter((line) => line.at.file === at.file && /\bfor \w+ in\b|\b(?:loop|with_items):/u.test(line.text));
     const named = patternsIn(text);
-    check(named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)), at, 'a play reads the facts of');
+    const lacksFact = (host: RealHost): boolean =>
+      !hasServerAddresses || factOfOtherHost.test(withoutStatedFacts(text, host));
+    check(
+      named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)),
+      at,
+      'a play reads the facts of',
+      lacksFact,
+    );
   }
+}
+
+/** By key: the servers that have no node. */
+function findAbsentHosts({ hosts, servers }: ProjectSurvey): ReadonlyMap<string, RealHost> {
+  const present = new Set(servers.flatMap(keysOf));
+  const all = findServers(hosts, new Findings().about(null)).map(keysOf);
+  const absent = new Set(all.filter((keys) => !keys.some((key) => present.has(key))).flat());
+  return new Map(hosts.filter(({ key }) => absent.has(key)).map((host) => [host.key, host]));
+}
+
+/** In a lab with server addresses, a host without a node has the name and address facts that the inventory states. */
+function withoutStatedFacts(text: string, host: RealHost): string {
+  const versions: readonly string[] = literalAddressesOf(host).map((address) => (isIpv6(address) ? '6' : '4'));
+  const names = [host.key, host.target ?? host.key].filter((name) => parseAddress(name) === null);
+  return text
+    .replaceAll(nameFacts, (fact) =>
+      names.some((name) => fact.endsWith('hostname') || name.includes('.')) ? '' : fact,
+    )
+    .replaceAll(addressFacts, (fact) => (versions.some((version) => fact.includes(`ipv${version}`)) ? '' : fact));
 }
 
 /** For example, `groups.db | first` gives `db[0]`. */

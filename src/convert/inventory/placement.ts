@@ -5,13 +5,17 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { listedInSubnet } from '../../core/network/subnet-overlap.ts';
+import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import { fullName } from '../../core/spec/spec.ts';
 import type { Finding, Findings, Reporter } from '../findings.ts';
+import type { Options } from '../values.ts';
 import { assignAddresses } from './addresses.ts';
 import { chooseInternet, entriesOf, type Internet, reachabilityOf } from './internet.ts';
 import type { Sizing } from './layout.ts';
 import { loginVariables } from './logins.ts';
 import { type NamedServer, nameServers } from './names.ts';
+import { checkNeededHosts } from './needed-hosts.ts';
+import { configureNetworks } from './node-networks.ts';
 import { addressesIn, checkRealAddresses } from './real-addresses.ts';
 import { addressesOf } from './servers.ts';
 import type { ProjectSurvey, SurveyRequest } from './survey.ts';
@@ -45,6 +49,8 @@ export interface InventoryConversion {
 
 /** The lab that the servers join. Its nodes keep their addresses and names. */
 interface Site extends Pick<ResolvedLab, 'nodes' | 'skipped'> {
+  /** Absent for a new manifest. */
+  readonly runtime?: ResolvedLab['runtime'];
   readonly network: string;
   readonly present: readonly NamedServer[];
   /** The values of `vm_internet` that apply besides the requested value. */
@@ -53,6 +59,8 @@ interface Site extends Pick<ResolvedLab, 'nodes' | 'skipped'> {
 
 interface Placement {
   readonly added: readonly NamedServer[];
+  /** By host: the variables that its existing node lacks. */
+  readonly amended: ReadonlyMap<string, Options>;
   readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'overlapping' | 'isOpen'>;
 }
 
@@ -71,14 +79,31 @@ export function placeServers(
   const isInventoryFile = (file: string): boolean =>
     isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
   const lab = { nodes: [...site.present, ...added.value], network: site.network };
-  checkRealAddresses(project.nodeLines, { hosts: project.hosts, ...lab, isInventoryFile, isReachable }, report);
+  const nodes = project.isRehearsal ? lab.nodes : [];
+  const { variables, serverAddresses } = configureNetworks(
+    project,
+    { ...lab, nodes, existing: site.nodes, isBridged: site.runtime?.network === 'bridge' },
+    report,
+  );
+  const amended = new Map<string, Options>();
+  for (const { server, node } of site.present) {
+    const lacking = variables.get(node);
+    if (lacking !== undefined) amended.set(server.key, lacking);
+  }
+  checkNeededHosts(project, serverAddresses.size > 0, report);
+  checkRealAddresses(
+    project.nodeLines,
+    { hosts: project.hosts, ...lab, serverAddresses, isInventoryFile, isReachable },
+    report,
+  );
   const machines = added.value.map(({ server, node, address }) => ({ name: server.key, node, address }));
   const overlapping = listedInSubnet(
     entries,
     lab.nodes.map(({ address }) => address),
   );
   return ok({
-    added: added.value,
+    added: added.value.map((each) => ({ ...each, variables: { ...variables.get(each.node), ...each.variables } })),
+    amended,
     summary: { machines, internet: internet.value, overlapping, isOpen: site.access.includes(true) },
   });
 }
@@ -106,7 +131,7 @@ function addNodes(
   const addresses = assignAddresses(missing, {
     network,
     previous,
-    taken: nodes.map(({ spec }) => spec.address),
+    taken: nodes.flatMap(({ spec }) => [spec.address, ...serverAddressesOf(spec)]),
     mentioned,
   });
   const named = nameServers(

@@ -1,4 +1,4 @@
-// Finds the addresses and interfaces in a project's files that still belong to the real servers.
+// Finds the addresses in a project's files that still belong to the real servers.
 import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
@@ -14,7 +14,6 @@ const maxListedAddresses = 5;
 const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
 const publicResolver =
   /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|149(?:\.112){3}|114(?:\.114){3}|208\.67\.22[02]\.22[02])$/u;
-const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
 /** A step replaces these variables. */
 const connectionSetting = /\bansible_(?:(?:ssh_)?host|ssh_\w*args)["']?\s*[=:]\s*(?:'[^']*'|"[^"]*"|\S+)/gu;
 
@@ -25,6 +24,8 @@ export function addressesIn(text: string): readonly string[] {
 interface Renumbering {
   readonly hosts: readonly RealHost[];
   readonly nodes: readonly NamedServer[];
+  /** By node name. */
+  readonly serverAddresses: ReadonlyMap<string, readonly string[]>;
   readonly network: string;
   readonly isInventoryFile: (path: string) => boolean;
   readonly isReachable: (address: string) => boolean;
@@ -32,9 +33,13 @@ interface Renumbering {
 
 export function checkRealAddresses(
   lines: readonly Line[],
-  { hosts, nodes, network, isInventoryFile, isReachable }: Renumbering,
+  { hosts, nodes, serverAddresses, network, isInventoryFile, isReachable }: Renumbering,
   report: Reporter,
 ): void {
+  const inLab = new Set([...nodes.map(({ address }) => address), ...[...serverAddresses.values()].flat()]);
+  const renumbered = nodes.filter(({ node }) => !serverAddresses.has(node));
+  // These should lead to a node, so they matter even if the nodes cannot reach the real server.
+  const ofServers = new Set(nodes.flatMap(({ server }) => addressesOf(server)));
   const messages = new Map<string, string>();
   for (const host of hosts)
     for (const real of addressesOf(host)) messages.set(real, `is the real address of ${host.key}, which has no node`);
@@ -42,9 +47,12 @@ export function checkRealAddresses(
     for (const real of addressesOf(server))
       messages.set(
         real,
-        `is the real server, but node ${node} has ${address}. Use its ansible_host instead, or pass a value that all hosts share with -e`,
+        serverAddresses.has(node)
+          ? `is the real server, but the vm_server_addresses of node ${node} lack it`
+          : `is the real server, but node ${node} has ${address}. Use its ansible_host instead, or pass a value that all hosts share with -e`,
       );
-    const isRenumbered = server.key !== address && addressesOf(server).includes(server.key);
+    const isRenumbered =
+      ![address, ...(serverAddresses.get(node) ?? [])].includes(server.key) && addressesOf(server).includes(server.key);
     if (isRenumbered && isReachable(server.key))
       report.behavior(
         'real_address',
@@ -53,21 +61,13 @@ export function checkRealAddresses(
         'the node has a new address, but inventory_hostname and groups still give the real one. Check the tasks that use them',
       );
   }
-  for (const { address } of nodes) messages.delete(address);
   const keys = new Set(hosts.map(({ key }) => key));
   const outside: { readonly address: string; readonly at: Location }[] = [];
   for (const { text, at } of lines) {
     if (/^\s*(?:;|\/\/)/u.test(text)) continue;
-    const device = interfaceSetting.exec(text)?.[1];
-    if (device !== undefined)
-      report.behavior(
-        'network',
-        device,
-        at,
-        'is an interface of the real server. With -e or extra_vars, use the value of paddock_private_interface',
-      );
-    const isInventory = isInventoryFile(at.file) || /\/(?:group|host)_vars\//u.test(at.file);
-    const values = (isInventory ? withoutRenumbered(text, { hosts, nodes }) : text)
+    const isNested = !at.file.endsWith('.json') && /^(?:[\s-]|\w+:\s*[[{])/u.test(text);
+    const isInventory = isInventoryFile(at.file) || (/\/(?:group|host)_vars\//u.test(at.file) && !isNested);
+    const values = (isInventory ? withoutRenumbered(text, { hosts, nodes: renumbered }) : text)
       .replaceAll(connectionSetting, '')
       .replaceAll(prefixWord, (word) => (isSubnet(word) ? '' : word));
     const withoutKeys = values.replaceAll(
@@ -76,7 +76,7 @@ export function checkRealAddresses(
         names.slice(0, 3).some((name) => typeof name === 'string' && keys.has(name)) ? '' : whole,
     );
     for (const address of addressesIn(isInventoryFile(at.file) || /^[\s-]*hosts:/u.test(text) ? withoutKeys : values)) {
-      if (!isReachable(address)) continue;
+      if (inLab.has(address) || !(isReachable(address) || ofServers.has(address))) continue;
       const isOutside =
         networkOf(address) !== network &&
         !publicResolver.test(address) &&

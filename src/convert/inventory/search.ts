@@ -2,15 +2,15 @@
 import { posix } from 'node:path';
 import { localNames } from '../../core/manifest/this-computer.ts';
 import type { ProjectFiles } from '../files.ts';
-import { Findings, type Reporter } from '../findings.ts';
+import type { Reporter } from '../findings.ts';
 import { type Line, SourceReader } from '../source-reader.ts';
+import { interfacesIn } from './interfaces.ts';
 import { checkLocalPlays, checkLocalTasks } from './local-tasks.ts';
-import { checkNeededHosts } from './needed-hosts.ts';
 import { findUnknownTerm, selectByPattern } from './patterns.ts';
-import { checkHostVariables, listTasks, type Targets } from './plays.ts';
+import { checkHostVariables, listTasks, patternOf, type Targets } from './plays.ts';
 import { checkLookups, checkPlugins } from './plugins.ts';
 import type { AnsibleProject } from './project.ts';
-import { findServers, isController, keysOf, type RealHost } from './servers.ts';
+import { isController, keysOf, type RealHost } from './servers.ts';
 import type { StaticInventory } from './sources.ts';
 import type { AnsibleTask } from './tasks.ts';
 import { checkVaults } from './vaults.ts';
@@ -33,6 +33,17 @@ export interface SearchResult {
   readonly nodeLines: readonly Line[];
   /** The plays that match a node and their tasks, without nested playbooks. */
   readonly tasks: readonly AnsibleTask[];
+  /** The same, with nested playbooks. */
+  readonly nodeTasks: readonly AnsibleTask[];
+  /** A play that matches a node reads the fact `default_ipv6`. */
+  readonly readsIpv6: boolean;
+  /** The lines of a server's plays and variables that name an interface, without nested playbooks. */
+  readonly interfaceLinesOf: (server: RealHost) => readonly InterfaceLine[];
+}
+
+interface InterfaceLine extends Line {
+  /** `variables` stands for group_vars, host_vars and the defaults of roles. */
+  readonly origin: 'inventory' | 'variables' | 'play';
 }
 
 interface Reading {
@@ -71,29 +82,76 @@ export function searchProject(files: ProjectFiles, project: SearchedProject, rep
   checkLookups(search, report);
   checkPlugins(files, project, pluginDirectories(project, used.lines), report);
   checkVaults(files, { ...search, loadedFiles }, report);
-  const absent = findServers(project.hosts, new Findings().about(null))
-    .map(keysOf)
-    .filter((names) => !hasNode(names));
-  checkNeededHosts({ ...search, absent: new Set(absent.flat()) }, report);
-  return { lines: whole.mainLines, nodeLines: used.lines, tasks: tasksIn(used.mainLines) };
+  return {
+    lines: whole.mainLines,
+    nodeLines: used.lines,
+    tasks: tasksIn(used.mainLines),
+    nodeTasks: search.tasks,
+    readsIpv6: used.mainLines.some(({ text }) => /\b(?:ansible_)?default_ipv6\b/u.test(text)),
+    interfaceLinesOf: used.reader.lines(() => false).some(namesInterface)
+      ? createInterfaceSearch(files, project, new Map(allTasks.map((task) => [patternOf(task), task.hosts])))
+      : () => [],
+  };
 }
 
-/** The user may run any playbook, with or without a step. */
-function readProject(files: ProjectFiles, project: SearchedProject, readsPlay: (pattern: string) => boolean): Reading {
-  const { inventory, sources, config, servers } = project;
+function namesInterface({ text }: Line): boolean {
+  return interfacesIn(text).length > 0;
+}
+
+/** `plays` has the hosts of each pattern. Servers with the same plays share one reading of the project. */
+function createInterfaceSearch(
+  files: ProjectFiles,
+  project: SearchedProject,
+  plays: ReadonlyMap<string, readonly string[] | null>,
+): SearchResult['interfaceLinesOf'] {
+  const readings = new Map<string, readonly InterfaceLine[]>();
+  const originOf = ({ at: { file } }: Line): InterfaceLine['origin'] => {
+    if (/\/(?:group_vars|host_vars|defaults)\//u.test(file)) return 'variables';
+    return inventoriesOf(project).some((path) => `${file}/`.startsWith(`${path}/`)) ? 'inventory' : 'play';
+  };
+  return (server) => {
+    const keys = keysOf(server);
+    const matches = (pattern: string): boolean => plays.get(pattern)?.some((host) => keys.includes(host)) ?? true;
+    const signature = [...plays.keys()].filter(matches).join('\n');
+    const lines =
+      readings.get(signature) ??
+      readProject(files, { ...project, nestedPlaybooks: [] }, matches)
+        .reader.lines((line) => originOf(line) === 'play')
+        .filter(namesInterface)
+        .map((line) => ({ ...line, origin: originOf(line) }));
+    readings.set(signature, lines);
+    return lines.filter(appliesTo(project, [server]));
+  };
+}
+
+/** A listing does not name its source, which is probably the inventory of ansible.cfg. */
+function inventoriesOf({ sources, config }: SearchedProject): readonly string[] {
+  return sources.length > 0 ? sources : config.inventories;
+}
+
+/** Rejects the variable files of other hosts and groups. */
+function appliesTo({ inventory }: SearchedProject, servers: readonly RealHost[]): (line: Line) => boolean {
   const keys = new Set(servers.flatMap(keysOf));
   const groups = ['all', 'ungrouped', ...inventory.groups.keys()].filter((name) =>
     inventory.members(name).some((host) => keys.has(host)),
   );
-  const isUsed = ({ at }: Line): boolean => {
+  return ({ at }) => {
     const owner = /\/(?:group|host)_vars\/([^/]+?)(?:\.ya?ml|\.json)?(?:\/|$)/u.exec(at.file)?.[1];
     return owner === undefined ? !at.file.endsWith('.md') : groups.includes(owner) || keys.has(owner);
   };
-  const rolePaths = [...config.rolePaths, ...project.roleDirectories, posix.join(files.userHome, '.ansible/roles')];
+}
+
+/** The user may run any playbook, with or without a step. */
+function readProject(files: ProjectFiles, project: SearchedProject, readsPlay: (pattern: string) => boolean): Reading {
+  const isUsed = appliesTo(project, project.servers);
+  const rolePaths = [
+    ...project.config.rolePaths,
+    ...project.roleDirectories,
+    posix.join(files.userHome, '.ansible/roles'),
+  ];
   const reader = new SourceReader(files, () => null, readsPlay);
   reader.user = 'ansible';
-  // A listing does not name its source, which is probably the inventory of ansible.cfg.
-  for (const source of sources.length > 0 ? sources : config.inventories) reader.readInventory(source);
+  for (const source of inventoriesOf(project)) reader.readInventory(source);
   const read = (playbooks: readonly string[]): readonly Line[] => {
     for (const playbook of playbooks) reader.readPlaybook(playbook, rolePaths);
     return reader.lines().filter(isUsed);

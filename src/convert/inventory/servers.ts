@@ -1,6 +1,7 @@
 // Decides which hosts of an inventory are Linux servers that need a node.
 import { describeForeignHost } from '../../core/manifest/foreign-hosts.ts';
 import { isLocalConnection, localNames } from '../../core/manifest/this-computer.ts';
+import { parseAddress, parseServerAddress, withoutPrefix } from '../../core/spec/addresses.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
@@ -83,6 +84,18 @@ export function keysOf({ key, otherKeys }: RealHost): readonly string[] {
 /** A sample inventory gives all of its hosts a value such as x.x.x.x or <address>. */
 export function isPlaceholder(target: string): boolean {
   return /[^a-z\d.:-]|(?:^|\.)x+$|^0\.0\.0\.0$/u.test(target);
+}
+
+/** The server's IPv4 and IPv6 addresses in canonical form, with the address that Ansible dials first. */
+export function literalAddressesOf(host: RealHost): readonly string[] {
+  const addresses = new Set<string>();
+  for (const text of [host.target ?? '', ...keysOf(host)]) {
+    const address = parseAddress(text.replace(/^\[(.*)\]$/u, '$1'));
+    if (address === null || ['loopback', 'unspecified'].includes(address.range())) continue;
+    const usable = parseServerAddress(text);
+    addresses.add(typeof usable === 'string' ? withoutPrefix(usable) : address.toString());
+  }
+  return [...addresses];
 }
 
 /** The host's IPv4 addresses, with the one that Ansible dials first. */

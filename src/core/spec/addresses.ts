@@ -65,7 +65,7 @@ export function isIpv6(address: string): boolean {
   return address.includes(':');
 }
 
-function parseAddress(text: string): Address | null {
+export function parseAddress(text: string): Address | null {
   if (ipaddr.IPv4.isValidFourPartDecimal(text)) return ipaddr.IPv4.parse(text);
   // A zone names an interface, which the NIC already is.
   return ipaddr.IPv6.isValid(text) && !text.includes('%') ? ipaddr.IPv6.parse(text) : null;

@@ -39,5 +39,5 @@ test('a lab from the listing of a dynamic inventory runs plays with that invento
   await lab.check('init --from list.json --limit web --rehearsal --image local-mini');
   await lab.check('up');
   await lab.check('ansible-playbook -i cloud.sh site.yml');
-  expect(await lab.guest('i-0a1', 'cat /tmp/seen')).toBe('secret 10.10.10.10 deploy\n');
+  expect(await lab.guest('i-0a1', 'cat /tmp/seen')).toBe('secret 203.0.113.5 deploy\n');
 });

@@ -1,0 +1,89 @@
+// Finds the names of network interfaces in a project's files, and chooses `vm_interface` from them.
+import type { ResolvedNode } from '../../core/manifest/model.ts';
+import type { Location } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
+import type { RealHost } from './servers.ts';
+import type { ProjectSurvey } from './survey.ts';
+
+/** Also matches a fact such as ansible_eth0. */
+const interfaceWord = /(?<=^|\W|\bansible_)(?:eth\d{1,2}|en[opsX]\d[a-z\d]{0,11})(?!\w)/gu;
+const assignment = /\b(\w+)["']?\s*[=:]\s*("[^"]*"|'[^']*'|[^\s,[\]{}]+)/gu;
+const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
+const comment = /^\s*(?:;|\/\/)/u;
+
+/** The first use of each name. */
+type Uses = ReadonlyMap<string, Location>;
+
+export function interfacesIn(text: string): readonly string[] {
+  return comment.test(text) ? [] : (text.match(interfaceWord) ?? []);
+}
+
+export function interfacesOf(spec: ResolvedNode['spec']): readonly string[] {
+  return [spec.interface, ...(spec.nics ?? []).map(({ name }) => name)].filter((name) => name !== undefined);
+}
+
+/** Null if the node needs no name, or if the user must choose. `spec` is that of an existing node. */
+export function chooseInterface(
+  project: ProjectSurvey,
+  server: RealHost,
+  spec: ResolvedNode['spec'] | undefined,
+  report: Reporter,
+): string | null {
+  const held = spec === undefined ? [] : interfacesOf(spec);
+  const lacking = [...findUses(project, server)].filter(([name]) => !held.includes(name));
+  const names = lacking.map(([name]) => name).sort();
+  for (const [name, at] of lacking) {
+    if (spec?.interface !== undefined)
+      report.note('network', name, at, `is missing where vm_interface is ${spec.interface}. vm_nics can add it`);
+    else if (names.length > 1)
+      report.behavior(
+        'network',
+        name,
+        at,
+        `the plays of a node name several interfaces: ${names.join(', ')}. Set vm_interface to the interface that has the server's address, and add the others to vm_nics`,
+      );
+    else return name;
+  }
+  return null;
+}
+
+function findUses({ inventory, hosts, interfaceLinesOf }: ProjectSurvey, server: RealHost): Uses {
+  const uses = new Map<string, Location>();
+  const add = (text: string, at: Location): void => {
+    for (const name of interfacesIn(text)) if (!uses.has(name)) uses.set(name, at);
+  };
+  for (const { text, at, origin } of interfaceLinesOf(server)) {
+    // A value does not count if it is overridden for this server, or belongs to another host.
+    const effective = text.replaceAll(assignment, (whole, name: string, written: string) => {
+      if (origin === 'play' || (origin === 'variables' && /^[\s-]/u.test(text))) return whole;
+      const value = server.variable(name);
+      if (value === null) return written.includes('{') ? whole : '';
+      if (value !== undefined) return interfacesIn(value).some((each) => written.includes(each)) ? value : '';
+      return origin === 'inventory' && hosts.some(({ variable }) => variable(name) !== undefined) ? '' : whole;
+    });
+    add(effective, at);
+  }
+  // The output of ansible-inventory has no lines.
+  const groupVariables = [...inventory.groups.values()].map(({ vars }) => vars);
+  for (const variables of [inventory.hosts.get(server.key) ?? {}, ...groupVariables])
+    for (const [name, value] of Object.entries(variables))
+      if (typeof value === 'string' && interfacesIn(value)[0] === value) add(server.variable(name) ?? '', server.at);
+  const isHostOrGroup = (name: string): boolean =>
+    inventory.hasGroup(name) || hosts.some(({ key }) => interfacesIn(key).includes(name));
+  return new Map([...uses].filter(([name]) => !isHostOrGroup(name)));
+}
+
+/** Reports the variables that name an interface, except for the `settled` names. */
+export function checkInterfaces(lines: readonly Line[], settled: readonly string[], report: Reporter): void {
+  for (const { text, at } of lines) {
+    const name = interfaceSetting.exec(text)?.[1];
+    if (name !== undefined && !comment.test(text) && !settled.includes(name))
+      report.behavior(
+        'network',
+        name,
+        at,
+        'is an interface of the real server. With -e or extra_vars, use the value of paddock_private_interface',
+      );
+  }
+}

@@ -1,0 +1,49 @@
+// Gives the nodes of a rehearsal the addresses and interface names of their servers.
+import type { ResolvedNode } from '../../core/manifest/model.ts';
+import { serverAddressesOf } from '../../core/spec/addresses.ts';
+import type { Reporter } from '../findings.ts';
+import type { Options } from '../values.ts';
+import { checkInterfaces, chooseInterface, interfacesIn, interfacesOf } from './interfaces.ts';
+import { type AddressedLab, chooseServerAddresses } from './server-addresses.ts';
+import type { ProjectSurvey } from './survey.ts';
+
+/** The keys are node names. */
+interface NodeNetworks {
+  /** The variables that the manifest lacks. */
+  readonly variables: ReadonlyMap<string, Options>;
+  /** The existing and new server addresses, without prefixes. No list is empty. */
+  readonly serverAddresses: ReadonlyMap<string, readonly string[]>;
+}
+
+export function configureNetworks(project: ProjectSurvey, lab: AddressedLab, report: Reporter): NodeNetworks {
+  const specs = lab.existing.map(({ spec }) => spec);
+  const [variables, serverAddresses] = [new Map<string, Options>(), new Map<string, readonly string[]>()];
+  for (const spec of specs)
+    if (spec.serverAddresses !== undefined) serverAddresses.set(spec.name, serverAddressesOf(spec));
+  const settled = specs.flatMap(interfacesOf);
+  const chosen = chooseServerAddresses(project, lab, report);
+  for (const { server, node } of lab.nodes) {
+    const lacking = chosen.get(node);
+    if (lacking === undefined) continue;
+    const spec = specs.find(({ name }) => name === node);
+    const name = chooseInterface(project, server, spec, report);
+    settled.push(...project.interfaceLinesOf(server).flatMap(({ text }) => interfacesIn(text)));
+    if (name !== null) variables.set(node, { vm_interface: name });
+    if (lacking.length === 0) continue;
+    if (serverAddresses.has(node))
+      report.note('manifest', server.key, server.at, 'already has vm_server_addresses. Replace its value');
+    serverAddresses.set(node, [...(serverAddresses.get(node) ?? []), ...lacking]);
+    variables.set(node, {
+      vm_server_addresses: [...(spec?.serverAddresses ?? []), ...lacking],
+      ...variables.get(node),
+      ...((spec === undefined ? specs : [spec]).some(hasManagementRoute) && { vm_default_route: 'inventory' }),
+    });
+  }
+  checkInterfaces(project.nodeLines, settled, report);
+  return { variables, serverAddresses };
+}
+
+/** The manifest may then have an explicit `management`, which conflicts with server addresses. */
+function hasManagementRoute(spec: ResolvedNode['spec']): boolean {
+  return spec.defaultRoute !== 'inventory';
+}
