@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest, ManifestOptions } from '../core/manifest/loaded.ts';
 import { commandFacts } from '../core/provision/facts.ts';
+import { type AddressedNode, requireLocalTaskChoice } from '../core/provision/local-tasks.ts';
 import type { AnsiblePolicy } from '../core/provision/model.ts';
 import { onlyLists } from '../core/provision/playbook-arguments.ts';
 import { accessOf } from '../core/spec/nics.ts';
@@ -52,10 +53,18 @@ export async function findSubject(
 
   const subject = { manifest, policy: policy.value };
   const { nodes } = manifest.desired;
+  const requireChoice = (checked: readonly AddressedNode[]): Result<void> =>
+    onlyLists(args) ? ok(undefined) : requireLocalTaskChoice(policy.value, checked);
+  const chosen = requireChoice(nodes.map(({ spec }) => spec));
+  if (!chosen.ok) return chosen;
   if (own.ok) {
     const wanted = nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
     const targets = await lab.findTargets({ command: program, nodes: wanted });
-    if (targets.ok) return ok({ ...subject, targets: targets.value });
+    if (targets.ok) {
+      // A node keeps its addresses until an edit that removes them is applied.
+      const allowed = requireChoice(targets.value.hosts);
+      return allowed.ok ? ok({ ...subject, targets: targets.value }) : allowed;
+    }
     const isAbsent = targets.failures.every(({ reason }) => reason === 'no_deployment' || reason === 'not_created');
     if (!isAbsent || !onlyLists(args)) return targets;
   }

@@ -130,6 +130,7 @@ function ran(host: ModelHost, uuid: Uuid, { script, arguments: words = [], stdin
       .map(([serial = '', , , ...path]) => `# mounted ${serial} ${path.join(' ')}`),
     ...all('share').map(([tag = '', , ...path]) => `# shares ${tag} ${path.join(' ')}`),
     ...received.map((words) => `# ${words[0] === 'host' ? 'names' : 'control'} ${words.join(' ')}`),
+    ...lines.filter(([word]) => /-addresses$|^plain-peers$/u.test(word)).map((words) => `# system ${words.join(' ')}`),
     'end',
   ]);
   const found = damaged.map(

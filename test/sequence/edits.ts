@@ -106,6 +106,12 @@ const edits = {
     const address = [2, 3, 4, 5].map((octet) => `192.168.1.${octet}/28`).find((each) => !taken.includes(each));
     change(node, 'vm_nics', [undefined, [{ network: 'dmz', address }]], pick);
   },
+  serverAddresses({ lab, node, pick }) {
+    const taken = lab.nodes.map(({ vm_server_addresses }) => vm_server_addresses?.[0]);
+    const free = [1, 2, 3, 4].filter((number) => !taken.includes(`203.0.113.${number}`));
+    const lists = free.map((number) => [`203.0.113.${number}`, `2001:db8::${number}`]);
+    change(node, 'vm_server_addresses', [undefined, ...lists], pick);
+  },
   moveAlias({ lab, node }) {
     for (const each of lab.nodes) each.vm_alias = each === node ? ['primary.lab'] : undefined;
   },

@@ -124,3 +124,22 @@ test("a list does not use another project's lab", async () => {
   writeProject(cwd, { 'paddock.yml': manifest({ vm_ansible: { local_tasks: true } }), report: '' });
   expect((await run('ansible-playbook site.yml --list-tasks', { cwd })).stdout).toBe('localTasks: true\n');
 });
+
+test('server addresses require local_tasks before Ansible runs on the host', async () => {
+  const addressed = { ...steps, vm_server_addresses: '203.0.113.11' };
+  const expectRefused = async (...commands) => {
+    for (const line of commands) {
+      const refusal = { reason: 'usage_error', message: expect.stringContaining('vm_server_addresses') };
+      expect(await run(line, { fails: true }), line).toMatchObject(refusal);
+    }
+  };
+  write({ 'paddock.yml': manifest(addressed) });
+  await expectRefused('up', 'ansible-playbook site.yml');
+  expect((await run('up --no-provision')).nodes).toMatchObject([{ action: 'created' }]);
+  await run('ansible-playbook site.yml --list-tasks');
+  write({ 'paddock.yml': manifest(steps) });
+  await expectRefused('provision', 'ansible-playbook site.yml');
+  write({ 'paddock.yml': manifest({ ...addressed, vm_ansible: { local_tasks: true } }) });
+  await run('up');
+  await run('ansible-playbook site.yml');
+});

@@ -1,7 +1,7 @@
 // The archive format: a tar file with a description, the files of a frozen lab, and their checksums, in that order.
 import * as z from 'zod';
 import { type Infer, matching, nodeName, parseJson, positiveInt, text, validate } from '../base/schema.ts';
-import { frozenFiles, type FrozenLab, frozenLabSchema, type FrozenNode } from '../copy/model.ts';
+import { frozenFiles, type FrozenLab, frozenLabSchema, type FrozenNode, hasServerAddresses } from '../copy/model.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { findLabProblem } from './lab-checks.ts';
 
@@ -15,12 +15,14 @@ export const maxTextBytes = 4 * 2 ** 20;
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
  * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route, SSH settings
- * and the mark of `--image`. Version 5 adds the lists of `vm_internet`.
+ * and the mark of `--image`. Version 5 adds the lists of `vm_internet`, and version 6 server addresses.
  */
-export const archiveFormat = { format: 'paddock-lab', version: 5 } as const;
+export const archiveFormat = { format: 'paddock-lab', version: 6 } as const;
 
 /** The oldest version that can describe the lab. */
-export function archiveVersionFor({ nodes }: FrozenLab): number {
+export function archiveVersionFor(lab: FrozenLab): number {
+  const { nodes } = lab;
+  if (hasServerAddresses(lab)) return 6;
   if (nodes.some(({ applied }) => applied.spec.destinations !== undefined)) return 5;
   if (nodes.some(needsVersion4)) return 4;
   return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;

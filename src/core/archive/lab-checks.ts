@@ -7,6 +7,7 @@ import { parseImageSelector } from '../image/selector.ts';
 import { renderSavedManifest } from '../manifest/render.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import { compareEnvelope } from '../plan/diff.ts';
+import { parseServerAddress, withoutPrefix } from '../spec/addresses.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { formatForwards } from '../state/queries.ts';
 
@@ -30,6 +31,11 @@ export function findLabProblem(lab: FrozenLab): string | null {
   if (repeated !== undefined) return `two nodes have the address ${repeated}`;
   const group = lab.groups?.find(({ name }) => !groupNamePattern.test(name));
   if (group !== undefined) return `${JSON.stringify(group.name)} is not a group name`;
+  for (const address of lab.serverAddresses ?? []) {
+    const parsed = parseServerAddress(address);
+    if (typeof parsed !== 'string' || withoutPrefix(parsed) !== address)
+      return `${JSON.stringify(address)} is not a server address`;
+  }
   for (const node of lab.nodes) {
     const problem = findMachineProblem(node, lab) ?? findDiskProblem(node) ?? findRecordProblem(node);
     if (problem !== null) return `node ${node.applied.spec.name}: ${problem}`;

@@ -32,6 +32,7 @@ export function describeFrozenLab(inputs: FreezeInputs, uuids: readonly Uuid[]):
     runtime: lab.runtime,
     control: isCopied(lab.control) ? lab.control : null,
     ...(lab.groups && { groups: lab.groups.map(({ name, nodes }) => ({ name, nodes: nodes.filter(isCopied) })) }),
+    ...(lab.serverAddresses && { serverAddresses: lab.serverAddresses }),
     macSeed,
     nodes: saved.map((node, index) => {
       const own = seeds[index] ?? macSeed;

@@ -43,6 +43,7 @@ export const frozenLabSchema = z.strictObject({
   ...sharedPolicySchema.shape,
   control: nodeName.nullable(),
   groups: labRecordSchema.shape.groups,
+  serverAddresses: labRecordSchema.shape.serverAddresses,
   /** The MAC addresses derive from this value. */
   macSeed: uuid,
   nodes: z.array(frozenNodeSchema),
@@ -60,4 +61,8 @@ export function frozenFiles({ nodes }: Pick<FrozenLab, 'nodes'>): readonly strin
 
 export function baseImageName(digest: string): string {
   return labPaths.baseImage(digest).replace(/^.*\//u, '');
+}
+
+export function hasServerAddresses({ serverAddresses, nodes }: FrozenLab): boolean {
+  return serverAddresses !== undefined || nodes.some(({ applied }) => applied.spec.serverAddresses !== undefined);
 }

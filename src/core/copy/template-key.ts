@@ -177,6 +177,7 @@ const fieldNames: ReadonlyMap<string, string> = new Map([
   ['image', 'vm_image'],
   ['internet', 'vm_internet'],
   ['nics', 'vm_nics'],
+  ['serverAddresses', 'vm_server_addresses'],
   ['userDataSha256', 'vm_user_data'],
 ]);
 

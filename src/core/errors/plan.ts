@@ -138,10 +138,10 @@ export const planTexts = {
   name_held: defineError<HeldName>({
     class: 'conflict',
     message: (f, run) =>
-      `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `first run ${run(['destroy', f.holder])}` : `leave it out until the changes of ${f.holder} are applied`}`,
+      `node ${f.node}: the ${heldKind(f)} ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another ${heldKind(f)} in the manifest, or ${f.freedBy === 'destroy' ? `first run ${run(['destroy', f.holder])}` : `leave it out until the changes of ${f.holder} are applied`}`,
     next: (f) => f.next.map(commandArguments),
     explanation:
-      'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',
+      'Another node still has the name, alias or server address. Choose a different one, or update or destroy that node first.',
     commands: ['plan'],
   }),
   creation_unfinished: defineError<{ nodes: readonly NodeName[] }>({
@@ -298,4 +298,8 @@ function describePlanDifference({ changed, shared, elsewhere }: PlanChangedField
 
 function formatLabChanges(changes: NonNullable<PlanChangedFields['shared']>): string {
   return changes.length === 0 ? '' : ` (now ${changes.map(describeFieldChange).join(', ')})`;
+}
+
+function heldKind({ name }: HeldName): string {
+  return /:|^\d+(?:\.\d+){3}$/u.test(name) ? 'address' : 'name';
 }

@@ -21,6 +21,7 @@ import {
 } from '../spec/spec.ts';
 import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type LabState } from '../state/model.ts';
 import { instanceIdOf } from '../state/origin.ts';
+import type { GuestOutputs } from '../state/outputs.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { guestSshPorts, withSshPort } from '../state/ssh-ports.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
@@ -29,7 +30,7 @@ import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
 import { withoutComment } from './ssh.ts';
-import { systemLines } from './system-files.ts';
+import { serverAddressLines, systemLines } from './system-files.ts';
 
 /** The desired configuration inside one guest. */
 export interface DesiredSetup {
@@ -37,6 +38,8 @@ export interface DesiredSetup {
   readonly uuid: Uuid;
   readonly specHash: SpecHash;
   readonly stages: { readonly [S in GuestStage]: DesiredStage };
+  /** A digest of the lab's server addresses and names. Absent in a lab without server addresses. */
+  readonly addresses?: string;
 }
 
 interface DesiredStage {
@@ -57,6 +60,8 @@ export interface LabView {
   readonly envelope: Envelope;
   readonly control: NodeName | null;
   readonly specs: { readonly [name: string]: NodeSpec };
+  /** The server addresses of the manifest, which may have more nodes than `specs`. */
+  readonly serverAddresses?: readonly string[] | undefined;
 }
 
 /** Raise it when the fstab entries or mount.paddock change, so that existing guests get them at their next setup. */
@@ -69,9 +74,10 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const node = isResizeOpen(record) ? withSizes(spec, sizesOf(requestedSpec(record))) : spec;
   const nics = nicLines(record, { labId: context.state.lab?.id, sha256 });
   const members = labMembers(context);
+  const addresses = serverAddressLines(record, members, lab.serverAddresses);
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
-    system: systemLines(record, members),
+    system: [...systemLines(record), ...addresses],
     names: members.flatMap(hostLines),
     address: [`address ${record.address}`, ...nics],
     time: [],
@@ -97,6 +103,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     uuid: instanceIdOf(record),
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),
     stages: Object.fromEntries(stages) as DesiredSetup['stages'],
+    ...(addresses.length > 0 && { addresses: digest([...addresses, ...lines.names], sha256) }),
   };
 }
 
@@ -181,13 +188,7 @@ export function guestSpecHash(
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
-  const {
-    domain: _domain,
-    sshPort: _sshPort,
-    rootLogin: _rootLogin,
-    serverAddresses: _addresses,
-    ...fixed
-  } = withNicLayout(node, {});
+  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...fixed } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,
@@ -358,8 +359,18 @@ export function staleHostsWarnings(
 ): readonly Warning[] {
   const { names } = record.guestSetup.outputs;
   if (typeof names !== 'string' || record.phase !== 'committed' || state.lab === null) return [];
-  const { stages } = desiredSetup(record, { state, lab: appliedLab(state), sha256 });
-  return stages.names.digest === names ? [] : [warning('hosts_file_outdated', { node: record.name })];
+  const context = { state, lab: appliedLab(state), sha256 };
+  const isCurrent =
+    desiredSetup(record, context).stages.names.digest === names && !hasOutdatedAddresses(record, context);
+  return isCurrent ? [] : [warning('hosts_file_outdated', { node: record.name })];
+}
+
+/** True if the guest was last given other server addresses, or other names for them, than the lab has. */
+export function hasOutdatedAddresses(record: NodeRecord, context: SetupContext): boolean {
+  const { lab } = context;
+  const hasAny = [lab, ...Object.values(lab.specs)].some(({ serverAddresses }) => serverAddresses !== undefined);
+  const wanted = hasAny ? desiredSetup(record, context).addresses : undefined;
+  return wanted !== (record.guestSetup.outputs.addresses ?? undefined);
 }
 
 /** The lab as it was last applied. The lab must exist. */
@@ -372,7 +383,7 @@ export function appliedLab({ lab, nodes }: LabState): LabView {
   const specs = [...recorded, ...applied].map(
     ([name, spec]) => [name, { ...spec, control: name === control }] as const,
   );
-  return { envelope: lab.envelope, control, specs: Object.fromEntries(specs) };
+  return { envelope: lab.envelope, control, specs: Object.fromEntries(specs), serverAddresses: lab.serverAddresses };
 }
 
 /** The lab after a plan is applied. Nodes outside its scope keep their applied specs. */
@@ -385,6 +396,7 @@ export function plannedLab(plan: Plan, state: LabState | null): LabView {
     envelope: plan.envelope,
     control: effectiveControlNode(plan, state?.lab ?? null),
     specs: { ...before, ...Object.fromEntries(wanted) },
+    serverAddresses: plan.serverAddresses,
   };
 }
 
@@ -399,12 +411,16 @@ export function peerKeyTags({ stages }: Pick<DesiredSetup, 'stages'>): string {
     .join(' ');
 }
 
-/** The outputs that record which host names and peer keys the guest received from successful stages. */
+/** The outputs that record which host names, server addresses and peer keys the guest received from successful stages. */
 export function setupOutputs(
   desired: DesiredSetup,
-  { names, control }: GuestRecord['stages'],
-): { readonly names?: string; readonly peers?: string } {
+  { system, names, control }: GuestRecord['stages'],
+  before: GuestOutputs = {},
+): GuestOutputs {
+  const { addresses = null } = desired;
+  const hasNewAddresses = system === 'ok' && names === 'ok' && addresses !== (before.addresses ?? null);
   return {
+    ...(hasNewAddresses && { addresses }),
     ...(names === 'ok' ? { names: desired.stages.names.digest } : {}),
     ...(control === 'ok' ? { peers: peerKeyTags(desired) } : {}),
   };

@@ -1,6 +1,6 @@
 // The input of set-up-system.sh, which installs Paddock's own units and boot scripts in a guest.
 import { gatewayAddress } from '../network/gateway.ts';
-import { isIpv6, serverAddressesOf } from '../spec/addresses.ts';
+import { isIpv6, serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
 import { hasInternet } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
@@ -12,25 +12,32 @@ const revision = 3;
 export const emulatedDeviceTimeoutSeconds = 300;
 
 /** `KEYWORD VALUE` lines for the boot hook and the `system` stage. They must not contain secrets or single quotes. */
-export function systemLines(record: NodeRecord, members: readonly NodeSpec[]): readonly string[] {
+export function systemLines(record: NodeRecord): readonly string[] {
   return [
     `revision ${revision}`,
     ...(record.machine?.accelerator === 'tcg' ? [`device-timeout ${emulatedDeviceTimeoutSeconds}`] : []),
     `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
     `default-route ${record.spec.defaultRoute ?? 'management'}`,
     ...(record.spec.destinations ? [`filter ${gatewayAddress}:${record.address}`] : []),
-    ...serverAddressLines(record, members),
   ];
 }
 
-/** Empty unless a member of the lab has server addresses. */
-function serverAddressLines(record: NodeRecord, members: readonly NodeSpec[]): readonly string[] {
+/** Follows `systemLines`. Empty in a lab without server addresses. `declared` includes those of absent nodes. */
+export function serverAddressLines(
+  record: NodeRecord,
+  members: readonly NodeSpec[],
+  declared: readonly string[] = [],
+): readonly string[] {
   const own = (members.find(({ name }) => name === record.name) ?? record.spec).serverAddresses ?? [];
   const peers = members.filter(({ name }) => name !== record.name);
   const plainPeers = own.every(isIpv6) ? [] : peers.filter((peer) => serverAddressesOf(peer).every(isIpv6));
+  const local = [record.address, ...own.map(withoutPrefix)];
+  const others = [...new Set([...peers.flatMap(serverAddressesOf), ...declared])].filter(
+    (each) => !local.includes(each),
+  );
   const lists = [
     ['own-addresses', ...own],
-    ['peer-addresses', ...peers.flatMap(serverAddressesOf)],
+    ['peer-addresses', ...others],
     ['plain-peers', ...plainPeers.map(({ address }) => address)],
   ].filter((words) => words.length > 1);
   return lists.length === 0 ? [] : [`inventory-address ${record.address}`, ...lists.map((words) => words.join(' '))];

@@ -127,8 +127,10 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
     const disks = withMountOptions(record.spec.disks, desired.spec.disks);
     nodes[name] = markDisksPersistent({ ...record, spec: { ...record.spec, disks } }, desired.spec.disks);
   }
+  const { serverAddresses: _, ...kept } = withPlannedGroups(state.lab, state, plan);
   const lab: LabRecord = {
-    ...withPlannedGroups(state.lab, state, plan),
+    ...kept,
+    ...(plan.serverAddresses && { serverAddresses: plan.serverAddresses }),
     ...settingsToCommit(state, plan),
     applied,
     control: effectiveControlNode(plan, state.lab),
@@ -170,6 +172,7 @@ export function appliedDiffers(state: LabState, plan: Plan): boolean {
   if (lab.control !== effectiveControlNode(plan, lab)) return true;
   if (lab.controlKey === null && lab.control !== null) return true;
   if (plan.drift.length === 0 && compareEnvelope(lab, plan).length > 0) return true;
+  if (lab.serverAddresses?.join() !== plan.serverAddresses?.join()) return true;
   if (stringify(lab.groups) !== stringify(withPlannedGroups(lab, state, plan).groups)) return true;
   return plan.nodes.some((node) => {
     const applied = lab.applied[node.name];

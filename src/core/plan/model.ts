@@ -142,6 +142,8 @@ export interface LabPlan {
   /** Changes to lab-wide settings. Empty if no node exists. */
   readonly drift: readonly Change[];
   readonly control: NodeName | null;
+  /** The server addresses of the manifest, regardless of scope, or else those of the lab. Absent if there are none. */
+  readonly serverAddresses?: readonly string[];
   /** The manifest's groups, regardless of scope. Not hashed. Null without a manifest. */
   readonly groups: readonly (readonly [name: string, nodes: readonly NodeName[]])[] | null;
   /** Describes the steps that the nodes name. Absent if there are none. */

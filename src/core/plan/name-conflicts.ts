@@ -1,7 +1,8 @@
-// Finds host names and aliases that the manifest moves from one node (the holder) to another, and suggests the
-// commands that transfer them.
+// Finds host names, aliases and server addresses that the manifest moves from one node (the holder) to another, and
+// suggests the commands that transfer them.
 import type { NodeName } from '../base/primitives.ts';
-import { namesOf } from '../spec/spec.ts';
+import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
+import { namesOf, type NodeSpec } from '../spec/spec.ts';
 import { namedNodes, type PlanCommand } from './command.ts';
 import type { HeldName } from './conflicts.ts';
 import type { ExistingNode } from './diff.ts';
@@ -22,19 +23,27 @@ export function claimedNames(
   desiredNodes: readonly DesiredNode[],
   existing: ReadonlyMap<string, ExistingNode>,
 ): readonly ClaimedName[] {
+  const specs = [...desiredNodes, ...[...existing.values()].map(({ compared }) => compared)].map(({ spec }) => spec);
+  const servers = new Set(specs.flatMap(serverAddressesOf));
+  const claimsOf = (spec: NodeSpec) => [...namesOf(spec), ...addressesOf(spec).filter((each) => servers.has(each))];
   const holders = new Map<string, NodeName>();
   for (const { record, compared } of existing.values()) {
-    for (const name of namesOf(compared.spec)) holders.set(name, record.name);
+    for (const name of claimsOf(compared.spec)) holders.set(name, record.name);
   }
   return desiredNodes.flatMap(({ spec }) => {
     const own = existing.get(spec.name);
-    const currentNames = own === undefined ? [] : namesOf(own.compared.spec);
-    return namesOf(spec).flatMap((name): readonly ClaimedName[] => {
+    const currentNames = own === undefined ? [] : claimsOf(own.compared.spec);
+    return claimsOf(spec).flatMap((name): readonly ClaimedName[] => {
       const holder = holders.get(name);
       if (holder === undefined || holder === spec.name || currentNames.includes(name)) return [];
       return [{ node: spec.name, name, holder }];
     });
   });
+}
+
+function addressesOf(spec: NodeSpec): readonly string[] {
+  const added = (spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix));
+  return [...new Set([spec.address, ...serverAddressesOf(spec), ...added])];
 }
 
 interface Conflicts {

@@ -6,6 +6,7 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { Provisioning } from '../provision/model.ts';
 import { describeStep, planNodeSteps, hasOpenSteps } from '../provision/status.ts';
+import { serverAddressesOf } from '../spec/addresses.ts';
 import { compareAddresses } from '../spec/units.ts';
 import type { LabState } from '../state/model.ts';
 import { isResizeOpen } from '../state/resize.ts';
@@ -101,12 +102,15 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   } as const;
   const names = heldNames(compared, { all, context });
   const suspended = all.filter(({ committed }) => committed?.suspended === true).map(({ name }) => name);
+  const serverAddresses =
+    request.desired?.nodes.flatMap(({ spec }) => serverAddressesOf(spec)).sort() ?? state?.lab?.serverAddresses ?? [];
   return {
     source: request.desired === null ? { kind: 'applied' } : request.source,
     envelope: desired.envelope,
     runtime: desired.runtime,
     drift: changes,
     control: desired.control,
+    ...(serverAddresses.length > 0 && { serverAddresses }),
     groups: request.desired?.groups === undefined ? null : [...request.desired.groups],
     ...(inScope.some(({ steps }) => steps) && { steps: request.provisioning?.steps.map(describeStep) ?? [] }),
     scope,

@@ -152,7 +152,7 @@ const table = {
     resource: 'guest',
     effect: 'change',
     recovery: 'repeatable',
-    label: 'updating known SSH hosts',
+    label: 'updating known hosts',
     milestone: false,
   },
   // Has no resource: the VM keeps running if a port cannot be forwarded.

@@ -328,6 +328,18 @@ export function peerUpdateActions(
   return createsPeer ? [action as Authorized<Action>] : [];
 }
 
+/** Grants that can change the lab's server addresses. */
+const addressGrants: ReadonlySet<Grant['kind']> = new Set([...hostKeyGrants, 'restart', 'destroy']);
+
+/** Permission to change the addresses of a node covers the update of its peers, even if they are out of scope. */
+export function addressUpdateActions(
+  grants: readonly Authorized<Grant>[],
+  peers: readonly NodeRecord[],
+): readonly Authorized<Action>[] {
+  if (!grants.some(({ kind }) => addressGrants.has(kind))) return [];
+  return peers.map(({ name: node, uuid }) => ({ kind: 'introduce_peers', node, uuid }) as Authorized<Action>);
+}
+
 /** Authorizes a user-requested stop of a VM that has no usable record. */
 export function stopOrphanAction(
   vm: { readonly name: NodeName; readonly uuid: Uuid },

@@ -179,6 +179,8 @@ export interface ProvisionedHost extends InternetAccess {
   /** Ansible's name for the node. */
   readonly hostKey: string;
   readonly address: string;
+  /** As in the node's spec. */
+  readonly serverAddresses?: readonly string[];
   /** The standard proxy variables. Empty without a proxy. */
   readonly proxyVariables: Variables;
 }

@@ -60,6 +60,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
       hostKey: node.hostKey,
       ...accessOf(node.spec),
       address: node.spec.address,
+      ...(node.spec.serverAddresses && { serverAddresses: node.spec.serverAddresses }),
       proxyVariables: proxyVariables(lab, node, env),
     })),
     groups: lab.groups,

@@ -2,7 +2,7 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { gatewayAddress } from '../network/gateway.ts';
-import { withoutPrefix } from '../spec/addresses.ts';
+import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
 import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
 import { byVariable, partsOf } from './parts.ts';
@@ -78,7 +78,7 @@ export function proxyVariables(lab: ResolvedLab, { settings, spec }: ResolvedNod
   const exempt = [
     ...['localhost', '127.0.0.1', '::1', hostAlias, lab.envelope.subnet],
     // Many programs do not understand the subnet.
-    ...lab.nodes.flatMap(({ spec }) => [spec.address, ...namesOf(spec)]),
+    ...lab.nodes.flatMap(({ spec }) => [spec.address, ...namesOf(spec), ...serverAddressesOf(spec)]),
     ...lab.nodes.flatMap(({ spec }) => spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),
     ...(isInherited ? (hostVariable(env, 'no_proxy').match(/[^\s,]+/gu) ?? []) : []),
   ];

@@ -308,7 +308,8 @@ function isDone({ steps }: Operation, name: NodeName): boolean {
  * other way was meant for another instance.
  */
 function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode): NodeSpec {
-  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort, rootLogin, serverAddresses } = requested;
+  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort, rootLogin } = requested;
+  const { serverAddresses } = withNicLayout(requested, spec);
   const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, serverAddresses: _addresses, ...kept } = spec;
   const disks = withMountOptions(spec.disks, requested.disks).map((disk) => {
     const { sizeBytes, persistent } = requested.disks.find(({ id }) => id === disk.id) ?? disk;

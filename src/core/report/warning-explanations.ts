@@ -199,7 +199,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     "Paddock's entries in the guest's hosts file, mounts or SSH configuration were modified. To repair them, run paddock up NODE.",
   console_silent:
     'The serial console has shown nothing for a while, so the guest may be slow or stuck. The wait continues, and paddock console NODE lets you inspect the guest.',
-  hosts_file_outdated: "The guest's hosts file has outdated node names. To update it, run paddock up NODE.",
+  hosts_file_outdated: 'The guest has outdated node names or server addresses. To update them, run paddock up NODE.',
   control_key_outdated: 'The guest still has a previous control key. To remove it, run paddock up NODE.',
   peer_keys_outdated: 'The guest lacks the SSH host key of a peer. To add it, run paddock up NODE.',
   reseed_pending: 'The guest runs from saved memory, and may repeat random numbers. To reseed it, run paddock up NODE.',
@@ -207,7 +207,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guest unmounted its 9p shares for a save, and --no-wait or an interruption left them so. Run paddock up NODE.',
   device_setup_pending:
     'The guest has not been configured since its disks, NICs or shares changed. Run paddock up NODE.',
-  peer_keys_not_sent: 'The SSH host keys of new nodes could not be sent to the control node. Run paddock up to retry.',
+  peer_keys_not_sent:
+    'The SSH host keys of new nodes could not be sent to the control node, or changed server addresses to a peer. Run paddock up to retry.',
   control_node_stopped:
     'The control node is stopped, so it lacks the SSH host keys of the new nodes. It receives them when it starts.',
 

@@ -84,17 +84,22 @@ export function restoredNicLayout(current: NicLayout, saved: NicLayout): NicLayo
   return nicLayoutOf({ ...withoutAccess(saved), ...(destinations && { destinations, defaultRoute: 'inventory' }) });
 }
 
-/** Replaces the whole layout, so a field that `layout` lacks is removed. */
-export function withNicLayout<Spec extends NicLayout>(spec: Spec, layout: NicLayout): Spec {
+/** Replaces the whole layout, so a field that `layout` lacks is removed. Server addresses go with their default route. */
+export function withNicLayout<Spec extends NicLayout & { readonly serverAddresses?: readonly string[] }>(
+  spec: Spec,
+  layout: NicLayout,
+): Spec {
   const {
     nics: _nics,
     interface: _name,
     internet: _internet,
     destinations: _destinations,
     defaultRoute: _defaultRoute,
+    serverAddresses,
     ...rest
   } = spec;
-  return { ...rest, ...nicLayoutOf(layout) } as Spec;
+  const kept = layout.defaultRoute === 'inventory' && serverAddresses && { serverAddresses };
+  return { ...rest, ...kept, ...nicLayoutOf(layout) } as Spec;
 }
 
 export function describeNic({ network, addresses, name, mac }: NicSpec): string {

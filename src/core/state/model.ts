@@ -42,6 +42,9 @@ import type { VmFaultRecord } from './vm-faults.ts';
  */
 export const stateSchemaVersion = 6;
 
+/** Replaces `stateSchemaVersion` in a file that holds server addresses, so that Paddock 0.7 still reads all others. */
+export const newestStateSchema = 7;
+
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;
 
@@ -264,6 +267,8 @@ export const labRecordSchema = z.strictObject({
   controlKey: uuid.nullable(),
   /** The last applied configuration of each node. */
   applied: recordOf(nodeNamePattern, memoized(appliedNodeSchema)),
+  /** All server addresses of the last applied manifest, without prefixes. They stay in the lab even if their node is absent. */
+  serverAddresses: z.array(text).exactOptional(),
   /** The inventory groups of the last applied manifest. Absent if it declares none. */
   groups: z.lazy(() => z.array(z.strictObject({ name: text, nodes: z.array(nodeName) }))).exactOptional(),
   networkFaults: z.array(networkFaultSchema).exactOptional(),

@@ -125,6 +125,8 @@ const guestOutputs = {
   privateInterface: text,
   /** Digest of the host names that the guest was given. */
   names: text,
+  /** Digest of the server addresses that the guest was given, and of their names. */
+  addresses: text,
   /** Identifies the peer host keys that the control node was given. */
   peers: text,
   /** Saved memory was loaded, and the kernel's random number generator has not been reseeded since. */

@@ -17,6 +17,7 @@ import {
 import { canonicalJson } from '../spec/spec.ts';
 import {
   machineRecordSchema,
+  newestStateSchema,
   type NodeRecord,
   type Operation,
   operationSchema,
@@ -67,15 +68,19 @@ export function decodeStateFile(
   const value = parseJson(text);
   if (!isRecord(value)) return damaged('is not a JSON object');
   // Check the schema version first, because a newer format may store the checksum differently.
-  if (typeof value['schema'] === 'number' && value['schema'] > stateSchemaVersion)
+  if (typeof value['schema'] === 'number' && value['schema'] > newestStateSchema)
     return { kind: 'newer', writtenBy: String(value['writtenBy']) };
   const [prefix, checksum] = checksumPattern.exec(text) ?? [];
   if (prefix === undefined) return damaged('has no checksum');
   if (expected.sha256(`{${text.slice(prefix.length).trimEnd()}`) !== checksum)
     return damaged('the checksum does not match');
   const { checksum: _, ...stored } = value;
-  if (stored['schema'] === stateSchemaVersion && expected.validHead?.startsWith(prefix) === true)
-    return checkConsistency(stored as StoredState, expected.version, stateSchemaVersion);
+  const { schema } = stored;
+  if (
+    (schema === stateSchemaVersion || schema === newestStateSchema) &&
+    expected.validHead?.startsWith(prefix) === true
+  )
+    return checkConsistency(stored as StoredState, expected.version, schema);
   return validateState(stored, expected.version);
 }
 
@@ -121,7 +126,7 @@ const nodeFileSchema = storedNodeSchema
     macSeed: true,
   })
   .extend({
-    format: z.literal([1, 2, 3]),
+    format: z.literal([1, 2, 3, 4]),
     deploymentId: uuid,
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
@@ -165,6 +170,7 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
 
 /** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
 function nodeFileFormat({ origin, spec }: NodeRecord): NodeFile['format'] {
+  if (spec.serverAddresses !== undefined) return 4;
   const memory = origin?.memory?.saved;
   if (spec.destinations !== undefined || memory?.hardware.multifunctionRng !== undefined) return 3;
   const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];

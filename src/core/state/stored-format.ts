@@ -23,6 +23,7 @@ import {
   labRecordSchema,
   type LabState,
   machineRecordSchema,
+  newestStateSchema,
   type NodeRecord,
   operationSchema,
   recordedEventSchema,
@@ -33,6 +34,7 @@ import {
 import { originSchema } from './origin.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
 import { processIdentitySchema } from './process-identity.ts';
+import { allInstances } from './queries.ts';
 import {
   allResources,
   type DataDisk,
@@ -105,7 +107,7 @@ const storedRecreationSchema = z.strictObject({
 
 export type StoredState = Infer<typeof storedStateSchema>;
 export const storedStateSchema = z.strictObject({
-  schema: z.literal(stateSchemaVersion),
+  schema: z.literal([stateSchemaVersion, newestStateSchema]),
   version: positiveInt,
   writtenBy: text,
   fence: fenceSchema,
@@ -121,19 +123,27 @@ export const storedStateSchema = z.strictObject({
 export function fromStored({ deployment, nodes, replacements, ...rest }: StoredState): LabState {
   return {
     ...rest,
+    schema: stateSchemaVersion,
     lab: deployment,
     nodes: mapValues(nodes, nodeFromStored),
     replacements: mapValues(replacements, recreationFromStored),
   };
 }
 
-export function toStored({ lab, nodes, replacements, ...rest }: LabState): StoredState {
+export function toStored(state: LabState): StoredState {
+  const { lab, nodes, replacements, ...rest } = state;
   return {
     ...rest,
+    ...(holdsServerAddresses(state) && { schema: newestStateSchema }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
   };
+}
+
+function holdsServerAddresses(state: LabState): boolean {
+  const nodes = [...allInstances(state), ...Object.values(state.lab?.applied ?? {})];
+  return state.lab?.serverAddresses !== undefined || nodes.some(({ spec }) => spec.serverAddresses !== undefined);
 }
 
 // An unchanged record keeps its stored object, so that a commit validates and encodes only what it changes.

@@ -44,7 +44,7 @@ export const guestWarningTexts = {
     ].join('. '),
 
   hosts_file_outdated: (f: OnNode, run: CommandFormatter) =>
-    `hosts file update pending: the guest has outdated node names. To update them, run ${run(['up', f.node])}`,
+    `hosts file update pending: the guest has outdated node names or addresses. To update them, run ${run(['up', f.node])}`,
   control_key_outdated: (f: OnNode, run: CommandFormatter) =>
     `key removal pending: the guest still has a previous control key. To remove it, run ${run(['up', f.node])}`,
   peer_keys_outdated: (f: OnNode, run: CommandFormatter) =>
@@ -53,8 +53,8 @@ export const guestWarningTexts = {
     `reseed pending: the guest runs from saved memory and may repeat random numbers. To reseed it, run ${run(['up', f.node])}`,
   device_setup_pending: (f: OnNode, run: CommandFormatter) =>
     `guest setup pending: the guest has not been configured since its disks, NICs or shares changed. To configure it, run ${run(['up', f.node])}`,
-  peer_keys_not_sent: (f: { problem: string }) =>
-    `could not update peer host keys: ${f.problem}. The next up will retry`,
+  peer_keys_not_sent: (f: { problem: string; hasAddresses?: boolean }) =>
+    `could not update ${f.hasAddresses === true ? 'server addresses' : 'peer host keys'}: ${f.problem}. The next up will retry`,
   control_node_stopped: (f: { peers: readonly string[] }) =>
     `the control node is stopped. It will receive the host keys of ${f.peers.join(', ')} when it starts`,
 };

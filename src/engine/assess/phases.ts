@@ -23,6 +23,7 @@ import { allocateAddedDisks } from './added-disks.ts';
 import type { Assessment } from './host.ts';
 import { editedDestinations, type NodeNeed, recordWithPendingResize } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
+import { peerAddressTasks } from './peer-addresses.ts';
 import { peerKeyTasks } from './peer-keys.ts';
 
 export interface PhaseOptions {
@@ -54,7 +55,8 @@ interface NodeSteps {
  * 4. The parked VMs whose replacements run are ended, even after an interrupt.
  * 5. The main phase, with each node's reformats and rollback.
  * 6. The control node receives the host keys that changed, even after a failure. If all nodes come from a template, their
- *    keys are final after phase 3, so a control node without other work does this in the main phase.
+ *    keys are final after phase 3, so a control node without other work does this in the main phase. Running nodes
+ *    outside the scope receive the server addresses that changed.
  * 7. Lab-wide deletions run if every node succeeded.
  */
 export function planPhases(
@@ -75,6 +77,7 @@ export function planPhases(
     tasksOf(nodes.flatMap((node) => node[phase]));
   const takeAddress = tasks('takeAddress');
   const peerKeys = options.wait === 'running' ? [] : peerKeyTasks(ports, assessment, instances);
+  const addresses = options.wait === 'running' ? [] : peerAddressTasks(ports, assessment, peerKeys);
   const sendsKeysEarly = nodes.every((each) => isCopy(each) && peerKeys.every(({ node }) => node !== each.node.name));
   const cleanup = labCleanupPhases(ports, assessment);
   return {
@@ -84,10 +87,14 @@ export function planPhases(
       { tasks: tasks('together'), together: true, needs: nodes.filter(isCopy).map(({ node }) => node.name) },
       { tasks: nodes.flatMap(stopParkedTasks), despite: 'interrupt' },
       { tasks: [...nodes.map((node) => mainTask(ports, node, options)), ...(sendsKeysEarly ? peerKeys : [])] },
-      { tasks: sendsKeysEarly ? [] : peerKeys, despite: 'failure' },
+      { tasks: [...(sendsKeysEarly ? [] : peerKeys), ...addresses], despite: 'failure' },
       ...cleanup,
     ],
-    steps: [...nodes.flatMap(allSteps), ...stepsOf({ tasks: peerKeys }), ...cleanup.flatMap(stepsOf)],
+    steps: [
+      ...nodes.flatMap(allSteps),
+      ...stepsOf({ tasks: [...peerKeys, ...addresses] }),
+      ...cleanup.flatMap(stepsOf),
+    ],
   };
 }
 

@@ -10,6 +10,7 @@ import {
   desiredSetup,
   isSetupComplete,
   hasEditedFiles,
+  hasOutdatedAddresses,
   missingMounts,
   type LabView,
 } from '../../core/guest/setup.ts';
@@ -147,7 +148,8 @@ export async function checkGuest(
   const target = guestTarget(record);
   const observed = target.ok ? await (query.probe ?? ports.guest.check(target.value)) : target;
   if (!observed.ok) return ok('set_up');
-  const desired = desiredSetup(record, { ...query, sha256: ports.identifiers.sha256 });
+  const context = { ...query, sha256: ports.identifiers.sha256 };
+  const desired = desiredSetup(record, context);
   const { marker } = observed.value;
   const knownHashes = [desired.specHash, record.guest?.guestSpecHash];
   if (marker?.uuid === desired.uuid && !knownHashes.some((hash) => hash === marker.specHash)) {
@@ -156,7 +158,8 @@ export async function checkGuest(
   }
   const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.state).length === 0;
   const isComplete = isSetupComplete(desired, ignoreKeptClock(record, observed.value));
-  if (!isStateCurrent || !isComplete || isRekeyDue(record)) return ok('set_up');
+  if (!isStateCurrent || !isComplete || isRekeyDue(record) || hasOutdatedAddresses(record, context))
+    return ok('set_up');
   // Setup stores the warning about these file systems, and clears it.
   const unwritable = await findUnwritableAfterErrors(ports, record, observed.value);
   return ok(unwritable.join('\n') === storedUnwritable(record).join('\n') ? 'nothing' : 'set_up');

@@ -1,6 +1,7 @@
 // Checks what the steps need on the host, before anything runs. Read-only.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { type AddressedNode, requireLocalTaskChoice } from '../../core/provision/local-tasks.ts';
 import type { Provisioning, SecretSource, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
@@ -26,6 +27,7 @@ export async function checkSteps(
   { stepHost }: Pick<EnginePorts, 'stepHost'>,
   provisioning: Provisioning,
   due: readonly DueStep[],
+  applied: readonly AddressedNode[] = [],
 ): Promise<Result<Secrets>> {
   const { steps } = provisioning;
   const isDue = (name: string): boolean => due.some(({ step }) => step === name);
@@ -41,6 +43,8 @@ export async function checkSteps(
   if (steps.some(({ name, action }) => isDue(name) && action.kind === 'playbook' && action.runOn === 'host')) {
     const tool = stepHost.requireAnsible();
     if (!tool.ok) failures.push(...tool.failures);
+    const chosen = requireLocalTaskChoice(provisioning.policy, [...provisioning.nodes, ...applied]);
+    if (!chosen.ok) failures.push(...chosen.failures);
   }
   // The size of a copy was checked with its digest.
   const onControl = steps.find((step) => isDue(step.name) && runsOnControl(step));

@@ -16,7 +16,9 @@ import {
   type DesiredSetup,
   desiredSetup,
   hasEditedFiles,
+  hasOutdatedAddresses,
   isSetupComplete,
+  type LabView,
   type OwnKeys,
   renderSetupInput,
   setupOutputs,
@@ -49,10 +51,8 @@ import { loginKeyIfInherited, withInheritedSettings } from './disown.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
 import { finishRekey, loadOwnKeys, encodeKey } from './rekey.ts';
 
-/** The stages that give the control node the names, addresses and host keys of its peers. */
-const peerStages: readonly GuestStage[] = ['names', 'control'];
-/** The control node has already booted, so this only allows for a slow login on a busy host. */
-const controlLoginTimeoutMs = 30_000;
+/** The node has already booted, so this only allows for a slow login on a busy host. */
+const peerLoginTimeoutMs = 30_000;
 /** These failures abort the step. Any other script failure is a warning. */
 const fatalReasons: ReadonlySet<Failure['reason']> = new Set(['interrupted', 'guest_identity', 'fenced']);
 
@@ -117,7 +117,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
       ...interfaceOutputs(context, ready.value.info, outcome.interfaces),
-      ...setupOutputs(desired, outcome.stages),
+      ...setupOutputs(desired, outcome.stages, record.guestSetup.outputs),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
       ...(isRemountDue(record) && outcome.stages.shares !== undefined && { remountDue: null }),
@@ -401,23 +401,49 @@ function controlKeyAfter(
   return desired.stages.control.lines.length === 0 ? null : key;
 }
 
-/** Sends pending peer names and host keys to the control node. A failure only warns, because `up` retries. */
-const sendPeerKeys: Effect<'introduce_peers'> = async (context) => {
+/** The part of setup that tells a running guest about its peers. */
+interface PeerUpdate {
+  readonly lab: LabView;
+  readonly stages: readonly GuestStage[];
+}
+
+/** Sends pending names, server addresses and host keys to a node. A failure only warns, because `up` retries. */
+const introducePeers: Effect<'introduce_peers'> = async (context) => {
   const record = getNodeRecord(context);
-  if (!pendingGuestUpdates(record, context.session.state).includes('peer_keys')) return ok({});
-  const sent = await updateControlNode(context, record);
+  const update = findPeerUpdate(context, record);
+  if (update === null) return ok({});
+  const sent = await sendPeerUpdate(context, record, update);
   if (sent.ok || sent.failures.some(({ reason }) => reason === 'interrupted')) return sent;
-  return warnKeysNotSent(context, describeFailures(sent.failures));
+  return warnNotSent(context, update, describeFailures(sent.failures));
 };
 
-async function updateControlNode(context: NodeContext, record: NodeRecord): Promise<Result<StepUpdate>> {
+function findPeerUpdate(context: NodeContext, record: NodeRecord): PeerUpdate | null {
+  const { state } = context.session;
+  // An edit of the addresses counts as applied only when the operation ends.
+  const lab = context.lab ?? appliedLab(state);
+  if (hasOutdatedAddresses(record, { state, lab, sha256: context.ports.identifiers.sha256 })) {
+    const holdsKeys = lab.control === record.name && getLab(context).controlKey !== null;
+    return { lab, stages: holdsKeys ? ['system', 'names', 'control'] : ['system', 'names'] };
+  }
+  if (!pendingGuestUpdates(record, state).includes('peer_keys')) return null;
+  const applied = appliedLab(state);
+  // The applied lab would undo the addresses that setup has just sent.
+  const hasAddresses = (lab.serverAddresses ?? applied.serverAddresses) !== undefined;
+  return { lab: hasAddresses ? lab : applied, stages: ['names', 'control'] };
+}
+
+async function sendPeerUpdate(
+  context: NodeContext,
+  record: NodeRecord,
+  update: PeerUpdate,
+): Promise<Result<StepUpdate>> {
   const { guest, identifiers } = context.ports;
   const vm = (await observeNodes(context.ports, [record])).get(record.uuid);
-  if (vm?.kind === 'not_running') return warnKeysNotSent(context, 'the VM is not running');
+  if (vm?.kind === 'not_running') return warnNotSent(context, update, 'the VM is not running');
   const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   const target = pinned.ok ? guestTarget(record) : pinned;
   if (!target.ok) return target;
-  const timeoutMs = target.value.bootTimeoutMs ?? controlLoginTimeoutMs;
+  const timeoutMs = target.value.bootTimeoutMs ?? peerLoginTimeoutMs;
   const wait = { record, target: target.value, timeoutMs, signal: context.signal };
   const checked = await checkOrAwaitLogin(context.ports, wait, () => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
@@ -425,48 +451,63 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   if (!checked.ok) return checked;
   const observed = checked.value;
   const { state } = context.session;
-  const wanted = desiredSetup(record, { state, lab: appliedLab(state), sha256: identifiers.sha256 });
+  const wanted = desiredSetup(record, { state, lab: update.lab, sha256: identifiers.sha256 });
   const specHash = observed.marker?.uuid === wanted.uuid ? observed.marker.specHash : null;
-  if (specHash === null) return warnKeysNotSent(context, 'the guest is not set up');
+  if (specHash === null) return warnNotSent(context, update, 'the guest is not set up');
   // Only some stages run, so the marker must keep its spec hash.
   const desired = { ...wanted, specHash: specHash as typeof wanted.specHash };
-  const result = await runPeerStages(context, target.value, desired, observed);
+  const result = await runPeerStages(context, target.value, { desired, guestInfo: observed }, update);
   if (!result.ok) return result;
   const { warnings, stages: done } = result.value;
-  if (done.control !== 'ok')
-    return warnKeysNotSent(context, warnings.join('; '), recordPeerStages(context, result.value));
-  return ok({ outputs: setupOutputs(desired, done), change: recordKeysSent(context, result.value) });
+  if (update.stages.some((stage) => stage !== 'names' && done[stage] !== 'ok'))
+    return warnNotSent(context, update, warnings.join('; '), recordPeerStages(context, update, result.value));
+  return ok({
+    outputs: setupOutputs(desired, done, record.guestSetup.outputs),
+    change: recordSent(context, update, result.value),
+  });
 }
 
 async function runPeerStages(
   context: NodeContext,
   target: GuestTarget,
-  desired: DesiredSetup,
-  guestInfo: GuestInfo,
+  request: SetupRequest,
+  { stages }: PeerUpdate,
 ): Promise<Result<SetupOutcome>> {
-  const { input: stdin, baseline } = await prepareSetup(context, target.user, { desired, guestInfo }, peerStages);
+  const { input: stdin, baseline } = await prepareSetup(context, target.user, request, stages);
   if (stdin === null) return ok(baseline);
   const { ports, signal } = context;
   const run = { script: 'set-up', arguments: [], stdin, timeoutMs: scriptTimeoutMs(context), signal } as const;
   return parseOutcome(context, await ports.guest.runScript(target, run), baseline);
 }
 
-function warnKeysNotSent(context: NodeContext, cause: string, change?: StepUpdate['change']): Result<StepUpdate> {
+function warnNotSent(
+  context: NodeContext,
+  update: PeerUpdate,
+  cause: string,
+  change?: StepUpdate['change'],
+): Result<StepUpdate> {
   context.ports.events.emit({
     kind: 'warning',
     node: context.name,
-    warning: warning('peer_keys_not_sent', { problem: cause }),
+    warning: warning('peer_keys_not_sent', {
+      problem: cause,
+      ...(update.stages.includes('system') && { hasAddresses: true }),
+    }),
   });
   return ok(change === undefined ? {} : { change });
 }
 
-function recordKeysSent(context: NodeContext, outcome: SetupOutcome): NonNullable<StepUpdate['change']> {
+function recordSent(
+  context: NodeContext,
+  update: PeerUpdate,
+  outcome: SetupOutcome,
+): NonNullable<StepUpdate['change']> {
   const at = context.ports.clock.now();
-  const recordStages = recordPeerStages(context, outcome);
+  const recordStages = recordPeerStages(context, update, outcome);
   return (state: LabState) => {
     const operationId = state.operation?.id ?? null;
     const key = `${operationId ?? ''}/${context.name}/peers.introduced`;
-    const text = 'updated peer host keys';
+    const text = update.stages.includes('system') ? 'updated server addresses' : 'updated peer host keys';
     return recordEvent(recordStages(state), {
       key,
       at,
@@ -479,18 +520,23 @@ function recordKeysSent(context: NodeContext, outcome: SetupOutcome): NonNullabl
 }
 
 /** Replaces the results and warnings of the peer stages, and keeps those of the other stages. */
-function recordPeerStages(context: NodeContext, outcome: SetupOutcome): NonNullable<StepUpdate['change']> {
+function recordPeerStages(
+  context: NodeContext,
+  update: PeerUpdate,
+  outcome: SetupOutcome,
+): NonNullable<StepUpdate['change']> {
   const { controlKey } = getLab(context);
-  const isFromOtherStage = (stored: string): boolean => !peerStages.some((stage) => isWarningOf(stored, stage));
-  const { names, control } = outcome.stages;
-  const results = { ...(names === undefined ? {} : { names }), ...(control === undefined ? {} : { control }) };
+  const isFromOtherStage = (stored: string): boolean => !update.stages.some((stage) => isWarningOf(stored, stage));
+  const results: SetupOutcome['stages'] = Object.fromEntries(
+    Object.entries(outcome.stages).filter(([name]) => update.stages.some((stage) => stage === name)),
+  );
   return updateNode(context.name, (record) => {
     const { guest } = record;
     if (guest === null) return record;
     const warnings = [...guest.warnings.filter(isFromOtherStage), ...outcome.warnings];
-    const key = control === 'ok' ? controlKey : guest.controlKey;
+    const key = results.control === 'ok' ? controlKey : guest.controlKey;
     return { ...record, guest: { ...guest, stages: { ...guest.stages, ...results }, controlKey: key, warnings } };
   });
 }
 
-export const guestEffects = { introduce_peers: sendPeerKeys, set_up_guest: setUpGuest };
+export const guestEffects = { introduce_peers: introducePeers, set_up_guest: setUpGuest };

@@ -6,7 +6,7 @@ import { open, rename, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseJson, validate } from '../../core/base/schema.ts';
 import { budgetVariable, parseBudget } from '../../core/copy/checkpoints.ts';
-import { frozenFiles } from '../../core/copy/model.ts';
+import { frozenFiles, hasServerAddresses } from '../../core/copy/model.ts';
 import { type Template, type TemplateRecord, templateRecordSchema } from '../../core/copy/templates.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
@@ -162,7 +162,8 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
     }
   }
   const hasList = contents.frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined);
-  const record: TemplateRecord = { schema: hasList ? 5 : 3, ...contents, files };
+  const schema = hasServerAddresses(contents.frozen) ? 6 : hasList ? 5 : 3;
+  const record: TemplateRecord = { schema, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
 }

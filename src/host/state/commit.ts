@@ -280,7 +280,7 @@ async function backUpOlderSchema(directory: string, base: LabState): Promise<Res
 /** Returns the stored schema and the backup path of an upgraded state, or null if its file has the current schema. */
 export function schemaBackupOf(directory: string, state: LabState): SchemaBackup | null {
   const info = cachedFileInfo(state);
-  if (info === null || info.schema === stateSchemaVersion) return null;
+  if (info === null || info.schema >= stateSchemaVersion) return null;
   const [name = ''] = versionFileName(state.version).split('.');
   return { schema: info.schema, file: join(directory, `${name}.schema-${info.schema}.json`) };
 }

@@ -201,7 +201,8 @@ async function runSelected(
   const due = findDue(state, selection);
   if (selection.steps.length === 0 || (due.length === 0 && !hasRecords))
     return ok({ state, tally: new Tally(), failures: [] });
-  const secrets = await checkSteps(ports, selection.provisioning, due);
+  const applied = Object.values(state.lab?.applied ?? {}).map(({ spec }) => spec);
+  const secrets = await checkSteps(ports, selection.provisioning, due, applied);
   if (!secrets.ok) return secrets;
   const { runSteps } = await import('../../provision/run.ts');
   const startedAt = ports.clock.now();

@@ -47,6 +47,8 @@ describe('an untrusted description', () => {
   });
 
   test.each([
+    ['text as a server address', 'server address', ({ lab }) => (lab.serverAddresses = ["203.0.113.1'"])],
+    ['text as the address of a node', 'vm_server_addresses', ({ spec }) => (spec.serverAddresses = ["203.0.113.1'"])],
     ['another format', 'format', ({ description }) => (description.format = 'other')],
     ['an unknown field', 'vm_provision', ({ lab }) => (lab.vm_provision = [])],
     ['no nodes', 'no nodes', ({ lab }) => (lab.nodes = [])],
@@ -135,6 +137,12 @@ describe('an imported lab', () => {
     ['root logins', ({ spec }) => Object.assign(spec, { rootLogin: true })],
   ])('needs version 4 for %s', (_, change) => {
     expect(archiveVersionFor(fit(change).lab)).toBe(4);
+  });
+
+  test('needs version 6 for server addresses', () => {
+    const change = ({ spec }) =>
+      Object.assign(spec, { defaultRoute: 'inventory', serverAddresses: ['203.0.113.1/32'] });
+    expect(archiveVersionFor(fit(change).lab)).toBe(6);
   });
 
   test('gets no share, public port, bridge or protection from the archive', () => {
