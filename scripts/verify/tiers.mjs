@@ -143,6 +143,7 @@ const guestTests = [
   'real/compressed-image',
   'real/guest/clock',
   'real/guest/data-disks',
+  'real/guest/login-fallback',
   'real/guest/shares',
   'real/library/clone',
   'real/manual',

@@ -180,8 +180,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   unansweredPorts(target: VmTarget): Promise<readonly number[]>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
-  /** Queries the guest ports of a running VM's SSH route. Empty if it has no working route. */
-  routedSshPorts(target: VmTarget): Promise<readonly number[]>;
+  /** Queries a running VM's SSH route. `direct`: the port leads to port 22 without a route, or the VM cannot be asked. */
+  servedSshRoute(target: VmTarget, sshPort: number): Promise<SshRoute | 'direct' | 'closed'>;
   /** Determines whether a VM is running. Does not block other commands, and by default takes at most 10 s. */
   observe(target: VmTarget, options?: { readonly monitorTimeoutMs: number }): Promise<Evidence>;
   /** Queries the run state and current size of a running VM. */
@@ -201,6 +201,8 @@ export interface SshRoute {
   /** The most likely port first. */
   readonly guestPorts: readonly number[];
   readonly hostKeys: readonly string[];
+  /** The addresses of the inventory NIC, for logins that the management NIC blocks. The inventory address is last. */
+  readonly fallbackAddresses?: readonly string[] | undefined;
 }
 
 export interface WantedForwards {

@@ -77,7 +77,7 @@ const changes = {
     observe: false,
     inspectVm: false,
     listForwards: false,
-    routedSshPorts: false,
+    servedSshRoute: false,
     readExitCause: false,
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },

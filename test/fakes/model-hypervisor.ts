@@ -163,7 +163,7 @@ function vmMethods(
   host: ModelHost,
 ): Pick<
   Hypervisor,
-  'launch' | 'discard' | 'cont' | 'forwardPorts' | 'closeForwards' | 'listForwards' | 'routedSshPorts' | 'stop'
+  'launch' | 'discard' | 'cont' | 'forwardPorts' | 'closeForwards' | 'listForwards' | 'servedSshRoute' | 'stop'
 > {
   return {
     launch: (_running, spec) => {
@@ -217,7 +217,7 @@ function vmMethods(
       if (failures === null) Object.assign(host.vms.get(uuid), { ports: [], forwards: [] });
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
     },
-    routedSshPorts: ({ uuid }) => Promise.resolve(host.vms.get(uuid)?.config.management.sshRoute?.guestPorts ?? []),
+    servedSshRoute: ({ uuid }) => Promise.resolve(host.vms.get(uuid)?.config.management.sshRoute ?? 'direct'),
     listForwards: (target) => {
       const vm = host.vms.get(target.uuid);
       return Promise.resolve(ok(vm?.forwards ?? vm?.config.management.forwards ?? []));

@@ -6,8 +6,7 @@ import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import { setFaults } from './monitor/faults.ts';
 import type { QemuHost } from './files.ts';
-import { routedSshPorts } from '../relay/supervisor.ts';
-import { closeForwards, forwardPorts, listForwards, unansweredPorts } from './network/forwards.ts';
+import { closeForwards, forwardPorts, listForwards, servedSshRoute, unansweredPorts } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
@@ -77,7 +76,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     watchConsole,
     listForwards,
     unansweredPorts,
-    routedSshPorts,
+    servedSshRoute,
     readExitCause: readVmExit,
     ...savedVmMethods(host),
   };

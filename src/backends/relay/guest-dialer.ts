@@ -27,12 +27,15 @@ export interface Attempt {
   readonly descriptor: number | null;
 }
 
+export type Dialer = Pick<GuestDialer, 'connect' | 'awaitAnswer'>;
+
 export class GuestDialer {
   readonly #monitor: QmpClient;
   readonly #enqueue = pLimit(1);
-  readonly #logged = new Set<string>();
+  readonly #netdev: string;
 
-  constructor(monitor: QmpClient) {
+  constructor(monitor: QmpClient, netdev = 'management') {
+    this.#netdev = netdev;
     this.#monitor = monitor;
   }
 
@@ -73,8 +76,8 @@ export class GuestDialer {
     if (existing !== null) return existing;
     const rule = forwardRule({ ...forward, hostAddress: loopback, hostPort: 0 });
     // hostfwd_add prints nothing on success.
-    const problem = (await this.#runHmp(`hostfwd_add management ${rule}`)).trim();
-    if (problem !== '') this.log(problem);
+    const problem = (await this.#runHmp(`hostfwd_add ${this.#netdev} ${rule}`)).trim();
+    if (problem !== '') logProblem(problem);
     return this.#findQemuPort(forward);
   }
 
@@ -87,15 +90,17 @@ export class GuestDialer {
     const request = { arguments: { 'command-line': line }, timeoutMs: qemuTimeoutMs };
     const reply = await this.#monitor.execute('human-monitor-command', request);
     if (reply.ok) return typeof reply.value === 'string' ? reply.value : '';
-    this.log(`QEMU did not run "${line}" (${reply.error.detail})`);
+    logProblem(`QEMU did not run "${line}" (${reply.error.detail})`);
     return '';
   }
+}
 
-  /** A client sees only a reset, so the cause goes to QEMU's log. Each text goes there once, which limits the log. */
-  log(problem: string): void {
-    if (!this.#logged.has(problem)) process.stderr.write(`port relay: ${problem}\n`);
-    this.#logged.add(problem);
-  }
+const logged = new Set<string>();
+
+/** A client sees only a reset, so the cause goes to QEMU's log. Each text goes there once, which limits the log. */
+export function logProblem(problem: string): void {
+  if (!logged.has(problem)) process.stderr.write(`port relay: ${problem}\n`);
+  logged.add(problem);
 }
 
 async function connectToQemu(port: number): Promise<Socket | null> {

@@ -5,6 +5,7 @@ import pLimit from 'p-limit';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { openQmp } from '../qemu/monitor/qmp.ts';
 import { GuestDialer } from './guest-dialer.ts';
+import { InventoryDialer } from './inventory-dialer.ts';
 import { PortRelay } from './port-relay.ts';
 import { parseRelayMessage, relayFlag } from './protocol.ts';
 import { SshRouter } from './ssh-router.ts';
@@ -18,6 +19,7 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
   const dialer = new GuestDialer(monitor.value);
   const relay = new PortRelay(dialer);
   let router: SshRouter | null = null;
+  let inventory: InventoryDialer | undefined;
   const serialize = pLimit(1);
   const answer = async (client: Socket): Promise<void> => {
     const request = parseRelayMessage(await readMessage(client, timeoutMs));
@@ -25,10 +27,12 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
       if (request?.forwards !== undefined) {
         await relay.configure(request.forwards);
         router?.close();
-        router = request.ssh ? new SshRouter(dialer, request.ssh, router) : null;
+        inventory ??= request.inventory && new InventoryDialer(request.inventory);
+        router = request.ssh ? new SshRouter({ management: dialer, inventory }, request.ssh, router) : null;
         if ((await router?.open()) === false) router = null;
       }
-      client.end(request === null ? '' : encodeMessage({ forwards: relay.forwards, ssh: router?.route ?? null }));
+      const reply = { forwards: relay.forwards, ssh: router?.route ?? null, usesFallback: router?.usesFallback };
+      client.end(request === null ? '' : encodeMessage(reply));
     });
   };
   createServer((client) => void answer(client))

@@ -9,6 +9,14 @@ export const relayScript = 'relay.cjs';
 /** Precedes the control socket on the relay's command line. The pair identifies the process. */
 export const relayFlag = '--paddock-relay';
 
+/** How the relay reaches the VM's inventory NIC. It stays the same for as long as the VM runs. */
+export type InventoryAccess = z.infer<typeof inventoryAccessSchema>;
+const inventoryAccessSchema = z.object({
+  emulator: z.string(),
+  switchSocket: z.string(),
+  login: z.object({ nic: z.string(), address: z.string(), socket: z.string() }),
+});
+
 /** A request with `forwards` replaces the configuration. Every reply lists the forwards whose ports are open. */
 export type RelayMessage = z.infer<typeof messageSchema>;
 const messageSchema = z.object({
@@ -19,9 +27,13 @@ const messageSchema = z.object({
       hostPort: z.number(),
       guestPorts: z.array(z.number()).readonly(),
       hostKeys: z.array(z.string()).readonly(),
+      fallbackAddresses: z.array(z.string()).readonly().optional(),
     })
     .nullable()
     .optional(),
+  inventory: inventoryAccessSchema.optional(),
+  /** In a reply: logins currently go through the inventory NIC. */
+  usesFallback: z.boolean().optional(),
 });
 
 export function parseRelayMessage(value: unknown): RelayMessage | null {

@@ -1,58 +1,47 @@
-// Serves the SSH port of a node whose server can move. Each connection goes to the guest port that answers with the
-// node's host key, so the clients keep one address and need no knowledge of the move.
+// Serves the SSH port of a node whose server can move, or whose firewall may block the management NIC. Each connection
+// goes to wherever the server answers, so the clients keep one address and need no knowledge of the change.
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SshRoute } from '../../ports/backend.ts';
-import { abort, type Attempt, type GuestDialer, type DialTarget, join, listen, loopback } from './guest-dialer.ts';
-import { lacksHostKey, peekBanner, scanHostKey } from './ssh-probes.ts';
+import { type Dialer, join, listen, loopback } from './guest-dialer.ts';
+import { answerTimeoutMs, type Search, ServerFinder } from './server-finder.ts';
 
-/** A guest whose network is up accepts or refuses a connection within this time, unless a firewall drops it. */
-const answerTimeoutMs = 1_000;
-/** How long the other ports have to identify themselves after a client has been served. */
-const lateBannerTimeoutMs = 5_000;
-/** At boot, another server can start this much earlier than the node's. */
-const otherServerGraceMs = 60_000;
+const retryIntervalMs = 100;
+/** A booting guest can configure its inventory NIC first, so the management NIC gets this many further attempts. */
+const confirmations = 2;
 
-interface Candidate extends DialTarget {
-  /**
-   * The banner, and the preferred ports that were open, when this port showed the node's key. The key is not checked
-   * again until either differs, because a check costs a key exchange, for which OpenSSH also penalizes the client.
-   */
-  verifiedAs: string | null;
-  /** Concurrent clients share one check. */
-  scan: Promise<string | null> | null;
+interface Dialers {
+  readonly management: Dialer;
+  /** Absent if the VM does not route through the gateway. */
+  readonly inventory?: Dialer | undefined;
 }
 
-/** The search for the server of one client. */
-interface Search {
-  readonly client: Socket;
-  readonly attempts: Map<Candidate, Attempt>;
-  /** The SSH servers that have another host key. */
-  readonly others: Candidate[];
-  chosen: Socket | null;
+/** The searches for one client. */
+interface Login {
+  readonly searches: Map<Search, ServerFinder>;
+  isOver: boolean;
 }
 
 export class SshRouter {
   readonly route: SshRoute;
-  readonly #dialer: GuestDialer;
   readonly #server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => void this.#serve(client));
-  readonly #candidates: readonly Candidate[];
-  #lastVerified: Candidate | null;
-  #firstMismatchMs: number | null = null;
+  readonly #management: ServerFinder;
+  readonly #fallbacks: readonly ServerFinder[];
+  /** The fallback that works, for as long as the management NIC does not. */
+  #activeFallback: ServerFinder | null = null;
 
   /** `previous` is the router that this one replaces. It knows where a changed host key would appear. */
-  constructor(dialer: GuestDialer, route: SshRoute, previous: SshRouter | null = null) {
+  constructor({ management, inventory }: Dialers, route: SshRoute, previous: SshRouter | null = null) {
     this.route = route;
-    this.#dialer = dialer;
-    this.#candidates = route.guestPorts.map((guestPort) => ({
-      forward: { hostAddress: loopback, hostPort: route.hostPort, guestPort },
-      server: this.#server,
-      qemuPort: null,
-      verifiedAs: null,
-      scan: null,
-    }));
-    const lastPort = previous === null ? undefined : previous.#lastVerified?.forward.guestPort;
-    this.#lastVerified = this.#candidates.find(({ forward }) => forward.guestPort === lastPort) ?? null;
+    const place = { route, server: this.#server };
+    this.#management = new ServerFinder(management, place, previous === null ? null : previous.#management);
+    this.#fallbacks = inventory
+      ? (route.fallbackAddresses ?? []).map((guestAddress) => new ServerFinder(inventory, { ...place, guestAddress }))
+      : [];
+  }
+
+  get usesFallback(): boolean {
+    return this.#activeFallback !== null;
   }
 
   /** Returns false if the port is busy. */
@@ -66,106 +55,78 @@ export class SshRouter {
   }
 
   async #serve(client: Socket): Promise<void> {
-    const search: Search = { client, attempts: new Map(), others: [], chosen: null };
+    const login: Login = { searches: new Map(), isOver: false };
     client.on('error', () => {
-      abandonAttempts(search);
+      finish(login, null);
     });
-    const trials: Promise<void>[] = [];
-    for (const candidate of this.#candidates) {
-      if (search.chosen !== null || client.destroyed) break;
-      const attempt = await this.#dialer.connect(candidate);
-      if (attempt === null) continue;
-      search.attempts.set(candidate, attempt);
-      const trial = this.#try(candidate, attempt.socket, search);
-      trials.push(trial);
-      if (candidate.verifiedAs !== null) await Promise.race([trial, sleep(answerTimeoutMs)]);
+    const socket = await this.#find(login);
+    for (const [search, finder] of login.searches) {
+      if (socket !== null && search.socket === socket)
+        this.#activeFallback = finder === this.#management ? null : finder;
     }
-    const finished = Promise.all(trials);
-    // The end of the first trial shows that the guest's network is up.
-    await Promise.race([finished, Promise.race(trials).then(() => this.#abandonUnanswered(search))]);
-    await finished;
-    this.#passToChangedKey(search);
-    abandonAttempts(search);
-    if (search.chosen === null) client.destroy();
+    if (this.usesFallback) this.#management.forget();
+    finish(login, socket);
+    if (socket === null) client.destroy();
+    else join(client, socket);
   }
 
-  async #try(candidate: Candidate, socket: Socket, search: Search): Promise<void> {
-    const banner = await peekBanner(socket);
-    if (banner === null) {
-      if (!search.client.destroyed) candidate.verifiedAs = null;
-      return;
+  /** Prefers the management NIC, because no network fault affects it. */
+  async #find(login: Login): Promise<Socket | null> {
+    let direct = start(login, this.#management);
+    if (this.#fallbacks.length === 0) return direct.result;
+    const isKnownBlocked = this.usesFallback;
+    if ((await direct.settle(isKnownBlocked ? 0 : answerTimeoutMs)) !== null) return direct.socket;
+
+    const fallback = this.#tryFallbacks(login);
+    const ended = fallback.then(() => 'ended' as const);
+    // A refusal usually means that the server is about to start, which the fallback must not delay.
+    while ((await Promise.race([ended, direct.result])) === null && !isKnownBlocked && !login.isOver) {
+      if ((await Promise.race([ended, sleep(retryIntervalMs)])) === 'ended') break;
+      direct = start(login, this.#management);
     }
-    const appearance = [banner, ...(await this.#openPortsBefore(candidate, search))].join(' ');
-    if (candidate.verifiedAs !== appearance) {
-      const key = await this.#scan(candidate);
-      if (key === null || !this.route.hostKeys.includes(key)) {
-        candidate.verifiedAs = null;
-        if (key !== null) search.others.push(candidate);
-        return;
-      }
-      candidate.verifiedAs = appearance;
+    if (direct.socket !== null) return direct.socket;
+    const socket = await fallback;
+    if ((await direct.settle(0)) !== null) return direct.socket;
+    if (socket !== null) return isKnownBlocked ? socket : ((await this.#retryManagement(login)) ?? socket);
+
+    // A silent guest may be booting or paused, so its client keeps waiting.
+    const searches = [...login.searches.keys()];
+    if (direct.isOver || searches.some((each) => each.isRefused)) return null;
+    return Promise.race(searches.filter((each) => !each.isOver).map((each) => each.result));
+  }
+
+  /** Tries one address after the other, because OpenSSH penalizes the source of a connection that is not used. */
+  async #tryFallbacks(login: Login): Promise<Socket | null> {
+    const searches: Search[] = [];
+    for (const finder of new Set([this.#activeFallback, ...this.#fallbacks])) {
+      if (finder === null || login.isOver) continue;
+      const search = start(login, finder);
+      searches.push(search);
+      if ((await search.settle(answerTimeoutMs)) !== null) return search.socket;
     }
-    this.#lastVerified = candidate;
-    this.#firstMismatchMs = null;
-    this.#pass(search, candidate);
+    const late = await Promise.all(searches.map((search) => search.settle(answerTimeoutMs)));
+    const socket = late.find((each) => each !== null) ?? null;
+    if (socket === null && !login.isOver) this.#activeFallback = null;
+    return socket;
   }
 
-  async #openPortsBefore(candidate: Candidate, { attempts }: Search): Promise<readonly number[]> {
-    const open: number[] = [];
-    for (const [other, attempt] of attempts) {
-      if (other === candidate) break;
-      if ((await this.#dialer.awaitAnswer(attempt, 0)) && attempt.socket.readable) open.push(other.forward.guestPort);
+  async #retryManagement(login: Login): Promise<Socket | null> {
+    for (let attempt = 0; attempt < confirmations && !login.isOver; attempt += 1) {
+      const socket = await start(login, this.#management).settle(answerTimeoutMs);
+      if (socket !== null) return socket;
     }
-    return open;
-  }
-
-  async #scan(candidate: Candidate): Promise<string | null> {
-    if (candidate.qemuPort === null) return null;
-    candidate.scan ??= scanHostKey(candidate.qemuPort)
-      .catch((error: unknown) => {
-        this.#dialer.log(`cannot check the host key (${String(error)})`);
-        return null;
-      })
-      .finally(() => {
-        candidate.scan = null;
-      });
-    return await candidate.scan;
-  }
-
-  async #abandonUnanswered({ attempts, chosen }: Search): Promise<void> {
-    await sleep(answerTimeoutMs);
-    for (const attempt of attempts.values()) {
-      const { socket } = attempt;
-      const isWaiting = socket !== chosen && socket.readable && socket.bytesRead === 0;
-      if (isWaiting && !(await this.#dialer.awaitAnswer(attempt, 0))) abort(socket);
-    }
-  }
-
-  /**
-   * If the node's server has a new key, the client must see that key to report it. Any other server stays hidden, so
-   * that the client keeps waiting for the node's.
-   */
-  #passToChangedKey(search: Search): void {
-    if (search.chosen !== null || search.others.length === 0) return;
-    this.#firstMismatchMs ??= performance.now();
-    const hasWaited = performance.now() - this.#firstMismatchMs > otherServerGraceMs;
-    const isLikely = (each: Candidate): boolean => each === this.#lastVerified || hasWaited;
-    const candidate = this.#candidates.find((each) => search.others.includes(each) && isLikely(each));
-    if (candidate !== undefined) this.#pass(search, candidate);
-  }
-
-  #pass(search: Search, candidate: Candidate): void {
-    const socket = search.attempts.get(candidate)?.socket;
-    if (search.chosen !== null || socket === undefined) return;
-    search.chosen = socket;
-    join(search.client, socket);
-    void lacksHostKey(socket, this.route.hostKeys).then((isLacking) => {
-      if (isLacking) candidate.verifiedAs = null;
-    });
-    setTimeout(abandonAttempts, lateBannerTimeoutMs, search);
+    return null;
   }
 }
 
-function abandonAttempts({ attempts, chosen }: Search): void {
-  for (const { socket } of attempts.values()) if (socket !== chosen) abort(socket);
+function start(login: Login, finder: ServerFinder): Search {
+  const search = finder.search();
+  login.searches.set(search, finder);
+  return search;
+}
+
+function finish(login: Login, chosen: Socket | null): void {
+  if (login.isOver) return;
+  login.isOver = true;
+  for (const search of login.searches.keys()) if (chosen === null || search.socket !== chosen) search.cancel();
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { inventoryNetwork } from '../../core/spec/nics.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import { relaySockets } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -10,9 +11,11 @@ import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
+import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
-import { parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
+import { controlSocket } from '../switch/protocol.ts';
+import { type InventoryAccess, parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 5_000;
@@ -23,9 +26,13 @@ export interface RelayConfig {
   readonly ssh?: SshRoute | null | undefined;
 }
 
-/** The guest ports among which the relay looks for the SSH server. Empty if it does not serve the SSH port. */
-export async function routedSshPorts(target: VmTarget): Promise<readonly number[]> {
-  return (await request(target, {}))?.ssh?.guestPorts ?? [];
+/** Null if the relay does not serve the SSH port. */
+export async function relayedSshRoute(target: VmTarget): Promise<SshRoute | null> {
+  return (await request(target, {}))?.ssh ?? null;
+}
+
+export async function usesLoginFallback(target: VmTarget): Promise<boolean> {
+  return (await request(target, {}))?.usesFallback === true;
 }
 
 /** The forwards that the relay serves. Empty if it is absent or unresponsive. */
@@ -44,11 +51,26 @@ export async function configureRelay(
   host: QemuHost,
 ): Promise<Result<RelayConfig>> {
   const isUnused = config.forwards.length === 0 && !config.ssh;
-  const served = isUnused ? null : await request(target, config);
+  const message = { ...config, inventory: inventoryAccess(target, config, host) };
+  const served = isUnused ? null : await request(target, message);
   if (served !== null && (!config.ssh || served.ssh !== undefined)) return ok(served);
   const stopped = await killRelays(target, lock, host);
   if (!stopped.ok) return stopped;
-  return isUnused ? ok(config) : runIfLockHeld(lock, () => launchRelay(target, config));
+  return isUnused ? ok(config) : runIfLockHeld(lock, () => launchRelay(target, message));
+}
+
+/** Undefined unless the running VM routes through the gateway, from whose address the logins come. */
+function inventoryAccess(target: VmTarget, { ssh }: RelayConfig, { processes }: QemuHost): InventoryAccess | undefined {
+  const address = ssh?.fallbackAddresses?.at(-1);
+  if (address === undefined) return undefined;
+  const nic = findSwitchNics(target, processes).find(({ network }) => network === inventoryNetwork);
+  if (nic?.gateway === undefined) return undefined;
+  const socket = relaySockets(target.sockets).login;
+  return {
+    emulator: nic.emulator,
+    switchSocket: controlSocket(dirname(socket)),
+    login: { nic: nic.socket, address, socket },
+  };
 }
 
 /** A relay exits with its VM, but the next launch needs its ports at once. The VM must be proven gone. */
@@ -56,7 +78,7 @@ export async function stopRelay(target: VmTarget, lock: LockCheck, host: QemuHos
   return existsSync(relaySockets(target.sockets).control) ? killRelays(target, lock, host) : ok(undefined);
 }
 
-async function launchRelay(target: VmTarget, config: RelayConfig): Promise<Result<RelayConfig>> {
+async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Result<RelayConfig>> {
   const { control, monitor } = relaySockets(target.sockets);
   const program = {
     executable: process.execPath,
@@ -82,7 +104,7 @@ async function launchRelay(target: VmTarget, config: RelayConfig): Promise<Resul
 }
 
 async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<void>> {
-  const { control } = relaySockets(target.sockets);
+  const { control, login } = relaySockets(target.sockets);
   const found = processes
     .findByArguments([relayFlag, control])
     .filter(({ argv }) => argv.some((arg) => basename(arg) === relayScript));
@@ -96,12 +118,12 @@ async function killRelays(target: VmTarget, lock: LockCheck, { processes }: Qemu
       return fail(failure('relay_left', { node: target.name, pid: identity.pid }));
   }
   // A socket that cannot be deleted matters only to the next launch, which reports it.
-  await rm(control).catch(() => undefined);
+  await Promise.allSettled([rm(login), rm(control)]);
   return ok(undefined);
 }
 
-async function request(target: VmTarget, message: RelayMessage): Promise<RelayConfig | null> {
+async function request(target: VmTarget, message: RelayMessage): Promise<(RelayConfig & RelayMessage) | null> {
   const reply = await sendRequest(relaySockets(target.sockets).control, message, replyTimeoutMs);
-  const { forwards, ssh } = parseRelayMessage(reply) ?? {};
-  return forwards === undefined ? null : { forwards, ssh };
+  const { forwards, ...rest } = parseRelayMessage(reply) ?? {};
+  return forwards === undefined ? null : { forwards, ...rest };
 }

@@ -101,6 +101,30 @@ function readSegment(
   return { address, protocol, port, isPlain, isFollowUp };
 }
 
+/** Identifies a TCP connection between a guest and the gateway's own address. `id` is the same in both directions. */
+export function readGatewayConnection(
+  frame: Buffer,
+  sender: 'guest' | 'gateway',
+): { readonly id: string; readonly isFollowUp: boolean } | null {
+  const packet = readPacket(frame);
+  if (packet?.protocol !== 'tcp' || !packet.isPlain) return null;
+  const source = {
+    address: frame.subarray(ipv4.source, ipv4.destination).join('.'),
+    port: frame.readUInt16BE(ipv4.end),
+  };
+  const [guest, gateway] = sender === 'guest' ? [source, packet] : [packet, source];
+  if (gateway.address !== gatewayAddress) return null;
+  return { id: [guest.address, guest.port, gateway.port].join(' '), isFollowUp: packet.isFollowUp };
+}
+
+/** The gateway's request for the MAC address of a guest, with its length prefix. */
+export function arpRequest(address: string): Buffer {
+  // The EtherType, the formats of Ethernet and IPv4 addresses, and the operation.
+  const header = Buffer.from([8, 6, 0, 1, 8, 0, 6, 4, 0, arpOperations.request]);
+  const target = Buffer.from(address.split('.').map(Number));
+  return withPrefix([Buffer.alloc(6, 0xff), gatewayMac, header, gatewayMac, gatewayIp, Buffer.alloc(6), target]);
+}
+
 /** The frame must have a plain UDP packet. */
 export function datagramOf(frame: Buffer): Buffer {
   return frame.subarray(ipv4.end + udp.end, ethernet.end + frame.readUInt16BE(ipv4.length));

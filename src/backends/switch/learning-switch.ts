@@ -5,9 +5,10 @@ import type { Capture } from './capture.ts';
 import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
 import { Filter } from './filter.ts';
 import { isAnnouncement, isArp, isForGateway, readArp, refusalOf } from './gateway-frames.ts';
+import { LoginLink } from './login-link.ts';
 import { NameTable } from './names.ts';
 import { Port, prefixBytes } from './port.ts';
-import { type PortConfig, usesGateway } from './protocol.ts';
+import { type LoginRequest, type PortConfig, usesGateway } from './protocol.ts';
 
 const macBytes = 6;
 const ethernetHeaderBytes = 14;
@@ -23,6 +24,7 @@ export class LearningSwitch {
   readonly #gatewayClients = new Segment([]);
   #gateway: Port | undefined;
   readonly #filters = new Map<Port, Filter>();
+  readonly #loginLinks = new Map<Port, LoginLink>();
   /** The addresses that have been in use on the inventory network, including floating addresses. */
   readonly #labAddresses = new LRUCache<string, true>({ max: maxAddresses });
   readonly #names: NameTable;
@@ -38,7 +40,7 @@ export class LearningSwitch {
   configure(configs: readonly PortConfig[]): void {
     const previous = new Map(this.ports.map((port) => [port.config.socket, port]));
     const events = {
-      onSent: this.#captureSent.bind(this),
+      onSent: this.#noteSent.bind(this),
       onFrames: this.#forward.bind(this),
       onDisconnect: this.#forget.bind(this),
     };
@@ -53,11 +55,27 @@ export class LearningSwitch {
     this.#gateway = this.ports.find(({ config }) => config.gateway === 'self');
     this.#gatewayClients.setPorts(this.ports.filter(({ config }) => usesGateway(config)));
     this.#configureFilters();
+    // The sessions end instead of hanging, so that their clients try the management NIC again.
+    for (const [port, link] of this.#loginLinks) if (port.config.carrier === 'down') link.close();
     this.reconnect();
   }
 
   reconnect(): void {
     for (const port of this.ports) port.connect();
+  }
+
+  /** Does nothing unless the NIC routes through the gateway. */
+  openLoginLink(request: LoginRequest): void {
+    const port = this.ports.find(({ config }) => config.socket === request.nic);
+    if (port?.config.gateway === undefined) return;
+    this.#loginLinks.get(port)?.close();
+    const link: LoginLink = new LoginLink(request, {
+      sendToGuest: this.#send.bind(this, port),
+      onClose: () => {
+        if (this.#loginLinks.get(port) === link) this.#loginLinks.delete(port);
+      },
+    });
+    this.#loginLinks.set(port, link);
   }
 
   saveLogs(): void {
@@ -126,6 +144,7 @@ export class LearningSwitch {
   }
 
   #routeToGateway(from: Port, frame: Buffer): Route {
+    if (this.#loginLinks.get(from)?.isAnswer(frame) === true) return 'drop';
     const filter = this.#filters.get(from);
     if (filter?.passes(frame) === false) return 'drop';
     if (usesGateway(from.config)) {
@@ -153,11 +172,13 @@ export class LearningSwitch {
     for (const capture of this.captures) capture.copy(to.config, 'received', frames);
   }
 
-  #captureSent(from: Port, frames: Buffer): void {
+  #noteSent(from: Port, frames: Buffer): void {
+    this.#loginLinks.get(from)?.passAnswers(frames);
     for (const capture of this.captures) capture.copy(from.config, 'sent', frames);
   }
 
   #forget(port: Port): void {
+    this.#loginLinks.get(port)?.close();
     this.#filters.get(port)?.log.save();
     this.#segmentOf(port).forget((owner) => owner === port);
   }

@@ -31,6 +31,7 @@ function serve(path: string): void {
       client.on('close', () => network.captures.delete(capture));
       return;
     }
+    if (request?.login !== undefined) network.openLoginLink(request.login);
     if (request?.ports !== undefined) {
       network.configure(request.ports);
       watchUplinks();

@@ -1,19 +1,25 @@
 // The messages on the control socket of the switch. A switch can outlive an upgrade of Paddock, so fields may be added
 // but not changed. The checks avoid zod to keep the switch's bundle small.
+import { join } from 'node:path';
 import type { LinkConditions } from '../../core/state/network-faults.ts';
 import type { OutboundFilter } from '../../ports/network.ts';
 
 /** Precedes the control socket on the switch's command line. The pair identifies the process. */
 export const controlFlag = '--paddock-switch';
 
+export function controlSocket(directory: string): string {
+  return join(directory, 'switch.ctl');
+}
+
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
  * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
- * Level 6 changes the filter's DNS answers and log. A switch has its own copy of `packageHosts`, so an edit of those
- * also needs a new level.
+ * Level 6 adds login links, and changes the filter's DNS answers and log. A switch has its own copy of `packageHosts`,
+ * so an edit of those also needs a new level.
  */
 export const featureLevel = 6;
 export const captureLevel = 2;
+export const loginLevel = 6;
 /** A switch of a lower level can end only the uplinks of its own release, which have the human monitor. */
 export const qmpUplinkLevel = 5;
 
@@ -40,12 +46,26 @@ export interface PortFilter {
   readonly network: string | null;
 }
 
+/** Asks for a login link, which replaces the NIC's previous link. */
+export interface LoginRequest {
+  /** The socket of the NIC's port. */
+  readonly nic: string;
+  /** An IPv4 address of the NIC. */
+  readonly address: string;
+  /** The relay listens here. */
+  readonly socket: string;
+}
+
+/** The switch connects to the relay within this time, or not at all. */
+export const loginLinkTimeoutMs = 2_000;
+
 /** A request with `ports` replaces the configuration. Every reply lists the connected ports. */
 export interface Message {
   readonly ports?: readonly PortConfig[];
   readonly level?: number;
   /** Turns the connection into a capture, instead of a reply. */
   readonly capture?: PortFilter;
+  readonly login?: LoginRequest;
 }
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
@@ -62,11 +82,17 @@ export function usesGateway({ gateway, filter }: PortConfig): boolean {
 
 export function parseMessage(value: unknown): Message | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { ports, level, capture } = value as Record<string, unknown>;
+  const { ports, level, capture, login } = value as Record<string, unknown>;
+  if (login !== undefined) return isLoginRequest(login) ? { login } : null;
   if (capture !== undefined) return isPortFilter(capture) ? { capture } : null;
   const message = typeof level === 'number' ? { level } : {};
   if (ports === undefined) return message;
   return Array.isArray(ports) && ports.every(isPortConfig) ? { ...message, ports } : null;
+}
+
+function isLoginRequest(value: unknown): value is LoginRequest {
+  const { nic, address, socket } = (value ?? {}) as Record<string, unknown>;
+  return typeof address === 'string' && [nic, socket].every((each) => typeof each === 'string' && each.startsWith('/'));
 }
 
 function isPortFilter(value: unknown): value is PortFilter {

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { TapState } from '../../core/network/bridge.ts';
+import { gatewayNetdev } from '../../core/network/gateway.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { SwitchStatus } from '../../core/report/reports.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
@@ -31,6 +32,8 @@ import { changeCarriers, type Link, planCarriers } from './carriers.ts';
 import {
   captureLevel,
   controlFlag,
+  controlSocket,
+  loginLevel,
   type Message,
   parseMessage,
   type PortConfig,
@@ -41,7 +44,6 @@ import {
 import { readRefusalLog } from './refusal-log.ts';
 import {
   findUplinks,
-  gatewayNetdev,
   isUplinkComplete,
   launchUplink,
   tapNetdev,
@@ -189,7 +191,13 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
     ...uplinks.map(uplinkPort),
   ];
   const configure = (): Promise<Message | null> => request(directory, { ports: ports() });
-  const level = Math.max(purpose === 'capture' ? captureLevel : 1, requiredLevel(ports()));
+  // A VM that an earlier release launched asks for no login link, so it can keep its switch.
+  const needsLogins = links.some(({ isStarting, port }) => isStarting && port.gateway !== undefined);
+  const level = Math.max(
+    purpose === 'capture' ? captureLevel : 1,
+    needsLogins ? loginLevel : 1,
+    requiredLevel(ports()),
+  );
   if (!(await canKeepSwitch(current, { level, uplinks }, host)) || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
@@ -362,10 +370,6 @@ function findSwitches(directory: string, { processes, script }: SwitchHost): rea
 
 async function request(directory: string, message: Message): Promise<Message | null> {
   return parseMessage(await sendRequest(controlSocket(directory), message, replyTimeoutMs));
-}
-
-function controlSocket(directory: string): string {
-  return join(directory, 'switch.ctl');
 }
 
 function logFile(directory: string): string {

@@ -2,7 +2,6 @@
 // provide. The host link leads to a tap device, and the gateway to QEMU's user network.
 import { join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { gatewayAddress } from '../../core/network/gateway.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
 import { poll } from '../control-socket.ts';
@@ -21,9 +20,6 @@ export interface Uplink {
   /** The lab's runtime directory. */
   readonly directory: string;
 }
-
-/** QEMU insists on an address for its DNS proxy, although guests use that of their management NIC. */
-export const gatewayNetdev = { type: 'user', host: gatewayAddress, dns: '10.0.2.5', ipv6: false };
 
 export function tapNetdev(device: string): object {
   return { type: 'tap', ifname: device, script: '', downscript: '', vnet_hdr: false };

@@ -111,6 +111,10 @@ export function readSudoRefusal(user: string, output: string): Lockout | undefin
 }
 
 /** Logins still work after these causes. */
+export function isFirewalled({ findings = [] }: Lockout): boolean {
+  return findings.some(({ kind }) => ['ufw', 'firewalld', 'iptables', 'nftables'].includes(kind));
+}
+
 export function isSudoRefusal({ cause }: Lockout): boolean {
   return cause === 'sudo_rule' || cause === 'sudo_terminal';
 }

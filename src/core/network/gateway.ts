@@ -6,6 +6,9 @@
  */
 export const gatewayAddress = '10.0.2.4';
 
+/** QEMU insists on an address for its DNS proxy, although guests use that of their management NIC. */
+export const gatewayNetdev = { type: 'user', host: gatewayAddress, dns: '10.0.2.5', ipv6: false };
+
 /** Precedes `GATEWAY:ADDRESS` in the chassis asset tag, from which qemu/guest/boot-route.sh reads the default route. */
 export const routeTag = 'paddock-route:';
 

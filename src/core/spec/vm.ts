@@ -13,8 +13,8 @@ export interface VmSockets {
 }
 
 /** The sockets of a VM's port relay. They are no longer than its other socket paths, which preflight has checked. */
-export function relaySockets({ monitor }: VmSockets): { readonly control: string; readonly monitor: string } {
-  return { control: `${monitor}.c`, monitor: `${monitor}.r` };
+export function relaySockets({ monitor }: VmSockets): Readonly<Record<'control' | 'monitor' | 'login', string>> {
+  return { control: `${monitor}.c`, monitor: `${monitor}.r`, login: `${monitor}.l` };
 }
 
 /** The socket on which an added NIC listens for the switch. It is no longer than the VM's other socket paths. */

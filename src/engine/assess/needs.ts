@@ -231,7 +231,7 @@ async function observe(ports: EnginePorts, node: GrantedNode, survey: Survey): P
   const planned = node.desired === null ? record : withSshPort(record, node.desired.spec);
   const changesForwards =
     (mayChangeForwards && (wanted.join() !== recorded.join() || wanted.some((each) => !open.has(each)))) ||
-    (keepsRunning(node) && vm === 'running' && (await lacksSshRoute(ports, planned)));
+    (keepsRunning(node) && vm === 'running' && (await lacksSshRoute(ports, planned, node.desired?.spec)));
   return { ...node, evidence, vm, launched, changesForwards, workingForwards: working, warnings };
 }
 

@@ -1,12 +1,14 @@
 // A read-only check that the recorded port forwards of a running VM still work. The process that serves them can die.
 import { withoutComment } from '../../core/guest/ssh.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
+import { isIpv6, serverAddressesOf } from '../../core/spec/addresses.ts';
+import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { activeForwards, formatForwards } from '../../core/state/queries.ts';
-import { guestSshPorts } from '../../core/state/ssh-ports.ts';
+import { guestSshPorts, standardSshPort } from '../../core/state/ssh-ports.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { SshRoute } from '../../ports/backend.ts';
-import { vmTarget } from '../runtime/context.ts';
+import { type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 type ForwardPorts = Pick<EnginePorts, 'hypervisor' | 'layout'>;
@@ -26,24 +28,47 @@ export async function forwardWarnings(ports: ForwardPorts, record: NodeRecord): 
   const working = new Set(recorded.length === 0 ? [] : await workingForwards(ports, record));
   const forwards = recorded.filter((forward) => !working.has(forward));
   if (await lacksSshRoute(ports, record))
-    forwards.push(['127.0.0.1', record.sshPort, guestSshPorts(record)[0]].join(':'));
+    forwards.push(['127.0.0.1', record.sshPort, guestSshPorts(record)[0] ?? standardSshPort].join(':'));
   return forwards.length === 0 ? [] : [warning('forwards_closed', { node: record.name, forwards })];
 }
 
-/** Undefined for a node whose SSH server stays on port 22. */
-export function sshRouteOf(record: NodeRecord): SshRoute | undefined {
+export function wantedSshRoute({ lab }: NodeContext, record: NodeRecord): SshRoute | undefined {
+  return sshRouteOf(record, lab?.specs[record.name]);
+}
+
+/**
+ * Undefined for a node whose SSH server stays on port 22 of the management NIC. The route also covers the addresses of
+ * `desired`, which the guest gets later in the same command.
+ */
+function sshRouteOf(record: NodeRecord, desired?: NodeSpec): SshRoute | undefined {
+  const { spec, sshPort } = record;
   const guestPorts = guestSshPorts(record);
-  if (guestPorts.length === 0 || record.sshPort === null) return undefined;
+  const hasFallback = spec.defaultRoute === 'inventory';
+  if ((guestPorts.length === 0 && !hasFallback) || sshPort === null) return undefined;
   const keys = [record.hostKey.outputs.publicKey, inheritedKeys(record)?.hostKey];
+  const others = [desired, spec].flatMap(serverAddressesOf).filter((each) => !isIpv6(each) && each !== spec.address);
   return {
-    hostPort: record.sshPort,
-    guestPorts,
+    hostPort: sshPort,
+    guestPorts: guestPorts.length === 0 ? [standardSshPort] : guestPorts,
     hostKeys: keys.filter((key) => typeof key === 'string').map(withoutComment),
+    ...(hasFallback && { fallbackAddresses: [...new Set(others), spec.address] }),
   };
 }
 
-/** True if the running VM does not look for its SSH server on the node's ports. */
-export async function lacksSshRoute({ hypervisor, layout }: ForwardPorts, record: NodeRecord): Promise<boolean> {
-  const wanted = guestSshPorts(record);
-  return wanted.length > 0 && (await hypervisor.routedSshPorts(vmTarget(layout, record))).join() !== wanted.join();
+/**
+ * True if the running VM does not look for its SSH server on the node's ports and addresses. A VM that was launched
+ * without the fallback gets it at its next start.
+ */
+export async function lacksSshRoute(
+  { hypervisor, layout }: ForwardPorts,
+  record: NodeRecord,
+  desired?: NodeSpec,
+): Promise<boolean> {
+  const wanted = sshRouteOf(record, desired);
+  if (wanted === undefined) return false;
+  const served = await hypervisor.servedSshRoute(vmTarget(layout, record), wanted.hostPort);
+  if (served === 'closed') return true;
+  if (served === 'direct') return guestSshPorts(record).length > 0;
+  const lacksAddress = wanted.fallbackAddresses?.some((each) => served.fallbackAddresses?.includes(each) === false);
+  return lacksAddress === true || served.guestPorts.join() !== wanted.guestPorts.join();
 }

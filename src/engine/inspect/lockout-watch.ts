@@ -1,8 +1,8 @@
 // Decides when a wait for a login cannot succeed: the guest is up, and has refused logins in the same way for some time.
 import type { BootProgress } from '../../core/guest/boot-console.ts';
-import { isSudoRefusal, type Lockout } from '../../core/guest/lockout.ts';
+import { isFirewalled, isSudoRefusal, type Lockout } from '../../core/guest/lockout.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
-import { diagnoseLogin, type LockoutPorts } from './lockout.ts';
+import { diagnoseLogin, examineLockout, type LockoutPorts } from './lockout.ts';
 
 const intervalMs = 10_000;
 /** Logins take CPU time from a guest that is only slow. */
@@ -22,6 +22,7 @@ export class LockoutWatch {
   #awaitsReboot: boolean;
   #activity: string | null | undefined;
   #login: Promise<void> | null = null;
+  #isFirewalled = false;
   #nextLoginAtMs = 0;
   #firstRefusalAtMs = 0;
   #lastRefusalAtMs = 0;
@@ -56,6 +57,7 @@ export class LockoutWatch {
 
   async #logIn(): Promise<void> {
     const found = await diagnoseLogin(this.#ports, this.#record, this.#signal);
+    this.#isFirewalled = found !== null && (await this.#findsFirewall(found));
     if (this.#signal.aborted) return;
     const nowMs = this.#ports.clock.monotonicMs();
     const lockout = found === null || isSudoRefusal(found) ? null : found;
@@ -66,10 +68,20 @@ export class LockoutWatch {
     this.#login = null;
   }
 
+  /** If the boot is over and the server listens behind a firewall, there is no late start to wait for. */
+  async #findsFirewall(lockout: Lockout): Promise<boolean> {
+    const { cause } = lockout;
+    if (cause !== this.lockout?.cause || (cause !== 'closed_port' && cause !== 'filtered_port')) return false;
+    return isFirewalled(await examineLockout(this.#ports, this.#record, lockout, this.#signal));
+  }
+
   #graceMs({ cause, hasOpenConnection = false }: Lockout): number {
     const { bootTimeoutSeconds = 0, machine } = this.#record;
     const mayStartLate = cause === 'closed_port' || (cause === 'filtered_port' && !hasOpenConnection);
     const lateMs = (machine?.accelerator ?? 'tcg') === 'tcg' ? portGraceMs.emulated : portGraceMs.accelerated;
-    return Math.max(mayStartLate ? lateMs : refusalGraceMs, bootTimeoutSeconds * 1000 * graceFraction);
+    return Math.max(
+      mayStartLate && !this.#isFirewalled ? lateMs : refusalGraceMs,
+      bootTimeoutSeconds * 1000 * graceFraction,
+    );
   }
 }

@@ -27,7 +27,7 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, permit) => {
   // The node may have had more NICs before a reload.
   const nics = Array.from({ length: nicsLimit }, (_, index) => nicSocket(vmSockets, index));
   const shell = rootShellSocket(vmSockets);
-  const sockets = [monitor, probe, console, shell, network, relay.control, relay.monitor, ...shares, ...nics];
+  const sockets = [monitor, probe, console, shell, network, ...Object.values(relay), ...shares, ...nics];
   const removed = await nodeFiles.removeSockets(permit, { sockets, lock });
   return removed.ok ? done : removed;
 };

@@ -11,7 +11,8 @@ import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
 import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
-import { sshRouteOf } from '../inspect/forwards.ts';
+import { guestSshPorts } from '../../core/state/ssh-ports.ts';
+import { wantedSshRoute } from '../inspect/forwards.ts';
 import { readNodeFile } from '../inspect/node-file.ts';
 import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
@@ -50,7 +51,8 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
     management: {
       mac: macOf(context, record, 'management'),
       sshPort,
-      sshRoute: sshRouteOf(record),
+      // The relay needs the human monitor. Without it, a node can still run on port 22 of the management NIC.
+      sshRoute: features.humanMonitor || guestSshPorts(record).length > 0 ? wantedSshRoute(context, record) : undefined,
       forwards: context.forwards,
     },
     nics: buildNics(context, record, context.host.transport),

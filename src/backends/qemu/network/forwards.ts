@@ -6,8 +6,14 @@ import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { PortForward } from '../../../core/spec/spec.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import { standardSshPort } from '../../../core/state/ssh-ports.ts';
-import type { VmTarget, WantedForwards } from '../../../ports/backend.ts';
-import { configureRelay, type RelayConfig, relayedForwards } from '../../relay/supervisor.ts';
+import type { SshRoute, VmTarget, WantedForwards } from '../../../ports/backend.ts';
+import {
+  configureRelay,
+  type RelayConfig,
+  relayedForwards,
+  relayedSshRoute,
+  usesLoginFallback,
+} from '../../relay/supervisor.ts';
 import type { QemuHost } from '../files.ts';
 import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import {
@@ -99,8 +105,17 @@ export async function listForwards(target: VmTarget, sshPort: number): Promise<R
   return ok([...direct, ...(usesRelay ? await relayedForwards(target) : [])]);
 }
 
+export async function servedSshRoute(target: VmTarget, sshPort: number): Promise<SshRoute | 'direct' | 'closed'> {
+  const route = await relayedSshRoute(target);
+  if (route !== null) return route;
+  const query = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
+  const listed = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  return listed.ok && listed.value.ssh.length === 0 ? 'closed' : 'direct';
+}
+
 /** QEMU lists an unanswered connection for 75 s, even if its client has given up. */
 export async function unansweredPorts(target: VmTarget): Promise<readonly number[]> {
+  if (await usesLoginFallback(target)) return [];
   const query = async (monitor: Monitor): Promise<Result<string>> => {
     const state = await queryRunState(monitor);
     return state.ok && state.value === 'running' ? runHmpCommand(monitor, 'info usernet') : ok('');

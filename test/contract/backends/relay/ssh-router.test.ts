@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scanHostKey } from '../../../../src/backends/relay/ssh-probes.ts';
 import { SshRouter } from '../../../../src/backends/relay/ssh-router.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
@@ -12,16 +12,21 @@ vi.mock('../../../../src/backends/relay/ssh-probes.ts', async (original) => ({
   scanHostKey: vi.fn(),
 }));
 
-/** `guest` gives each port one of: node, other, http, closed, dropped. Returns a function that logs in. */
-async function openRouter(guest) {
+/**
+ * `guest` gives each PORT or ADDRESS:PORT one of: node, slow, other, http, closed, dropped. Returns a function that logs in.
+ */
+async function openRouter(guest, route = {}, onDial = () => undefined) {
   scanHostKey.mockReset().mockImplementation(async (port) => `ssh-ed25519 ${btoa(guest[port])}`);
   const dialer = {
     async connect(candidate) {
-      const port = candidate.forward.guestPort;
+      const { guestAddress, guestPort } = candidate.forward;
+      const port = guestAddress === undefined ? guestPort : `${guestAddress}:${guestPort}`;
+      onDial(port);
       const server = createServer((socket) => {
         server.close();
         socket.on('error', () => undefined);
         if (guest[port] === 'closed') socket.destroy();
+        if (guest[port] === 'slow') setTimeout(() => socket.end('SSH-2.0-same\r\nslow'), 1300);
         if (['node', 'other'].includes(guest[port])) socket.end(`SSH-2.0-same\r\n${guest[port]} ${port}`);
       });
       await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -33,7 +38,10 @@ async function openRouter(guest) {
     awaitAnswer: async ({ descriptor }) => descriptor === null,
   };
   const hostPort = (await createHostResources().freeLoopbackPort([])).value;
-  const router = new SshRouter(dialer, { hostPort, guestPorts: [2222, 22], hostKeys: [`ssh-ed25519 ${btoa('node')}`] });
+  const router = new SshRouter(
+    { management: dialer, inventory: dialer },
+    { hostPort, guestPorts: [2222, 22], hostKeys: [`ssh-ed25519 ${btoa('node')}`], ...route },
+  );
   expect(await router.open()).toBe(true);
   onTestFinished(() => router.close());
   return async () => (await text(connect(hostPort, '127.0.0.1'))).split('\n')[1] ?? 'closed';
@@ -79,4 +87,48 @@ test('shows the client a changed host key', async () => {
     answers.push(await logIn());
   }
   expect(answers).toEqual(['node 2222', 'closed', 'other 2222']);
+});
+
+describe('with a fallback', () => {
+  const route = { guestPorts: [22], fallbackAddresses: ['lab'] };
+
+  test.each(['node', 'slow'])(
+    'a %s server on the management NIC gets one connection and no key check',
+    async (kind) => {
+      const dialed = [];
+      const logIn = await openRouter({ 22: kind, 'lab:22': 'node' }, route, (port) => dialed.push(port));
+      expect(await logIn()).toContain(kind);
+      expect(dialed).toEqual([22]);
+      expect(scanHostKey).not.toHaveBeenCalled();
+    },
+  );
+
+  test.each(['closed', 'dropped'])('logins use it only while the management port is %s', async (kind) => {
+    const guest = { 22: kind, 'lab:22': 'node' };
+    const logIn = await openRouter(guest, route);
+    expect([await logIn(), await logIn()]).toEqual(['node lab:22', 'node lab:22']);
+    guest[22] = 'node';
+    expect(await logIn()).toBe('node 22');
+  });
+
+  test('a server that starts during the search is reached through the management NIC', async () => {
+    const guest = { 22: 'closed', 'lab:22': 'node' };
+    const logIn = await openRouter(guest, route, (port) => port === 'lab:22' && (guest[22] = 'node'));
+    expect(await logIn()).toBe('node 22');
+  });
+
+  test('a moved server is found on any address', async () => {
+    const closed = { 22: 'closed', 2222: 'closed', 'server:22': 'closed', 'server:2222': 'closed' };
+    const guest = { ...closed, 'lab:22': 'other', 'lab:2222': 'node' };
+    const logIn = await openRouter(guest, { fallbackAddresses: ['server', 'lab'] });
+    expect(await logIn()).toBe('node lab:2222');
+  });
+
+  test.each([
+    ['closed', 'dropped'],
+    ['dropped', 'closed'],
+  ])('the connection closes if the ports are %s and %s', async (management, inventory) => {
+    const logIn = await openRouter({ 22: management, 'lab:22': inventory }, route);
+    expect(await logIn()).toBe('closed');
+  });
 });

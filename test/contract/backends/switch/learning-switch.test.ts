@@ -254,3 +254,59 @@ test('loss applies to each frame, and removing a delay releases frames in order'
   send(a, frames[1]);
   await expectFrames(b, frames[0], frames[1]);
 });
+
+const [syn, synAck, ack] = ['02', '12', '10'];
+const segment = (macs, addresses, ports, flags) =>
+  fromHex(`${macs} 0800 45000028 00000000 40060000 ${addresses} ${ports} 00000000 00000000 50${flags} ffff 00000000`);
+const fromGuest = (flags, { to = '0a000204', ports = '0016 c000' } = {}) =>
+  segment(hexGateway + hexA, `0a0a0a0a ${to}`, ports, flags);
+
+/** Returns a stand-in for the relay, which has asked for a connection from port 0xc000 to port 22. */
+async function openLoginLink(network, vm) {
+  const relay = { chunks: [] };
+  const server = createServer().listen(`${vm.path}.l`);
+  onTestFinished(() => void server.close());
+  network.openLoginLink({ nic: vm.path, address: '10.10.10.10', socket: `${vm.path}.l` });
+  const arp = '0806 000108000604';
+  await expectFrames(
+    vm,
+    fromHex(`ffffffffffff ${hexGateway} ${arp} 0001 ${hexGateway} 0a000204 000000000000 0a0a0a0a`),
+  );
+  const reply = fromHex(`${hexGateway} ${hexA} ${arp} 0002 ${hexA} 0a0a0a0a ${hexGateway} 0a000204`);
+  send(vm, reply);
+  [relay.socket] = await once(server, 'connection');
+  relay.socket.on('data', (chunk) => relay.chunks.push(chunk));
+  await expectFrames(relay, reply);
+  const request = segment(hexA + hexGateway, '0a000204 0a0a0a0a', 'c000 0016', syn);
+  send(relay, request);
+  await expectFrames(vm, request);
+  return relay;
+}
+
+test.each(['open', 'listed', 'closed'])('the login link of a node that is %s takes only answers', async (access) => {
+  const { a, b, c, network, configure } = await openSwitch();
+  const filter = access === 'listed' ? { destinations: ['192.0.2.1'], log: `${a.path}.log` } : undefined;
+  configure(
+    { gateway: access === 'open' ? 'allowed' : 'refused', filter },
+    { gateway: 'refused' },
+    { gateway: 'self' },
+  );
+  const relay = await openLoginLink(network, a);
+  if (access !== 'closed') await eventually(() => expect(c.chunks.splice(0)).not.toEqual([]));
+  send(b, fromGuest(ack));
+  await eventually(() => expect(b.chunks).not.toEqual([]));
+  const others = [fromGuest(syn), fromGuest(ack, { ports: '0016 c001' }), fromGuest(ack, { to: 'c0000209' }), outbound];
+  send(a, fromGuest(synAck), ...others, fromGuest(ack));
+  await expectFrames(relay, fromGuest(synAck), fromGuest(ack));
+  await expectFrames(c, ...(access === 'open' ? others : []));
+});
+
+test('a login link ignores partitions, delay and loss, and ends with the carrier', async () => {
+  const { a, network, configure } = await openSwitch();
+  configure({ gateway: 'refused', partition: 1, delayMs: 60_000, lossPercent: 100 });
+  const relay = await openLoginLink(network, a);
+  send(a, fromGuest(synAck));
+  await expectFrames(relay, fromGuest(synAck));
+  configure({ gateway: 'refused', carrier: 'down' });
+  await once(relay.socket, 'close');
+});

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
-import { fail, failure } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { watchBoot } from '../../../../src/engine/inspect/boot.ts';
 import { cachedUp } from '../cached-lab.ts';
@@ -15,6 +15,7 @@ const booted = `${kernel}meta login:\n`;
 
 describe('a wait for a login', () => {
   const timeoutSeconds = 400;
+  const dropped = { login: 'inconclusive', unanswered: [22] };
 
   async function wait({
     login = refusal('closed_port'),
@@ -22,10 +23,12 @@ describe('a wait for a login', () => {
     unanswered = [],
     record = {},
     awaitsReboot,
+    examination,
   }) {
     const { ports } = lab();
     await apply(ports, oneStep);
     let second = 0;
+    if (examination) vi.spyOn(ports.rootShell, 'query').mockResolvedValue(ok(`${examination}\nexamined`));
     vi.spyOn(ports.clock, 'monotonicMs').mockImplementation(() => second * 1000);
     vi.spyOn(ports.guest, 'tryNewLogin').mockResolvedValue(login);
     vi.spyOn(ports.hypervisor, 'unansweredPorts').mockResolvedValue(unanswered);
@@ -47,6 +50,9 @@ describe('a wait for a login', () => {
 
   test.each([
     ['a refused key', { login: refusal('login_key') }, 'login_key', 30],
+    ['a firewall that rejects', { examination: 'found iptables 22' }, 'closed_port', 30],
+    ['a firewall that drops', { ...dropped, examination: 'found nftables 22 inet filter input' }, 'filtered_port', 30],
+    ['a firewall in an unfinished boot', { ...dropped, examination: 'found ufw 22\nbooting' }, 'filtered_port', 130],
     ['a closed port', {}, 'closed_port', 130],
     ['a closed port after a restore', { log: () => '' }, 'closed_port', 130],
     ['a closed port under KVM', { record: { machine: { accelerator: 'kvm' } } }, 'closed_port', 70],
