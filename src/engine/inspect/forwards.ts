@@ -32,21 +32,20 @@ export async function forwardWarnings(ports: ForwardPorts, record: NodeRecord): 
   return forwards.length === 0 ? [] : [warning('forwards_closed', { node: record.name, forwards })];
 }
 
-export function wantedSshRoute({ lab }: NodeContext, record: NodeRecord): SshRoute | undefined {
-  return sshRouteOf(record, lab?.specs[record.name]);
+/** Covers the server addresses that the guest has, and those that it gets later in the same command. */
+export function wantedSshRoute({ lab, session }: NodeContext, record: NodeRecord): SshRoute | undefined {
+  const applied = session.state.lab?.applied[record.name]?.spec ?? record.spec;
+  return sshRouteOf(record, [lab?.specs[record.name], applied]);
 }
 
-/**
- * Undefined for a node whose SSH server stays on port 22 of the management NIC. The route also covers the addresses of
- * `desired`, which the guest gets later in the same command.
- */
-function sshRouteOf(record: NodeRecord, desired?: NodeSpec): SshRoute | undefined {
+/** Undefined for a node whose SSH server stays on port 22 of the management NIC. `specs` supply the server addresses. */
+function sshRouteOf(record: NodeRecord, specs: readonly (NodeSpec | undefined)[]): SshRoute | undefined {
   const { spec, sshPort } = record;
   const guestPorts = guestSshPorts(record);
   const hasFallback = spec.defaultRoute === 'inventory';
   if ((guestPorts.length === 0 && !hasFallback) || sshPort === null) return undefined;
   const keys = [record.hostKey.outputs.publicKey, inheritedKeys(record)?.hostKey];
-  const others = [desired, spec].flatMap(serverAddressesOf).filter((each) => !isIpv6(each) && each !== spec.address);
+  const others = specs.flatMap(serverAddressesOf).filter((each) => !isIpv6(each) && each !== spec.address);
   return {
     hostPort: sshPort,
     guestPorts: guestPorts.length === 0 ? [standardSshPort] : guestPorts,
@@ -64,7 +63,7 @@ export async function lacksSshRoute(
   record: NodeRecord,
   desired?: NodeSpec,
 ): Promise<boolean> {
-  const wanted = sshRouteOf(record, desired);
+  const wanted = sshRouteOf(record, [desired]);
   if (wanted === undefined) return false;
   const served = await hypervisor.servedSshRoute(vmTarget(layout, record), wanted.hostPort);
   if (served === 'closed') return true;

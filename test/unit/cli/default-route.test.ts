@@ -32,3 +32,24 @@ test.each([
   const { warningDetails = [] } = (await cli.run('plan')).answer;
   expect(warningDetails.map(({ reason }) => reason)).toEqual(reasons);
 });
+
+const management = ({ host }) => [...host.vms.values()][0].config.management;
+
+test('logins fall back to an added server address, also after a restart', async () => {
+  const cli = await runningLab(manifest('vm_default_route: inventory'));
+  expect(management(cli).sshRoute.fallbackAddresses).toEqual(['10.10.10.10']);
+  cli.manifests.set('paddock.yml', manifest().replace('meta', "$&, vm_server_addresses: ['2001:db8::1', 192.0.2.1]"));
+  for (const command of ['up', 'restart']) {
+    await succeed(cli, command);
+    expect(management(cli).sshRoute.fallbackAddresses).toEqual(['192.0.2.1', '10.10.10.10']);
+  }
+});
+
+test('a VM that runs without the login fallback is no drift, and a node without the setting has none', async () => {
+  const cli = await runningLab(manifest('vm_default_route: inventory'));
+  delete management(cli).sshRoute;
+  await succeed(cli, 'plan --exit-code');
+  await succeed(cli, 'up');
+  expect(management(cli).sshRoute).toBeUndefined();
+  expect(management(await runningLab(manifest())).sshRoute).toBeUndefined();
+});
