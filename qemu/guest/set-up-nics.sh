@@ -72,8 +72,9 @@ release_management() {
         return 1
       fi
       read -r mac <"/sys/class/net/$name/address"
-      # The DHCP client of ifupdown is bound to the name.
-      sed -i "s,^auto $name\$,auto mac/$mac/1=$name," "$file" && systemctl stop networking.service
+      sed -i "s,^auto $name\$,auto mac/$mac/1=$name," "$file" || return 1
+      # The DHCP client is bound to the name. Even a failed stop must be followed by the start.
+      systemctl stop networking.service || :
       ;;
   esac
 }
@@ -90,7 +91,7 @@ match_by_mac() {
   done
 }
 
-has_management_address() { [ -n "$(ip -4 -o addr show to 10.0.2.15/32)" ]; }
+has_management_address() { [ -n "$(ip -o addr show to 10.0.2.15/32)" ]; }
 
 # The first pause lets the network manager notice the rename.
 wait_for_management_address() {

@@ -9,6 +9,7 @@ import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const macs = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03'] as const;
+const managementMac = '52:54:00:00:00:ff';
 const nics = [`${macs[0]} wan0 10.10.10.10/24`, `${macs[1]} - 192.168.1.1/28`, `${macs[2]} swp1`];
 const linesOf = (all: readonly string[]) => all.map((nic) => `nic ${nic}\n`).join('');
 
@@ -34,7 +35,7 @@ const releasedNetplan = `network:
 `;
 
 /** A directory that simulates a guest with three NICs. Its programs record the calls that change something. */
-function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
+function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager' | 'networking.service' | 'wicked') {
   const root = temporaryDirectory('paddock-nics-');
   const write = (path: string, text: string) => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -50,6 +51,11 @@ function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
     for (const [file, text] of Object.entries({ address: mac, device: '', flags: '0x1002' }))
       write(`sys/class/net/ens${index}/${file}`, `${text}\n`);
   }
+  // The management NIC. As in sysfs, its name on the bus follows a rename.
+  const bus = 'sys/bus/pci/devices/0000:00:01.0/virtio0/net';
+  write(`${bus}/eth0`, '');
+  for (const [file, text] of Object.entries({ address: managementMac, device: '', flags: '0x1003' }))
+    write(`sys/class/net/eth0/${file}`, `${text}\n`);
   write('addresses', ' 10.10.10.10/24 192.168.1.1/28 \n');
   write('verbs', '  list\n  reload\n');
   const record = `echo "\${0##*/} $*" >>${root}/calls`;
@@ -59,7 +65,12 @@ function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
     networkctl: `[ "$1" != --help ] || exec cat ${root}/verbs\n${record}`,
     nmcli: record,
     systemctl: `[ "$1" = -q ] || { ${record}; exit; }\n[ "$3" = ${active} ] || [ "$3" = dbus ]`,
-    ip: `[ "$1" != -o ] || exec cat ${root}/addresses\n${record}\ncd ${root}/sys/class/net\n[ "$5" != name ] || mv "$4" "$6"`,
+    ip: `[ "$1" != -o ] || exec cat ${root}/addresses
+${record}
+[ "$5" = name ] || exit 0
+cd ${root}/sys/class/net && mv -T "$4" "$6" && cd ${root}/${bus} || exit
+[ ! -e "$4" ] || mv "$4" "$6"`,
+    sleep: '',
   };
   for (const [name, body] of Object.entries(programs)) write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
   const script = guestScripts.nics
@@ -75,6 +86,7 @@ function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
     list: (path: string) => readdirSync(join(root, path)),
     remove: (path: string) => rmSync(join(root, path)),
     ethernets: () => parse(read(netplanFile)).network.ethernets,
+    macOf: (name: string) => read(`sys/class/net/${name}/address`).trim(),
     /** Returns the calls. */
     configure(all: readonly string[]) {
       write('calls', '');
@@ -197,5 +209,59 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
       expect(guest.configure(nics)).toEqual([reset]);
       expect(guest.read(profileFile)).toBe('modified\n');
     });
+  });
+});
+
+describe.skipIf(process.platform !== 'linux')('the name of the management NIC', () => {
+  const takeName = [`${macs[0]} eth0 10.10.10.10/24`];
+  const rename = 'ip link set dev eth0 name mgmt0';
+
+  it('changes only while another NIC needs it', () => {
+    const guest = openGuest('netplan');
+    expect(guest.configure(nics).join()).not.toMatch(/eth0|mgmt0/u);
+    guest.configure(takeName);
+    expect(['mgmt0', 'eth0'].map(guest.macOf)).toEqual([managementMac, macs[0]]);
+    expect(guest.configure(takeName)).toEqual([]);
+    expect(guest.configure([`${macs[0]} - 10.10.10.10/24`, `${macs[1]} eth0`]).join()).not.toContain('mgmt0');
+    expect(guest.macOf('eth0')).toBe(macs[1]);
+    expect(guest.configure([])).toContain('ip link property add dev eth0 altname mgmt0');
+    expect(guest.macOf('eth0')).toBe(managementMac);
+  });
+
+  it.each([
+    {
+      manager: 'systemd-networkd',
+      file: 'etc/systemd/network/10-cloud-init-eth0.network',
+      before: `[Match]\nMACAddress=${managementMac}\nName=eth0\n`,
+      after: `[Match]\nMACAddress=${managementMac}\nDriver=virtio_net\n`,
+      order: ['networkctl reload', rename, 'networkctl reload'],
+    },
+    {
+      manager: 'NetworkManager',
+      file: 'etc/sysconfig/network-scripts/ifcfg-eth0',
+      before: `# Created by cloud-init\nDEVICE=eth0\nHWADDR=${managementMac}\n`,
+      after: `# Created by cloud-init\nHWADDR=${managementMac}\n`,
+      order: ['nmcli connection reload', rename, 'nmcli connection reload'],
+    },
+    {
+      manager: 'networking.service',
+      file: 'etc/network/interfaces.d/50-cloud-init',
+      before: 'auto eth0\niface eth0 inet dhcp\n',
+      after: `auto mac/${managementMac}/1=eth0\niface eth0 inet dhcp\n`,
+      order: ['systemctl stop networking.service', rename, 'systemctl start networking.service'],
+    },
+  ])('no longer selects the configuration of $manager', ({ manager, file, before, after, order }) => {
+    const guest = openGuest(manager);
+    guest.write(file, before);
+    expect(guest.configure(takeName).filter((call) => order.includes(call))).toEqual(order);
+    expect(guest.read(file)).toBe(after);
+  });
+
+  it('stays, also at the next boot, under an unknown network manager', () => {
+    const guest = openGuest('wicked');
+    guest.configure(nics);
+    expect(() => guest.configure(takeName)).toThrow('Command failed');
+    expect(guest.read('calls')).toBe('');
+    expect(guest.read('etc/paddock/nics')).toBe(linesOf(nics));
   });
 });

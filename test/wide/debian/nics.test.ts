@@ -1,5 +1,6 @@
 /** @module-tag root */
-import { describe, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { rootShell } from '../../lab/commands.ts';
 import { rebootGuest } from '../../lab/company-network.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { assertNoFailedUnit } from '../../lab/failed-units.ts';
@@ -27,6 +28,31 @@ withRealQemu(() => {
           await assertNoFailedUnit(lab, 'router');
         },
       });
+    });
+
+    test('if a reload takes the name of the management NIC, and another gives it back', async () => {
+      const manifest = (nics: string) => nicManifest(`vm_image: local-debian, ${sizes}`, nics);
+      const lab = openLab({
+        manifest: manifest(''),
+        cache: prepareDebianImage(),
+        isolateNetwork: true,
+        checkUnits: true,
+      }).with({ timeoutMs });
+      onTestFinished(() => lab.close());
+      const report = `ip -4 -o address show scope global | awk '{ print $2, $4 }'
+ip route show default dev mgmt0 | cut -d ' ' -f 3`;
+      for (const [command, nics, management, inventory] of [
+        ['up', '', 'enp0s1', 'enp0s2'],
+        ['reload', 'vm_interface: enp0s1', 'mgmt0', 'enp0s1'],
+        ['reload', '', 'enp0s1', 'enp0s2'],
+      ]) {
+        expect
+          .soft((await lab.json(`${command} -f -`, { stdin: manifest(nics) })).nodes)
+          .toMatchObject([{ warnings: [] }]);
+        expect
+          .soft(await lab.guest('router', report, rootShell))
+          .toBe(`${management} 10.0.2.15/24\n${inventory} 10.10.10.10/24\n10.0.2.2`);
+      }
     });
   });
 });
