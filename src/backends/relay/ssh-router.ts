@@ -7,6 +7,8 @@ import { type Dialer, join, listen, loopback } from './guest-dialer.ts';
 import { answerTimeoutMs, type Search, ServerFinder } from './server-finder.ts';
 
 const retryIntervalMs = 100;
+/** A busy guest can miss a request for a login link, so a client repeats the request for this long. */
+const linkRetryMs = 10_000;
 /** A booting guest can configure its inventory NIC first, so the management NIC gets this many further attempts. */
 const confirmations = 2;
 
@@ -75,9 +77,12 @@ export class SshRouter {
     let direct = start(login, this.#management);
     if (this.#fallbacks.length === 0) return direct.result;
     const isKnownBlocked = this.usesFallback;
-    if ((await direct.settle(isKnownBlocked ? 0 : answerTimeoutMs)) !== null) return direct.socket;
+    // Among many dropped attempts, one can look accepted because it reuses the descriptor of another.
+    const settleDirect = (timeoutMs: number): Promise<Socket | null> =>
+      isKnownBlocked ? Promise.race([direct.settle(0), sleep(answerTimeoutMs, null)]) : direct.settle(timeoutMs);
+    if ((await settleDirect(answerTimeoutMs)) !== null) return direct.socket;
 
-    const fallback = this.#tryFallbacks(login);
+    const fallback = this.#tryFallbacks(login, direct.isOver && !isKnownBlocked ? 0 : linkRetryMs);
     const ended = fallback.then(() => 'ended' as const);
     // A refusal usually means that the server is about to start, which the fallback must not delay.
     while ((await Promise.race([ended, direct.result])) === null && !isKnownBlocked && !login.isOver) {
@@ -86,21 +91,24 @@ export class SshRouter {
     }
     if (direct.socket !== null) return direct.socket;
     const socket = await fallback;
-    if ((await direct.settle(0)) !== null) return direct.socket;
+    if ((await settleDirect(0)) !== null) return direct.socket;
     if (socket !== null) return isKnownBlocked ? socket : ((await this.#retryManagement(login)) ?? socket);
 
     // A silent guest may be booting or paused, so its client keeps waiting.
     const searches = [...login.searches.keys()];
+    const late = searches.find((each) => each.socket !== null);
+    if (late !== undefined) return late.socket;
     if (direct.isOver || searches.some((each) => each.isRefused)) return null;
     return Promise.race(searches.filter((each) => !each.isOver).map((each) => each.result));
   }
 
   /** Tries one address after the other, because OpenSSH penalizes the source of a connection that is not used. */
-  async #tryFallbacks(login: Login): Promise<Socket | null> {
+  async #tryFallbacks(login: Login, retryMs: number): Promise<Socket | null> {
+    const deadlineMs = performance.now() + retryMs;
     const searches: Search[] = [];
     for (const finder of new Set([this.#activeFallback, ...this.#fallbacks])) {
       if (finder === null || login.isOver) continue;
-      const search = start(login, finder);
+      const search = await startDialed(login, finder, deadlineMs);
       searches.push(search);
       if ((await search.settle(answerTimeoutMs)) !== null) return search.socket;
     }
@@ -123,6 +131,17 @@ function start(login: Login, finder: ServerFinder): Search {
   const search = finder.search();
   login.searches.set(search, finder);
   return search;
+}
+
+/** Repeats a search that could not dial the guest at all. */
+async function startDialed(login: Login, finder: ServerFinder, deadlineMs: number): Promise<Search> {
+  for (;;) {
+    const search = start(login, finder);
+    await search.dialed;
+    if (search.attempts.size > 0 || performance.now() >= deadlineMs) return search;
+    await sleep(retryIntervalMs);
+    if (login.isOver) return search;
+  }
 }
 
 function finish(login: Login, chosen: Socket | null): void {

@@ -21,7 +21,7 @@ async function openRouter(guest, route = {}, onDial = () => undefined) {
     async connect(candidate) {
       const { guestAddress, guestPort } = candidate.forward;
       const port = guestAddress === undefined ? guestPort : `${guestAddress}:${guestPort}`;
-      onDial(port);
+      if (onDial(port) === 'no link') return null;
       const server = createServer((socket) => {
         server.close();
         socket.on('error', () => undefined);
@@ -115,6 +115,20 @@ describe('with a fallback', () => {
     const guest = { 22: 'closed', 'lab:22': 'node' };
     const logIn = await openRouter(guest, route, (port) => port === 'lab:22' && (guest[22] = 'node'));
     expect(await logIn()).toBe('node 22');
+  });
+
+  test('a login survives a missed request for the link', async () => {
+    const failures = ['no link'];
+    const logIn = await openRouter({ 22: 'dropped', 'lab:22': 'node' }, route, (port) => port !== 22 && failures.pop());
+    expect(await logIn()).toBe('node lab:22');
+  });
+
+  test('a dropped attempt that looks accepted does not hold up a login', async () => {
+    const guest = { 22: 'closed', 'lab:22': 'node' };
+    const logIn = await openRouter(guest, route);
+    await logIn();
+    guest[22] = 'http';
+    expect(await logIn()).toBe('node lab:22');
   });
 
   test('a moved server is found on any address', async () => {
