@@ -87,3 +87,18 @@ test.each(sampleRows(20, transfers.toReversed()))(
     expect(await follow({ ...edited, control: successor.nodename })).toBe(true);
   },
 );
+
+test.each(sampleRows(20, transfers))(
+  'a server address moves from a node that needs %s to a node that needs %s',
+  async (from, to) => {
+    const { follow } = await createLab();
+    const edited = initialManifest();
+    const [holder, successor] = edited.nodes;
+    [holder.vm_server_addresses, successor.vm_server_addresses] = ['203.0.113.1', '203.0.113.2'];
+    expect(await follow(edited)).toBe(true);
+    Object.assign(successor, needs[to], { vm_server_addresses: '203.0.113.1' });
+    Object.assign(holder, needs[from], { vm_server_addresses: '203.0.113.3' });
+    if (from === 'destroy') edited.nodes.shift();
+    expect(await follow(edited)).toBe(true);
+  },
+);
