@@ -47,8 +47,11 @@ route_add_addresses() {
 # IPv6 for the whole guest keeps that setting.
 route_enable_ipv6() {
   local settings=/proc/sys/net/ipv6/conf
-  read -r REPLY <$settings/all/disable_ipv6 && [ "$REPLY" = 0 ] || return 0
+  # The shell's read takes one byte at a time, and a numeric setting ends after the first.
+  [ "$(cat $settings/all/disable_ipv6)" = 0 ] || return 0
   echo 0 >"$settings/$1/accept_dad"
+  # A node without an IPv6 server address would send from its management address, which no peer can answer.
+  echo 1 >"$settings/$1/use_oif_addrs_only"
   echo 0 >"$settings/$1/disable_ipv6"
 }
 
