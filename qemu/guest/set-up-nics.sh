@@ -246,14 +246,11 @@ configure_networkd() {
 }
 
 # networkctl needs D-Bus, which may start after the boot hook, and cannot reload before systemd 244. Waiting for a job in
-# the boot hook could deadlock the boot.
+# the boot hook could deadlock the boot. In a slow guest, the reload can exceed the timeout of D-Bus.
 reload_networkd() {
   systemctl -q is-active systemd-networkd || return 0
-  if systemctl -q is-active dbus && networkctl --help | grep -qw reload; then
-    networkctl reload
-  else
-    systemctl --no-block try-restart systemd-networkd
-  fi
+  if systemctl -q is-active dbus && networkctl --help | grep -qw reload && networkctl reload; then return 0; fi
+  systemctl --no-block try-restart systemd-networkd
 }
 
 configure_network_manager() {

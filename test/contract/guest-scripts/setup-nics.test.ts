@@ -166,6 +166,12 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     ]);
   });
 
+  it('restarts a systemd-networkd whose reload fails', () => {
+    const guest = openGuest('systemd-networkd');
+    guest.write('bin/networkctl', '#!/bin/sh\n[ "$1" = --help ] && echo reload\n');
+    expect(guest.configure(nics)).toContain('systemctl --no-block try-restart systemd-networkd');
+  });
+
   it('resets a failed wait for the network only when it has changed the configuration', () => {
     const guest = openGuest('NetworkManager');
     expect(guest.configure(nics).at(-1)).toBe(reset);
