@@ -119,7 +119,7 @@ withRealQemu(() => {
     });
 
     test('are reported if both NICs drop them', async () => {
-      await asRoot(dropAtBoot('rule add to 10.0.2.4 blackhole'));
+      await asRoot(dropAtBoot('route replace blackhole 10.0.2.4'));
       expect(await lab.run('restart')).toMatchObject({
         exit: 1,
         stderr: expect.stringContaining('drops new connections'),
