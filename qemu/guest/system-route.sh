@@ -17,8 +17,9 @@ route_main \"\$1\"
   if has_systemd; then install_route_units; else install_route_entry; fi || return 1
   route_find || return 0
   start_unit paddock-route.service
-  # If the network manager has not started yet, the service adds the route.
-  route_main add || start_unit paddock-route-wait.service
+  # If the network manager has not started yet, the service adds the route. NetworkManager also deletes the server
+  # addresses when it starts, so other services must wait for them even if they exist now.
+  if ! route_main add || route_has_addresses; then start_unit paddock-route-wait.service; fi
 }
 
 # The first unit cannot wait for the network manager, because cloud-init precedes some managers and follows others.
