@@ -1,23 +1,15 @@
-// Finds the names of network interfaces in a project's files, and chooses `vm_interface` from them.
+// Chooses `vm_interface` from the interface names in a project's files.
 import type { ResolvedNode } from '../../core/manifest/model.ts';
 import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
-import type { Line } from '../source-reader.ts';
+import { interfacesIn } from './interface-names.ts';
 import type { RealHost } from './servers.ts';
 import type { ProjectSurvey } from './survey.ts';
 
-/** Also matches a fact such as ansible_eth0. */
-const interfaceWord = /(?<=^|\W|\bansible_)(?:eth\d{1,2}|en[opsX]\d[a-z\d]{0,11})(?!\w)/gu;
 const assignment = /\b(\w+)["']?\s*[=:]\s*("[^"]*"|'[^']*'|[^\s,[\]{}]+)/gu;
-const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
-const comment = /^\s*(?:;|\/\/)/u;
 
 /** The first use of each name. */
 type Uses = ReadonlyMap<string, Location>;
-
-export function interfacesIn(text: string): readonly string[] {
-  return comment.test(text) ? [] : (text.match(interfaceWord) ?? []);
-}
 
 export function interfacesOf(spec: ResolvedNode['spec']): readonly string[] {
   return [spec.interface, ...(spec.nics ?? []).map(({ name }) => name)].filter((name) => name !== undefined);
@@ -72,18 +64,4 @@ function findUses({ inventory, hosts, interfaceLinesOf }: ProjectSurvey, server:
   const isHostOrGroup = (name: string): boolean =>
     inventory.hasGroup(name) || hosts.some(({ key }) => interfacesIn(key).includes(name));
   return new Map([...uses].filter(([name]) => !isHostOrGroup(name)));
-}
-
-/** Reports the variables that name an interface, except for the `settled` names. */
-export function checkInterfaces(lines: readonly Line[], settled: readonly string[], report: Reporter): void {
-  for (const { text, at } of lines) {
-    const name = interfaceSetting.exec(text)?.[1];
-    if (name !== undefined && !comment.test(text) && !settled.includes(name))
-      report.behavior(
-        'network',
-        name,
-        at,
-        'is an interface of the real server. With -e or extra_vars, use the value of paddock_private_interface',
-      );
-  }
 }

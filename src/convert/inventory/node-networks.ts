@@ -3,7 +3,8 @@ import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import type { Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
-import { checkInterfaces, chooseInterface, interfacesIn, interfacesOf } from './interfaces.ts';
+import { checkInterfaces, interfacesIn } from './interface-names.ts';
+import { chooseInterface, interfacesOf } from './interfaces.ts';
 import { type AddressedLab, chooseServerAddresses } from './server-addresses.ts';
 import type { ProjectSurvey } from './survey.ts';
 

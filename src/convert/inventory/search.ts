@@ -4,7 +4,7 @@ import { localNames } from '../../core/manifest/this-computer.ts';
 import type { ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Line, SourceReader } from '../source-reader.ts';
-import { interfacesIn } from './interfaces.ts';
+import { interfacesIn } from './interface-names.ts';
 import { checkLocalPlays, checkLocalTasks } from './local-tasks.ts';
 import { findUnknownTerm, selectByPattern } from './patterns.ts';
 import { checkHostVariables, listTasks, patternOf, type Targets } from './plays.ts';
