@@ -31,23 +31,22 @@ export function checkVaults(files: ProjectFiles, search: VaultSearch, report: Re
       at,
       `${password}. To use test values, replace the file with vm_ansible.overrides`,
     );
-  // With overrides, Ansible asks for the password only when it opens a vault.
-  if (hasOverrides && vaults.length === 0) return;
-  const remedy = 'set ANSIBLE_VAULT_PASSWORD_FILE, or replace every vault with vm_ansible.overrides';
+  // With overrides, a run tolerates a missing password, but still runs a password script.
+  const needsPassword = !hasOverrides || vaults.length > 0;
   for (const file of config.vaultPasswordFiles) {
-    if (files.inspect(file) === null)
+    if (needsPassword && files.inspect(file) === null)
       report.behavior(
         'secret',
         'vault_password_file',
         { file, line: 0 },
-        `the file does not exist. Create it, ${remedy}`,
+        'the file does not exist. Create it, set ANSIBLE_VAULT_PASSWORD_FILE, or replace every vault with vm_ansible.overrides',
       );
     else if (startsWith(files, file, '#!'))
       report.behavior(
         'local_task',
         'vault password script',
         { file, line: 0 },
-        `runs on this computer, and may ask a real secret store. Read it, ${remedy}`,
+        'runs on this computer, and may ask a real secret store. Read it, set ANSIBLE_VAULT_PASSWORD_FILE, or replace the script with a plain file in vm_ansible.overrides',
       );
   }
 }

@@ -124,6 +124,12 @@ test('every vault that the run loads is listed until the manifest overrides it',
   expect(await reported()).toEqual([5, new Set([last, 'missing'])]);
   writeProject(root, { [`lab/${last}`]: 'key: test' });
   expect(await reported()).toEqual([0, new Set()]);
+
+  // A run starts a password script even if it opens no vault.
+  writeProject(root, { missing: '#!/bin/sh' });
+  expect(await reported()).toEqual([5, new Set(['missing'])]);
+  writeProject(root, { 'lab/missing': 'plain' });
+  expect(await reported()).toEqual([0, new Set()]);
 });
 
 test("a play's remote_user applies only to its hosts", () => {
