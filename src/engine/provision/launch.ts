@@ -14,7 +14,6 @@ import { findResult } from '../../core/provision/results.ts';
 import { executeCommand, shellStep } from '../../core/provision/shell-commands.ts';
 import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
-import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import { namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
@@ -159,12 +158,11 @@ async function controlPlaybook(
 }
 
 /** The names and further addresses by which guests reach each node. */
-function guestNames({ lab, nodes }: LabState): ReadonlyMap<string, readonly string[]> {
+function guestNames({ nodes }: LabState): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, readonly string[]>();
   for (const { address, spec, phase } of Object.values(nodes)) {
     const further = (spec.nics ?? []).flatMap(({ addresses }) => addresses).map((each) => each.replace(/\/.*/u, ''));
-    const servers = serverAddressesOf(lab?.applied[spec.name]?.spec);
-    if (phase !== 'destroyed') names.set(address, [...namesOf(spec), ...servers, ...further]);
+    if (phase !== 'destroyed') names.set(address, [...namesOf(spec), ...further]);
   }
   return names;
 }
