@@ -149,3 +149,13 @@ test('it still works after a restart of the nodes, and of their network manager'
     .toContain('src 203.0.113.11');
   await expectPeersToAnswer();
 });
+
+test('restart diagnoses a firewall that blocks both NICs', { timeout }, async () => {
+  await lab.check('stop db');
+  await lab.guest('web', 'sed -i /dport/d /etc/nftables.conf', rootShell);
+  // This limit is half of vm_boot_timeout.
+  expect(await lab.with({ timeoutMs: 15 * 60_000 }).run('restart web')).toMatchObject({
+    exit: 1,
+    stderr: expect.stringContaining('drops new connections'),
+  });
+});

@@ -5,6 +5,7 @@ import {
   linkSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -70,6 +71,13 @@ async function stage(by = store, data = 'data'): Promise<string> {
 async function save(data?: string): Promise<void> {
   valueOf(await store.publish(await stage(store, data), id, contents));
 }
+
+test('a template with server addresses has a format that Paddock 0.7 does not read', async () => {
+  const frozen = { ...contents.frozen, serverAddresses: ['203.0.113.11'] };
+  valueOf(await store.publish(await stage(), id, { ...contents, frozen }));
+  expect(JSON.parse(readFileSync(join(root, id, 'template.json'), 'utf8')).schema).toBe(6);
+  expect(JSON.stringify(valueOf(await store.list()))).toContain('203.0.113.11');
+});
 
 test('a template is private, and is listed only once it is published', async () => {
   expect(valueOf(await store.list())).toEqual([]);

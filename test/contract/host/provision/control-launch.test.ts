@@ -1,7 +1,9 @@
 // What reaches the control node. A script stands in for Ansible.
+import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { renderControlRoutes } from '../../../../src/core/provision/playbook-routes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { writeProject } from '../../../lab/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
@@ -23,4 +25,11 @@ test('generated files can exceed the limit of an argument, and a deleted overrid
   expect(await runPlaybookStep(root, {})).toEqual({ status: 3, output: `vault.yml\n${output}` });
   rmSync(join(root, 'project/my lab/vault.yml'));
   expect(await runPlaybookStep(root, {})).toEqual({ status: 3, output });
+});
+
+test.each(['203.0.113.11', '2001:db8::11'])('the control node reaches the server address %s in the lab', (server) => {
+  const connection = { user: 'dba' };
+  const host = { hostKey: 'web', address: '10.10.10.11', serverAddresses: [server], connection, isSilent: true };
+  const script = `${renderControlRoutes([host], '10.10.10.10', new Map())}find_route ${server}; echo $paddock_options`;
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toContain('HostName=10.10.10.11');
 });

@@ -91,6 +91,13 @@ test('the saved manifest has the same steps and settings, with absolute paths', 
   expect(essence(resolved(renderSavedManifest(resolved(text('')), '/p')))).toEqual(essence(resolved(text('/p/'))));
 });
 
+test('a proxy never receives a request for a server address', () => {
+  const hosts = { '10.10.10.10': {}, '10.10.10.11': { vm_server_addresses: ['203.0.113.11/24', '2001:db8::11'] } };
+  const manifest = JSON.stringify({ all: { vars: { vm_proxy: 'http://proxy.test:3128' }, hosts } });
+  const exempt = provisioningOf(manifest, {}).nodes[0].proxyVariables.no_proxy.split(',');
+  expect(exempt).toEqual(expect.arrayContaining(['203.0.113.11', '2001:db8::11']));
+});
+
 test("the host's proxy is rewritten for the guest, exempts the lab, and keeps its password out of the digest", () => {
   const of = (password) =>
     provisioningOf(withSteps([], { vars: 'vm_proxy: host' }), {
