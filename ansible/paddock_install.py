@@ -12,6 +12,7 @@ from ansible.executor.playbook_executor import PlaybookExecutor
 from ansible.executor.task_executor import TaskExecutor
 from ansible.executor.task_queue_manager import TaskQueueManager
 from ansible.inventory.data import InventoryData
+from ansible.inventory.group import Group
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
@@ -27,6 +28,7 @@ from ansible.vars.manager import VariableManager
 import paddock_connections as connections
 import paddock_hosts as hosts
 import paddock_inventory as inventories
+import paddock_order as order
 import paddock_overrides as overrides
 import paddock_passwords as passwords
 import paddock_plays as plays
@@ -59,6 +61,7 @@ def install_patches() -> None:
     patch(Host, 'set_variable', hosts.set_variable)
     patch(InventoryManager, 'parse_sources', inventories.parse_sources)
     patch(InventoryManager, 'get_hosts', inventories.get_hosts)
+    patch(Group, 'get_hosts', order.get_hosts)
 
     patch(vars_plugins, 'get_vars_from_path', variables.get_vars_from_path)
     patch(manager_module, 'get_vars_from_path', variables.get_vars_from_path)

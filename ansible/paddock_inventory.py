@@ -11,6 +11,7 @@ from ansible.inventory.manager import InventoryManager, split_host_pattern
 
 import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address, records
+from paddock_order import keep_project_order
 from paddock_patches import Original
 from paddock_routes import reads_manifest, route_hosts
 from paddock_run import lab, set_argument, warn
@@ -48,6 +49,7 @@ def parse_sources(original: Original, inventory: InventoryManager, *args: Any, *
     """A play can refresh the inventory."""
     original(inventory, *args, **options)
     if inventory in selections:
+        keep_project_order(inventory)
         route_hosts(inventory)
 
 

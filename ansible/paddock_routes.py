@@ -1,6 +1,7 @@
 """Gives each host of the inventory the route to its node, or a route that leads nowhere."""
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 from typing import Tuple
@@ -13,7 +14,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from paddock_facts import stated_facts
 from paddock_hosts import is_local, node_address, records
-from paddock_run import Node, Variables, append, lab
+from paddock_run import Node, Variables, append, lab, warn
 from paddock_servers import (ADDRESS_VARIABLES, new_addresses, node_endpoints, read_vars_files, record_servers, refuse_names,
                              renumber)
 from paddock_templates import is_literal
@@ -45,6 +46,7 @@ def route_hosts(inventory: InventoryManager) -> None:
         target, port = endpoints[host]
         address = node['variables']['paddock_route']
         node_endpoints.update(((name, port), address) for name in (target, host.name.lower(), address, *node['serverAddresses']))
+        warn_about_outside_address(host, node, target)
     for entity in list(variables) + list(inventory.groups.values()):
         entity.vars = renumber(entity.vars)
     for host in variables:
@@ -59,6 +61,15 @@ def route_hosts(inventory: InventoryManager) -> None:
         record_servers(inventory._loader, path, list(variables))
     # ssh.sh refuses every connection until this list exists.
     append('inventory-names', '')
+
+
+def warn_about_outside_address(host: Host, node: Node, target: str) -> None:
+    try:
+        address = ipaddress.ip_address(target)
+    except ValueError:
+        return
+    if node['serverAddresses'] and not address.is_loopback and str(address) not in node['serverAddresses'] + node['names']:
+        warn('the vm_server_addresses of %s lack its address %s, so that does not lead to its node' % (host.name, address))
 
 
 def set_route(host: Host, node: Node | None) -> None:

@@ -1,8 +1,11 @@
 // What Ansible sees of a node that has `vm_server_addresses`, and of the hosts around it.
 import { existsSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
 import { local } from '../../../lab/local-tasks.ts';
 import { firstRows } from '../../../setup/tiers.ts';
+import { runPlaybookStep } from './playbook-step.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const serverAddresses = ['127.0.0.2', '2001:db8::11'];
@@ -42,5 +45,24 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       skipped: [],
     });
     expect(existsSync(`${root}/sent`)).toBe(true);
+  });
+
+  test("a step keeps the order of the project's hosts, and warns about an address that the node lacks", async () => {
+    const root = temporaryDirectory('paddock-order-');
+    const vars = {
+      vm_ansible: { local_tasks: false },
+      vm_provision: [{ name: 'site', playbook: 'site.yml', args: ['-i', 'hosts'] }],
+    };
+    const hosts = { a: { vm_address: '10.10.10.10', vm_server_addresses: '192.0.2.1' } };
+    const tasks = [say('{{ groups.all | join }} {{ groups.web | join }}')];
+    writeProject(`${root}/project`, {
+      'paddock.yml': { all: { vars, hosts, children: { web: { hosts: { a: null } } } } },
+      hosts: '[lb]\nx\n[web]\ny\na ansible_host=192.0.2.2\nz',
+      'site.yml': [{ hosts: 'a', gather_facts: false, tasks }],
+    });
+    const path = version === 'installed' ? undefined : ansibleEnvironment(version).PATH;
+    const { output } = await runPlaybookStep(root, { path });
+    expect(output).toContain('said xyaz yaz');
+    expect(output).toMatch(/lack\sits\saddress\s192\.0\.2\.2/u);
   });
 });
