@@ -26,6 +26,7 @@ export function chooseServerAddresses(
   const chosen = new Map<string, readonly string[]>();
   const withoutAddress: RealHost[] = [];
   const users = usersByAddress(project.hosts);
+  const unplaced = findOwnAddresses(project).filter(({ address }) => !users.has(address));
   for (const node of lab.nodes) {
     const { server } = node;
     if (!project.servers.includes(server)) continue;
@@ -47,6 +48,15 @@ export function chooseServerAddresses(
       if (obstacle === null) lacking.push(address);
       else report.note('real_address', address, server.at, `is not in vm_server_addresses: ${obstacle}`);
     }
+    for (const { host, name, address } of unplaced) {
+      if (host === server && findObstacle(address) === null)
+        report.note(
+          'real_address',
+          name,
+          server.at,
+          `is ${address}. If the server has this address, add it to vm_server_addresses`,
+        );
+    }
     const needsIpv6 = project.readsIpv6 && ![...current, ...lacking].some(isIpv6);
     const ipv6 = privateIpv6(node.address);
     if (needsIpv6 && findObstacle(ipv6) === null) lacking.push(ipv6);
@@ -54,6 +64,28 @@ export function chooseServerAddresses(
   }
   if (!lab.isBridged) reportMissing(withoutAddress, report);
   return chosen;
+}
+
+interface OwnAddress {
+  readonly host: RealHost;
+  readonly name: string;
+  readonly address: string;
+}
+
+/** The addresses in host variables that only one host has. Such a variable can also name a gateway or a peer. */
+function findOwnAddresses({ inventory, hosts, nodeLines }: ProjectSurvey): readonly OwnAddress[] {
+  const names = new Set([...inventory.hosts.values()].flatMap((variables) => Object.keys(variables)));
+  for (const { text, at } of nodeLines) if (at.file.includes('/host_vars/')) names.add(text.split(':')[0] ?? '');
+  const found = new Map<string, OwnAddress | null>();
+  for (const host of hosts) {
+    for (const name of names) {
+      const parsed = parseServerAddress(host.variable(name) ?? '');
+      if (typeof parsed !== 'string') continue;
+      const address = withoutPrefix(parsed);
+      found.set(address, found.has(address) && found.get(address)?.host !== host ? null : { host, name, address });
+    }
+  }
+  return [...found.values()].filter((each) => each !== null);
 }
 
 function hasNode({ servers }: ProjectSurvey, key: string): boolean {

@@ -32,6 +32,12 @@ test.each([
   expect(addressFindings(converted)).toMatchObject(notes.map((setting) => ({ level: 'note', setting })));
 });
 
+test('further addresses in host variables get a note, unless several hosts have them', () => {
+  const hosts = '192.0.2.5 ip6=2001:db8::5 gw=192.0.2.1 id=7\n192.0.2.6 gw=192.0.2.1 peer=192.0.2.5';
+  const files = { hosts, 'host_vars/192.0.2.6.yml': 'private_ip: 198.51.100.6/24', 'site.yml': play('all', '') };
+  expect(addressFindings(convert(files, rehearsal)).map(({ setting }) => setting)).toEqual(['ip6', 'private_ip']);
+});
+
 test('a server outside --limit also shares an address', () => {
   const hosts = 'a:2201 ansible_host=192.0.2.5 / b ansible_host=192.0.2.5 / c ansible_host=192.0.2.6';
   expect(valuesOf(convert(hosts, { ...rehearsal, limit: 'a,c' }), 'vm_server_addresses')).toEqual(['', '192.0.2.6']);
