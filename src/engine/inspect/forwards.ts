@@ -50,7 +50,8 @@ function sshRouteOf(record: NodeRecord, specs: readonly (NodeSpec | undefined)[]
     hostPort: sshPort,
     guestPorts: guestPorts.length === 0 ? [standardSshPort] : guestPorts,
     hostKeys: keys.filter((key) => typeof key === 'string').map(withoutComment),
-    ...(hasFallback && { fallbackAddresses: [...new Set(others), spec.address] }),
+    // An edit can remove a server address, and would then cut off the session that applies the edit.
+    ...(hasFallback && { fallbackAddresses: [spec.address, ...new Set(others)] }),
   };
 }
 

@@ -112,6 +112,8 @@ withRealQemu(() => {
     test('reach a server that listens only on a server address, which up has added', async () => {
       edit({ vm_internet: false, vm_server_addresses: ['203.0.113.11'] });
       await lab.check('up');
+      await asRoot(listenOn('0.0.0.0'));
+      expect(await newLogin()).toBe('10.0.2.4 10.10.10.10');
       await asRoot(listenOn('203.0.113.11'));
       expect(await newLogin()).toBe('10.0.2.4 203.0.113.11');
       await lab.check('restart');

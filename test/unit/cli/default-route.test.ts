@@ -41,7 +41,7 @@ test('logins fall back to an added server address, also after a restart', async 
   cli.manifests.set('paddock.yml', manifest().replace('meta', "$&, vm_server_addresses: ['2001:db8::1', 192.0.2.1]"));
   for (const command of ['up', 'restart']) {
     await succeed(cli, command);
-    expect(management(cli).sshRoute.fallbackAddresses).toEqual(['192.0.2.1', '10.10.10.10']);
+    expect(management(cli).sshRoute.fallbackAddresses).toEqual(['10.10.10.10', '192.0.2.1']);
   }
 });
 
