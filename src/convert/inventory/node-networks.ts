@@ -32,7 +32,12 @@ export function configureNetworks(project: ProjectSurvey, lab: AddressedLab, rep
     if (name !== null) variables.set(node, { vm_interface: name });
     if (lacking.length === 0) continue;
     if (serverAddresses.has(node))
-      report.note('manifest', server.key, server.at, 'already has vm_server_addresses. Replace its value');
+      report.note(
+        'manifest',
+        server.key,
+        server.at,
+        'already has vm_server_addresses. Replace its value, and omit any address that the server no longer has',
+      );
     serverAddresses.set(node, [...(serverAddresses.get(node) ?? []), ...lacking]);
     variables.set(node, {
       vm_server_addresses: [...(spec?.serverAddresses ?? []), ...lacking],
