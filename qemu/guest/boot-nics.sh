@@ -68,6 +68,8 @@ nics_name() {
     [ "$REPLY" != "$name" ] || continue
     if nics_rename "$REPLY" "paddock-$number"; then moves="$moves paddock-$number/$name"; else status=1; fi
   done </etc/paddock/nics
+  # udev gives a renamed NIC its former name as an alternative name, which nics_rename must find.
+  [ -z "$moves" ] || udevadm settle --timeout=60 2>/dev/null
   for move in $moves; do nics_rename "${move%/*}" "${move#*/}" || status=1; done
   return "$status"
 }
