@@ -50,7 +50,10 @@ module.exports = {
       severity: 'error',
       comment: 'core may import only these packages, and no Node.js modules',
       from: { path: '^src/core/' },
-      to: { pathNot: '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|fast-json-stable-stringify|ipaddr\\.js)/)' },
+      to: {
+        pathNot:
+          '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|ignore|fast-json-stable-stringify|ipaddr\\.js)/)',
+      },
     },
     {
       name: 'convert-is-pure',

@@ -17,6 +17,7 @@ import { createTemplateStore } from '../host/images/templates.ts';
 import { createHostNetwork } from '../host/network/devices.ts';
 import { createStepHost } from '../host/provision/step-host.ts';
 import { createGuest } from '../host/ssh/guest.ts';
+import { createGuestRecords } from '../host/state/guest-records.ts';
 import { createLabDirectory, socketDirectory } from '../host/state/lab-directory.ts';
 import { createLogFiles } from '../host/state/logs.ts';
 import { createNodeFiles } from '../host/state/node-files.ts';
@@ -109,6 +110,7 @@ export function createAdapters(
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     manifests: createManifestFiles(stdin, { directory: layout.cache, isWritable: true }),
     archives: createArchives({ programs, processes }),
+    guestRecords: createGuestRecords(layout.home),
     logs: createLogFiles(),
     scripts: createScriptFiles(stdin),
     rootShell: qemuRootShell({ input: stdin, output: stdout }),

@@ -13,6 +13,7 @@ import type { EnginePorts } from '../engine/runtime/ports.ts';
 import type { Archives } from '../ports/archives.ts';
 import type { Console, Hypervisor } from '../ports/backend.ts';
 import type { ClientProject } from '../ports/client.ts';
+import type { GuestRecords } from '../ports/guest-records.ts';
 import type { HostPackages, Identifiers, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
 import type { Layout, StateStore } from '../ports/state.ts';
 
@@ -86,6 +87,7 @@ export interface LabPorts extends EnginePorts, Pick<ReadOnlyPorts, 'manifests' |
   readonly scripts: ScriptFiles;
   readonly packages: HostPackages;
   readonly archives: Archives;
+  readonly guestRecords: GuestRecords;
 }
 
 /** The ports for commands such as `validate` and `plan`, which never lock or write the state. */

@@ -12,6 +12,7 @@ import * as archive from './operations/archive.ts';
 import * as changes from './operations/changes.ts';
 import { clone, removeIfEmpty } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
+import { findGuestChanges } from './operations/guest-changes.ts';
 import * as host from './operations/host.ts';
 import * as faults from './operations/faults.ts';
 import * as images from './operations/images.ts';
@@ -76,6 +77,7 @@ const table = {
   recover: changes.recover,
   adopt: changes.adopt,
   status: inspect.status,
+  changes: findGuestChanges,
   history: inspect.history,
   'history show': inspect.showOperation,
   'event log': inspect.readEventLog,
@@ -120,7 +122,7 @@ const table = {
   'ssh hosts': connections.listSshHosts,
   'ansible hosts': connections.listAnsibleHosts,
   'ansible targets': ansible.findTargets,
-  'check logins': ansible.checkLogins,
+  'check guests': ansible.checkGuests,
   'open forwards': port.listOpenForwards,
   'remove if empty': removeIfEmpty,
 } satisfies Partial<Record<CallName, unknown>>;

@@ -6,6 +6,7 @@ import type { RequestOf } from './operations.ts';
 export type WorkerOperation =
   | 'plan'
   | 'status'
+  | 'changes'
   | 'up'
   | 'resize'
   | 'reload'

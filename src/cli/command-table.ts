@@ -16,6 +16,7 @@ import {
 } from './commands/apply.ts';
 import { archiveCommands } from './commands/archive.ts';
 import { captureCommand } from './commands/capture.ts';
+import { changesCommand } from './commands/changes.ts';
 import { cloneCommand } from './commands/clone.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
@@ -85,6 +86,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
   ],
   'Inspect and recover': [
     statusCommand,
+    changesCommand,
     groupsCommand,
     logsCommand,
     historyCommand,

@@ -122,6 +122,8 @@ export const traits = {
   recover: labChange,
   adopt: { ...labChange, reportedAs: 'recover' },
   status: query,
+  // Its records are no part of the state.
+  changes: query,
   summary: query,
   overview: query,
   history: query,
@@ -160,7 +162,7 @@ export const traits = {
   'ansible hosts': { ...query, manifest: 'definitions' },
   'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' },
   'ansible targets': query,
-  'check logins': query,
+  'check guests': query,
   hosts: { ...query, manifest: 'definitions' },
 
   doctor: { ...hostQuery, runsOn: 'both' },

@@ -16,6 +16,7 @@ const list: Rule = [
 ];
 
 const rules = {
+  all: flag,
   approve: callback,
   args: list,
   argv: list,
@@ -38,6 +39,7 @@ const rules = {
   from: list,
   guestPort: ['a port number or a string such as 5353/udp', (value) => typeof value === 'number' || isText(value)],
   home: text,
+  ignore: ['an array of strings', (value) => Array.isArray(value) && Array.from(value).every(isText)],
   image: text,
   input: ['a string or a Uint8Array', (value) => typeof value === 'string' || types.isUint8Array(value)],
   iops: count,
@@ -59,6 +61,7 @@ const rules = {
   oneWay: flag,
   options: ['an object', isRecord],
   parallel: count,
+  patch: flag,
   path: text,
   preserve: flag,
   protocol: ['tcp or udp', (value) => value === 'tcp' || value === 'udp'],
@@ -66,9 +69,12 @@ const rules = {
   recursive: flag,
   remote: text,
   restart: flag,
+  save: text,
   setClock: flag,
   shares: flag,
+  showPrivate: flag,
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
+  since: text,
   snapshot: text,
   source: [
     'serial, qemu, provision or network',
@@ -78,6 +84,7 @@ const rules = {
   step: text,
   sudo: flag,
   temporary: flag,
+  until: text,
   variable: [
     'a name of letters, digits and underscores that starts with no digit',
     (value) => isText(value) && /^[A-Za-z_]\w*$/u.test(value),

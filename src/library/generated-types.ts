@@ -466,6 +466,7 @@ export type ReasonCode =
   | 'recipe_failed'
   | 'recipe_needs'
   | 'recipe_unknown'
+  | 'record_unavailable'
   | 'recovery_undecided'
   | 'recreate_required'
   | 'relay_left'

@@ -18,6 +18,7 @@ const defaultLogLines = 100;
 const commands = {
   plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes', 'check'], concurrent: true },
+  changes: { accepts: ['nodes', 'save', 'since', 'until', 'patch', 'showPrivate', 'all', 'ignore'], concurrent: true },
   up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
@@ -88,6 +89,7 @@ function labMethods(session: Session): Public.Lab {
     home: session.home,
     plan: (options) => run(session, 'plan', options),
     status: (options) => run(session, 'status', options),
+    changes: (options) => run(session, 'changes', options),
     up: (options) => run(session, 'up', options),
     resize: (options) => run(session, 'resize', options),
     reload: (options) => run(session, 'reload', options),

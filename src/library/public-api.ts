@@ -137,6 +137,8 @@ export interface Lab extends AsyncDisposable {
   plan(options?: NodeOptions & CacheOptions): Promise<Plan>;
   /** With `check`, also logs in to the guests and sets `healthy`. An unhealthy node does not make the call fail. */
   status(options?: NodeOptions & { readonly check?: boolean | undefined }): Promise<Status>;
+  /** Compares the guests with a record. With only `save`, it records them and compares nothing. */
+  changes(options?: ChangesOptions): Promise<GuestChanges>;
   up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
@@ -144,7 +146,10 @@ export interface Lab extends AsyncDisposable {
   /** Runs the pending steps of the manifest. */
   provision(options?: ProvisionOptions): Promise<Operation>;
   /** Runs `ansible-playbook` with these arguments against the lab. A nonzero exit code is not an error. */
-  ansiblePlaybook(args: readonly string[], options?: CallOptions): Promise<ExecResult & PlaybookReport & RunRefusals>;
+  ansiblePlaybook(
+    args: readonly string[],
+    options?: CallOptions,
+  ): Promise<ExecResult & PlaybookReport & RunRefusals & RunFailedUnits>;
   start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
   stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
   restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
@@ -232,6 +237,64 @@ export interface ExecOptions extends CallOptions {
   readonly cwd?: string | undefined;
   /** Runs the program as root. */
   readonly sudo?: boolean | undefined;
+}
+
+export interface ChangesOptions extends NodeOptions {
+  /** Records the guests under this name, and replaces an earlier record of that name. */
+  readonly save?: string | undefined;
+  /** Defaults to the latest record of each node. */
+  readonly since?: string | undefined;
+  /** Compares this record instead of the running guests. */
+  readonly until?: string | undefined;
+  /** Adds the changed lines of the text files that all users can read. */
+  readonly patch?: boolean | undefined;
+  /** Like `patch`, but includes the files that may hold secrets. */
+  readonly showPrivate?: boolean | undefined;
+  /** Folds nothing, and also lists the noise. */
+  readonly all?: boolean | undefined;
+  /** Paths and names to treat as noise, in the syntax of .gitignore. */
+  readonly ignore?: readonly string[] | undefined;
+}
+
+export interface GuestChanges {
+  readonly saved: { readonly name: string; readonly nodes: readonly string[] } | null;
+  readonly until: string | null;
+  readonly nodes: readonly {
+    readonly name: string;
+    /** `unknown` if a record lacks the node, or a section could not be read. */
+    readonly status: 'changed' | 'unchanged' | 'unknown';
+    readonly since: { readonly name: string; readonly savedAt: string } | null;
+    readonly event: 'rebooted' | 'recreated' | 'absent' | null;
+    readonly changes: readonly GuestChange[];
+    /** Includes the units that had already failed in the earlier record. */
+    readonly failedUnits: readonly FailedUnit[];
+    readonly unread: readonly { readonly section: string; readonly problem: string; readonly unsupported: boolean }[];
+    /** The number of changes that are noise. */
+    readonly hidden: number;
+  }[];
+  readonly unreadDirectories: readonly string[];
+}
+
+export interface GuestChange {
+  readonly section: 'packages' | 'services' | 'ports' | 'accounts' | 'mounts' | 'kernel' | 'firewall' | 'files';
+  readonly kind: 'added' | 'removed' | 'modified' | 'failed';
+  readonly name: string;
+  /** For people. The wording may change. */
+  readonly details: readonly string[];
+  /** The number of changes for which this entry stands. */
+  readonly folded?: number | undefined;
+  readonly noise?: true | undefined;
+  readonly patch?: string | undefined;
+}
+
+export interface FailedUnit {
+  readonly unit: string;
+  readonly state: 'failed' | 'restarting';
+}
+
+export interface RunFailedUnits {
+  /** The units that were failed or restarting after the run. Absent if there were none. */
+  readonly failedUnits?: readonly (FailedUnit & { readonly node: string })[] | undefined;
 }
 
 export interface RunRefusals {
@@ -394,6 +457,8 @@ export interface Status {
     readonly failedSteps?: readonly string[] | undefined;
     /** Present with the option `check`. */
     readonly healthy?: boolean | undefined;
+    /** Found by `check`, and absent if there are none. They do not affect `healthy`. */
+    readonly failedUnits?: readonly FailedUnit[] | undefined;
     /** The answer of a running guest to `check`. */
     readonly guest?: { readonly answers: boolean; readonly problem: string | null } | null | undefined;
     /** Absent if the VM has no injected fault. */
@@ -418,7 +483,7 @@ export interface Operation {
     readonly warnings: readonly string[];
   }[];
   /** Absent if no step concerns the nodes. */
-  readonly provisioning?: ({ readonly steps: readonly Step[] } & RunRefusals) | undefined;
+  readonly provisioning?: ({ readonly steps: readonly Step[] } & RunRefusals & RunFailedUnits) | undefined;
   /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CacheResult | undefined;
 }

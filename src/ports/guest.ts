@@ -161,6 +161,8 @@ export interface CaptureRequest {
   readonly isInternal?: true;
   /** Gives the command no input or these bytes, instead of this process's stdin. */
   readonly stdin?: 'none' | Uint8Array;
+  /** For an internal command: follows `stdin` once it resolves. */
+  readonly finalInput?: Promise<string>;
   readonly command: readonly string[];
   readonly signal: AbortSignal;
   readonly onOutput: (output: GuestOutput) => Promise<void>;

@@ -5,6 +5,7 @@ import { fail, ok, type Result } from '../../src/core/errors/result.ts';
 import type { Guest, GuestInfo, GuestTarget, ScriptResult, ScriptRequest } from '../../src/ports/guest.ts';
 import { recordEffect, type ModelHost } from './model-host.ts';
 import { modelRunStep } from './model-steps.ts';
+import { modelSurvey } from './model-survey.ts';
 
 /** The Guest port over a model host: a guest answers while its VM runs, and remembers its marker and its mounts. */
 export function modelGuest(host: ModelHost): Guest {
@@ -67,7 +68,9 @@ export function modelGuest(host: ModelHost): Guest {
     queryOldConnection: () => Promise.resolve(''),
     run: () => Promise.resolve(ok(0)),
     // `exit 3` exits with that status. Any other command is echoed.
-    capture: async ({ name }, { command, onOutput }) => {
+    capture: async ({ name }, request) => {
+      const { command, onOutput, finalInput } = request;
+      if (finalInput !== undefined) return ok(await modelSurvey(request, host.surveys.get(name)));
       if (command.at(-1)?.endsWith('; reboot')) host.steps.runs.push(`${name} reboot`);
       if (command[0] === 'exit') return ok(Number(command[1]));
       await onOutput({ from: 'stdout', text: `${command.join(' ')}\n` });

@@ -37,6 +37,8 @@ export interface ModelHost {
   readonly guests: Map<Uuid, readonly string[]>;
   /** Guests with a known host key. SSH refuses all others. */
   readonly pinned: Set<Uuid>;
+  /** By node name: the guest that `paddock changes` finds. */
+  readonly surveys: Map<string, object | null>;
   /** Every mutation in order, `<verb> <object>`. */
   readonly effects: string[];
   /** An effect named here fails once with these failures, before it changes anything. */
@@ -75,6 +77,7 @@ export function modelHost(): ModelHost {
     ran: new Set(),
     guests: new Map(),
     pinned: new Set(),
+    surveys: new Map(),
     effects: [],
     failing: new Map(),
     silent: new Set(),

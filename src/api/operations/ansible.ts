@@ -1,6 +1,7 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { inventoriesInArguments } from '../../core/provision/playbook-arguments.ts';
@@ -31,13 +32,15 @@ export interface AnsibleResult extends PlaybookReport {
   readonly truncated: boolean;
   /** What `vm_internet` refused during the run. Absent if it refused nothing. */
   readonly refused?: readonly Refusal[];
+  /** Absent if there are none. */
+  readonly failedUnits?: readonly FailedUnitOnNode[];
 }
 
 /** Ansible runs on the user's machine, and the lab may be on a server. */
 interface LabAccess extends LabQueries, Pick<LabPorts, 'stepHost' | 'events'> {
   /** Absent if `findTargets` leaves no work running. */
   guestsReady?(): Promise<unknown>;
-  checkLogins(nodes: readonly string[]): Promise<unknown>;
+  checkGuests(nodes: Engine.PlayedNodes): ReturnType<typeof Engine.checkGuests>;
   readNetworkLog(): Promise<Result<NetworkLog>>;
 }
 
@@ -50,11 +53,11 @@ export function findTargets(
   return withPorts(context, async (ports) => (await loadEngine()).findTargets(ports, query, context.signal));
 }
 
-export function checkLogins(
-  { nodes }: { readonly nodes: readonly string[] },
+export function checkGuests(
+  nodes: Engine.PlayedNodes,
   context: OperationContext,
-): Promise<Result<null>> {
-  return withPorts(context, async (ports) => (await loadEngine()).checkLogins(ports, nodes, context.signal));
+): ReturnType<typeof Engine.checkGuests> {
+  return withPorts(context, async (ports) => (await loadEngine()).checkGuests(ports, nodes, context.signal));
 }
 
 export function runLocally(request: AnsibleRequest, context: OperationContext): Promise<Result<AnsibleResult>> {
@@ -68,7 +71,7 @@ export function runLocally(request: AnsibleRequest, context: OperationContext): 
       findManifest: () => findManifestPath({}, context),
       readMarker: () => readMarker({}, context),
       findTargets: (query) => engine.findTargets(ports, query, context.signal, (correction) => clocks.push(correction)),
-      checkLogins: (nodes) => engine.checkLogins(ports, nodes, context.signal),
+      checkGuests: (nodes) => engine.checkGuests(ports, nodes, context.signal),
       readNetworkLog: () => readNetworkLog({}, context),
     });
   });
@@ -102,10 +105,7 @@ export async function runAnsible(
   await guestsReady;
   if (!ended.ok) return ended;
   const report = await readReport(ended.value.report, targets.hosts, lab);
-  const touched = report.hosts.flatMap(({ node, changed, unreachable }) =>
-    changed + unreachable > 0 ? (node ?? []) : [],
-  );
-  if (touched.length > 0 && !signal.aborted) await lab.checkLogins([...new Set(touched)]);
+  const failedUnits = signal.aborted ? [] : await checkPlayedNodes(lab, report);
   const { exitCode } = ended.value;
   const refused = await readRefused(lab, targets.filteredAt);
   const hasFailed = exitCode !== 0;
@@ -113,7 +113,21 @@ export async function runAnsible(
     lab.events.emit({ kind: 'warning', node: null, warning: warning('destinations_refused', { refused, hasFailed }) });
   const { describeRehearsal } = await import('../../core/provision/rehearsal-report.ts');
   for (const text of describeRehearsal(report, policy)) lab.events.emit({ kind: 'note', text });
-  return ok({ exitCode, ...report, ...(refused.length > 0 && { refused }), ...tail.finish() });
+  return ok({
+    exitCode,
+    ...report,
+    ...(refused.length > 0 && { refused }),
+    ...(failedUnits.length > 0 && { failedUnits }),
+    ...tail.finish(),
+  });
+}
+
+async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Promise<readonly FailedUnitOnNode[]> {
+  const changed = hosts.flatMap((host) => (host.changed + host.unreachable > 0 ? (host.node ?? []) : []));
+  const reached = hosts.flatMap((host) => (host.unreachable === 0 ? (host.node ?? []) : []));
+  if (changed.length + reached.length === 0) return [];
+  const checked = await lab.checkGuests({ changed, reached });
+  return checked.ok ? checked.value : [];
 }
 
 async function readRefused(lab: LabAccess, startedAt: string | undefined): Promise<readonly Refusal[]> {

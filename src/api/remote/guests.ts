@@ -130,7 +130,7 @@ export async function runAnsibleHere(
       const keys = await fetchKeys(lab);
       return keys.ok ? ok({ ...targets.value, hosts: routeHosts(lab, targets.value.hosts) }) : keys;
     },
-    checkLogins: (nodes) => callServer(lab, 'check logins', { nodes }, context),
+    checkGuests: (nodes) => callServer(lab, 'check guests', nodes, context),
     readNetworkLog: () => callServer(lab, 'network log', {}, context),
   });
 }

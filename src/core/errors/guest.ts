@@ -87,6 +87,25 @@ export const guestTexts = {
     explanation:
       "One of Paddock's scripts ended without a result, for example during a reboot. Check the guest and retry.",
   }),
+  /** `name` is null for the latest record. */
+  record_unavailable: defineError<{
+    name: string | null;
+    problem: 'missing' | 'damaged' | 'too_new';
+    known: readonly string[];
+  }>({
+    class: 'usage',
+    message: ({ name, problem, known }) => {
+      if (problem !== 'missing')
+        return `the record ${name ?? ''} ${problem === 'damaged' ? 'is damaged. Save a new record' : 'needs a newer Paddock'}`;
+      const missing = `the lab has no ${name === null ? 'earlier record to compare with' : `record ${name}`}`;
+      return known.length === 0
+        ? `${missing}. Save a record before the run that you want to review`
+        : `${missing}; it has ${known.join(', ')}`;
+    },
+    next: (f) => (f.problem === 'missing' && f.known.length === 0 ? [['changes', '--save', 'before']] : []),
+    explanation: 'paddock changes cannot find or read the record. Clones and imported labs start without records.',
+    commands: ['changes --save <name>'],
+  }),
   /** The spec hash that the guest reports differs from the expected hash. */
   guest_spec_unexplained: defineError<{ node: string; guest: string; wanted: string }>({
     class: 'integrity',

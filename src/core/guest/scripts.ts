@@ -22,6 +22,9 @@ export const guestScripts = {
   'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
   'find-lockout': ['find-lockout'],
+  // Only functions. The caller appends a call.
+  'failed-units': ['failed-units'],
+  survey: ['failed-units', 'survey'],
   'online-cpus': ['online-cpus'],
   'online-memory': ['online-memory'],
   'grow-disks': ['grow-disks'],

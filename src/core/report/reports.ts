@@ -2,6 +2,7 @@
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
+import type { FailedUnit, FailedUnitOnNode } from '../guest/failed-units.ts';
 import type { Refusal } from '../network/refusals.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
@@ -111,6 +112,8 @@ export interface NodeStatus {
   readonly failedSteps?: readonly string[];
   /** Present after a check. True if the node runs without faults, and its logins, disks and shares work. */
   readonly healthy?: boolean;
+  /** Present after a check that found some. They do not affect `healthy`, which decides a released exit status. */
+  readonly failedUnits?: readonly FailedUnit[];
   /** The faults that were injected into the VM. Absent if there are none. */
   readonly faults?: readonly VmFault[];
   /** Null if the guest was not probed. */
@@ -214,6 +217,8 @@ export interface StepsReport {
   readonly markedDone?: string;
   /** What `vm_internet` refused while the steps ran. Absent if it refused nothing. */
   readonly refused?: readonly Refusal[];
+  /** The units that were failed or restarting after the steps. Absent if there were none. */
+  readonly failedUnits?: readonly FailedUnitOnNode[];
   readonly steps: readonly {
     readonly name: string;
     /** `ran` is true if this command ran the step, or waited for it. */
@@ -387,7 +392,7 @@ export interface ProvisionedNode {
   readonly failure: Failure | null;
 }
 
-export interface ProvisionReport {
+export interface ProvisionReport extends Pick<StepsReport, 'failedUnits'> {
   readonly status: 'complete' | 'partial' | 'error' | 'cancelled';
   readonly nodes: readonly ProvisionedNode[];
 }

@@ -1,12 +1,14 @@
 // Schemas of the JSON output, published in schemas/.
 import * as z from 'zod';
 import type { Infer } from '../base/schema.ts';
+import { changesReportSchema } from '../changes/report.ts';
 import { manifestJsonSchema } from '../manifest/json-schema.ts';
 import { effectsSchema } from '../plan/model.ts';
 import { nodeSpecSchema } from '../spec/spec.ts';
 
 /** The generator of each file that `npm run generate` writes. */
 export const publishedSchemas: { readonly [file: string]: () => unknown } = {
+  'changes.schema.json': () => ({ title: 'paddock changes', ...z.toJSONSchema(changesReportSchema) }),
   'destruction.schema.json': destructionJsonSchema,
   'disk-export.schema.json': diskExportJsonSchema,
   'disk-list.schema.json': diskListJsonSchema,

@@ -189,6 +189,9 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guest refuses new SSH logins or sudo, and the warning names the cause. Run the command below it, or repair the guest with paddock console --root NODE.',
   guest_silent:
     'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',
+  units_failed:
+    'A systemd unit has failed, or was restarted after a failure within the last minute. Read its log with journalctl -u UNIT in the guest.',
+  units_unchecked: 'The guest did not answer the query for failed units. Run systemctl --failed in the guest.',
   file_system_full:
     'A root or data disk has less than 1 MiB free, or no free inode. Delete files, or enlarge the disk in the manifest and run paddock resize NODE.',
   file_system_unwritable:

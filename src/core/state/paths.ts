@@ -17,6 +17,8 @@ export const labDirectories = {
   facts: 'facts',
   /** For `vm_ansible.local_tasks`. A purge deletes all of it, so its name must not be one that a user would choose. */
   rehearsal: 'paddock-rehearsal',
+  /** The records of `paddock changes`. A purge deletes all of it too. */
+  guestRecords: 'paddock-changes',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
   waiting: 'waiting',
 } as const;

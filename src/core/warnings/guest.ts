@@ -2,6 +2,7 @@
 import type { CommandFormatter } from '../errors/classes.ts';
 import { formatSeconds } from '../errors/hints.ts';
 import { describeLockout, lockoutCommand } from '../errors/lockout.ts';
+import { type FailedUnit, unitLogCommand } from '../guest/failed-units.ts';
 import type { Lockout } from '../guest/lockout.ts';
 import type { OnNode } from './fields.ts';
 
@@ -18,6 +19,10 @@ export const guestWarningTexts = {
   guest_locked_out: (f: OnNode & { lockout: Lockout }, run: CommandFormatter) => lockoutText(f.node, f.lockout, run),
   guest_silent: (f: OnNode, run: CommandFormatter) =>
     `the guest does not answer over ssh. It may be booting, or its firewall may drop connections from 10.0.2.2. To wait for it or find the cause, run ${run(['start', f.node])}. To see its console, run ${run(['logs', f.node])}`,
+  units_failed: (f: OnNode & { units: readonly FailedUnit[] }, run: CommandFormatter) =>
+    `${f.units.map(({ unit, state }) => `${unit} ${state === 'failed' ? 'has failed' : 'keeps failing'}`).join(', ')}. For the log, run ${run(unitLogCommand(f.node, f.units))}`,
+  units_unchecked: (f: OnNode, run: CommandFormatter) =>
+    `the guest did not list its failed units. To ask again, run ${run(['exec', f.node, '--', 'sudo', 'systemctl', '--failed'])}`,
   file_system_full: (f: { paths: readonly string[] }) =>
     `no space is left on ${f.paths.join(', ')}. Delete files, or enlarge the disk in the manifest`,
   file_system_unwritable: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) => {

@@ -6,6 +6,7 @@ import type { GuestAnswer, NetworkReport, NodeStatus } from '../../core/report/r
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning, type WarningReason } from '../../core/warnings/catalog.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { findFailedUnits } from './failed-units.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
 import { probeFileSystems } from './unwritable.ts';
@@ -68,7 +69,8 @@ async function checkNode(
   const { unwritable, full } = await probeFileSystems(ports, record, query.signal);
   if (unwritable.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths: unwritable }));
   if (full.length > 0) warnings.push(warning('file_system_full', { paths: full }));
-  return { ...node, guest, warnings };
+  const { units, warnings: unitWarnings } = await findFailedUnits(ports, record, query.signal);
+  return { ...node, guest, warnings: [...warnings, ...unitWarnings], ...(units.length > 0 && { failedUnits: units }) };
 }
 
 function withLockout(node: NodeStatus, guest: GuestAnswer, lockout: Lockout): NodeStatus {

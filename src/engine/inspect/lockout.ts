@@ -18,18 +18,19 @@ export const maxParallelLogins = 4;
 /** A port is also closed while its server restarts. */
 const closedPortRetryDelaysMs = [1000, 2000, 4000];
 
-/** Call it after the user's code has run, while an old connection may still be able to repair the guest. */
+/** Call it after the user's code has run, while an old connection may still repair the guest. Returns the locked nodes. */
 export async function warnAboutLockouts(
   ports: LockoutPorts,
   records: readonly NodeRecord[],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly string[]> {
   const limit = pLimit(maxParallelLogins);
   const found = await Promise.all(records.map((record) => limit(findLockout, ports, record, signal)));
   for (const [index, { name: node }] of records.entries()) {
     const lockout = found[index];
     if (lockout) ports.events.emit({ kind: 'warning', node, warning: warning('guest_locked_out', { node, lockout }) });
   }
+  return records.filter((_, index) => found[index]).map(({ name }) => name);
 }
 
 /** Tries a new login. Also returns null if the console explains the failure with a boot or a shutdown. */

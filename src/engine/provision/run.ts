@@ -3,6 +3,7 @@
 import pLimit from 'p-limit';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
 import type { Refusal } from '../../core/network/refusals.ts';
 import { recordManifestChanges } from '../../core/provision/manifest-changes.ts';
 import {
@@ -51,6 +52,7 @@ export interface StepRunResult {
   /** When the last attempts began. */
   readonly lastRoundAt?: string | undefined;
   readonly refused?: readonly Refusal[];
+  readonly failedUnits?: readonly FailedUnitOnNode[];
 }
 
 type Round =

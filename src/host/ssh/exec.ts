@@ -132,6 +132,7 @@ export async function captureInGuest(
     timeoutMs: sessionTimeoutMs,
     ...(deps.terminal.stdin || run.stdin !== undefined ? {} : { inheritsStdin: true }),
     ...(typeof run.stdin === 'object' && { stdin: run.stdin }),
+    ...(run.finalInput && { keepsStdinOpen: true, finalInput: run.finalInput }),
     signal,
     onOutput,
   };

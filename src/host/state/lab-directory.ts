@@ -24,6 +24,7 @@ import {
 import { isFrozenEntry, listFrozenFiles, removeFrozenFiles } from '../images/frozen-files.ts';
 import { isBaseImageName, storeBase, pruneBases } from '../images/lab-copies.ts';
 import { ignoreFileName } from './git-ignore.ts';
+import { removeGuestRecords } from './guest-records.ts';
 import { truncateLog } from './logs.ts';
 import { isOrderFile, operationFileNames } from './operations.ts';
 import { isVersionFile, listState, versionFileName } from './read.ts';
@@ -222,8 +223,10 @@ async function eraseLabDirectory(layout: Pick<Layout, 'absolute' | 'cache'>, soc
     const removed = await removeKnownDirectory(directory, isKnown);
     if (!removed.ok) return removed;
   }
-  const cleared = await removeRehearsalFiles(layout.absolute('.'));
-  if (!cleared.ok) return cleared;
+  for (const remove of [removeRehearsalFiles, removeGuestRecords]) {
+    const cleared = await remove(layout.absolute('.'));
+    if (!cleared.ok) return cleared;
+  }
   const frozen = await listFrozenFiles(layout);
   const released = frozen.ok ? await removeFrozenFiles(layout, frozen.value) : frozen;
   const pruned = released.ok ? await pruneBases(layout, []) : released;

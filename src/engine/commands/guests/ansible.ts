@@ -1,7 +1,8 @@
-// Finds the nodes for the user's own Ansible command, corrects their clocks, and checks their logins afterwards.
+// Finds the nodes for the user's own Ansible command, corrects their clocks, and checks the guests afterwards.
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { appliedHostFields } from '../../../core/guest/ansible.ts';
+import type { FailedUnitOnNode } from '../../../core/guest/failed-units.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import { commandFacts } from '../../../core/provision/facts.ts';
 import type { ProvisionedHost } from '../../../core/provision/model.ts';
@@ -10,7 +11,7 @@ import type { NodeRecord } from '../../../core/state/model.ts';
 import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
 import type { AnsibleTargets } from '../../../ports/provision.ts';
 import { catchUpClock } from '../../inspect/clocks.ts';
-import { warnAboutLockouts } from '../../inspect/lockout.ts';
+import { checkAfterRun } from '../../inspect/failed-units.ts';
 import { nodesWithList } from '../../inspect/network.ts';
 import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
@@ -81,16 +82,22 @@ export async function findTargets(
   });
 }
 
-export async function checkLogins(
+export interface PlayedNodes {
+  /** The run may have locked Paddock out of these. */
+  readonly changed: readonly string[];
+  readonly reached: readonly string[];
+}
+
+export async function checkGuests(
   ports: EnginePorts,
-  nodes: readonly string[],
+  nodes: PlayedNodes,
   signal: AbortSignal,
-): Promise<Result<null>> {
-  const lab = await findNodes(ports, { scope: nodes, command: 'ansible' });
+): Promise<Result<readonly FailedUnitOnNode[]>> {
+  const lab = await findNodes(ports, { scope: null, command: 'ansible' });
   if (!lab.ok) return lab;
-  const records = lab.value.records.filter(
+  const usable = lab.value.records.filter(
     (record) => isRunning(record) && vmRefusals({ record }, 'script').length === 0,
   );
-  await warnAboutLockouts(ports, records, signal);
-  return ok(null);
+  const named = (names: readonly string[]): readonly NodeRecord[] => usable.filter(({ name }) => names.includes(name));
+  return ok(await checkAfterRun(ports, { changed: named(nodes.changed), reached: named(nodes.reached) }, signal));
 }

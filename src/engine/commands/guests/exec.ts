@@ -8,7 +8,7 @@ import { sshErrorStatus } from '../../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../../core/report/reports.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../../ports/guest.ts';
 import { catchUpClock } from '../../inspect/clocks.ts';
-import { warnAboutLockouts } from '../../inspect/lockout.ts';
+import { checkAfterRun } from '../../inspect/failed-units.ts';
 import { waitForCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { findGuests, findNodes } from './access.ts';
@@ -68,8 +68,8 @@ export async function provision(ports: EnginePorts, request: ProvisionRequest): 
   );
   if (!report.ok) return report;
   const nodes = await findNodes(ports, { scope: request.scope, command: 'provision' });
-  if (nodes.ok) await warnAboutLockouts(ports, nodes.value.records, request.signal);
-  return report;
+  const failedUnits = nodes.ok ? await checkAfterRun(ports, { changed: nodes.value.records }, request.signal) : [];
+  return ok({ ...report.value, ...(failedUnits.length > 0 && { failedUnits }) });
 }
 
 async function runOnNodes(

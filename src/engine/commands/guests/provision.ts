@@ -21,7 +21,7 @@ import { type StepOnNode, stepSignature } from '../../../core/provision/writes.t
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
-import { warnAboutLockouts } from '../../inspect/lockout.ts';
+import { checkAfterRun } from '../../inspect/failed-units.ts';
 import { checkSteps, type DueStep } from '../../provision/preflight.ts';
 import type { StepRun, StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
@@ -218,8 +218,8 @@ async function runSelected(
   const reports = selection.steps.flatMap(({ name }) => playbookOf(result.tally, name, selection.nodes).playbook ?? []);
   for (const text of describeRehearsal(mergeReports(reports), selection.provisioning.policy))
     ports.events.emit({ kind: 'note', text });
-  await warnAboutLockouts(ports, changedGuests(selection, result), signal);
-  return ok(await withRefusals(ports, result, startedAt));
+  const failedUnits = await checkAfterRun(ports, { changed: changedGuests(selection, result) }, signal);
+  return ok({ ...(await withRefusals(ports, result, startedAt)), ...(failedUnits.length > 0 && { failedUnits }) });
 }
 
 /** The running nodes on which a step of the user has run, except those whose lock-out a failure already names. */
@@ -257,7 +257,7 @@ function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal)
 function withSteps(
   report: OperationReport,
   selection: Selection,
-  { state, tally, failures, refused }: StepRunResult,
+  { state, tally, failures, refused, failedUnits }: StepRunResult,
   { signal }: RunOptions,
 ): OperationReport {
   const { provisioning, nodes, forced, addedArguments } = selection;
@@ -288,7 +288,7 @@ function withSteps(
       ...report.failures,
       ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),
     ],
-    provisioning: { steps, ...(refused && { refused }) },
+    provisioning: { steps, ...(refused && { refused }), ...(failedUnits && { failedUnits }) },
   };
 }
 

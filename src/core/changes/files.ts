@@ -1,0 +1,132 @@
+// Compares the files of two records, and recognizes those that a package accounts for.
+import { displaySize } from '../base/text.ts';
+import { ownerNames } from './accounts.ts';
+import { findPackagedFiles, type PackagedFile, packagePath } from './packages.ts';
+import { type FileEntry, type GuestRecord, isUnpacked, parseEntry } from './record.ts';
+import { type Difference, differingEntries, kindOf, transition } from './report.ts';
+
+interface File extends FileEntry {
+  readonly owner: string;
+  readonly packaged: PackagedFile | undefined;
+}
+
+export interface FileDifference extends Difference {
+  /** It is a regular file whose contents may differ. */
+  readonly hasNewContents?: boolean;
+}
+
+const typeNames: Record<string, string> = { '-': 'file', d: 'directory', l: 'link', s: 'socket', p: 'pipe' };
+const ordinaryAccess = /^(?:-rw-r--r--|[-d]rwxr-xr-x|lrwxrwxrwx) root:root$/u;
+
+/** `packages` are the names of those that differ. */
+export function* compareFiles(
+  before: GuestRecord,
+  after: GuestRecord,
+  packages: ReadonlySet<string>,
+): Generator<FileDifference> {
+  const paths = Array.from(differingEntries(before.files, after.files), ([path]) => path);
+  const [readOld, readCurrent] = [fileReader(before, paths, packages), fileReader(after, paths, packages)];
+  for (const path of paths) {
+    const [old, current] = [readOld(path), readCurrent(path)];
+    const file = current ?? old;
+    if (file === undefined) continue;
+    const hasNewContents = file.mode.startsWith('-') && !(old && current && hasSameContents(old, current));
+    const details = current === undefined ? [] : describe(old, current);
+    if (old && current && !hasNewContents && details.length === 0) continue;
+    const name = file.mode.startsWith('d') && path !== '/' ? `${path}/` : path;
+    const origin = file.packaged?.package ?? '';
+    const isFromPackage =
+      packages.has(origin) || (file.mode.startsWith('d') && origin !== '' && !(old && current) && packages.size > 0);
+    const isEdited = current !== undefined && !isAsPackaged(current);
+    if (isFromPackage && isEdited && current.digest !== '' && current.packaged?.digest !== undefined)
+      details.push(`differs from package ${origin}`);
+    const isImplied =
+      isFromPackage && !isEdited && (!old || isAsPackaged(old)) && (!current || hasUsualAccess(current, old));
+    yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied };
+  }
+  yield* findDeletedOnArrival(before, after, packages);
+}
+
+/** Says how the contents differ if the records have no text to compare. */
+export function describeUnreadContents(old: FileEntry, current: FileEntry): string {
+  const [from, to] = [displaySize(old.bytes), displaySize(current.bytes)];
+  if (from !== to) return `size ${from} → ${to}`;
+  const isCertain = old.bytes !== current.bytes || (old.digest !== '' && current.digest !== '');
+  return isCertain ? 'contents differ' : 'contents may differ';
+}
+
+function fileReader(
+  record: GuestRecord,
+  paths: readonly string[],
+  packages: ReadonlySet<string>,
+): (path: string) => File | undefined {
+  // Parsing the listings is the main cost of comparing an idle node, whose changes are all in these directories.
+  const wanted = new Set(
+    paths.filter((path) => packages.size > 0 || !/^\/(?:var|home|root)\b/u.test(path)).map(packagePath),
+  );
+  const packaged = wanted.size === 0 ? undefined : findPackagedFiles(record, (path) => wanted.has(path));
+  const ownerOf = ownerNames(record);
+  return (path) => {
+    const row = record.files.get(path);
+    const entry = row === undefined ? undefined : parseEntry(row);
+    return entry && { ...entry, owner: ownerOf(entry.ids), packaged: packaged?.get(packagePath(path)) };
+  };
+}
+
+/** A playbook often deletes the default configuration of a package that it has just installed. */
+function* findDeletedOnArrival(
+  before: GuestRecord,
+  after: GuestRecord,
+  packages: ReadonlySet<string>,
+): Generator<FileDifference> {
+  const listings = new Map([...after.listings].filter(([name]) => packages.has(name) && !before.listings.has(name)));
+  const isMissing = (path: string): boolean =>
+    path.startsWith('/etc/') && !after.files.has(path) && !before.files.has(path);
+  for (const [name, file] of findPackagedFiles({ ...after, listings }, isMissing))
+    if (file.digest !== undefined) yield { kind: 'removed', name, details: [`from package ${file.package}`] };
+}
+
+function hasSameContents(old: File, current: File): boolean {
+  if (old.digest !== '' && current.digest !== '') return old.digest === current.digest;
+  if (old.bytes !== current.bytes) return false;
+  if (old.changed === current.changed && old.modified === current.modified) return true;
+  // A first record has no digests of installed files, but their packages do.
+  const [read, unread] = old.digest === '' ? [current, old] : [old, current];
+  return isUnpacked(unread) && read.digest === unread.packaged?.digest;
+}
+
+function isAsPackaged(file: File): boolean {
+  const { mode, digest, packaged } = file;
+  if (mode.startsWith('d')) return true;
+  return digest === '' || packaged?.digest === undefined ? isUnpacked(file) : digest === packaged.digest;
+}
+
+/** dpkg does not record owners and modes, so an unusual one may be the work of the run. */
+function hasUsualAccess(file: File, old: File | undefined): boolean {
+  const access = `${file.mode} ${file.owner}`;
+  if (old !== undefined) return access === `${old.mode} ${old.owner}`;
+  return file.packaged?.access === undefined ? ordinaryAccess.test(access) : access === file.packaged.access;
+}
+
+function describe(before: File | undefined, file: File): string[] {
+  const [oldType, type] = [before, file].map((each) => each && (typeNames[each.mode.charAt(0)] ?? 'device'));
+  const old = oldType === type ? before : undefined;
+  const details = old !== before || (!old && !/^[-dl]/u.test(file.mode)) ? [transition(oldType, type)] : [];
+  if (type === 'link' && old?.target !== file.target) details.push(`link to ${transition(old?.target, file.target)}`);
+  if (old === undefined ? !/^(?:-rw-r--r--|drwxr-xr-x|l)/u.test(file.mode) : old.mode !== file.mode)
+    details.push(`mode ${transition(old && octal(old.mode), octal(file.mode))}`);
+  if (old?.ids !== file.ids && (old?.owner ?? 'root:root') !== file.owner)
+    details.push(`owner ${transition(old?.owner, file.owner)}`);
+  return details;
+}
+
+function octal(mode: string): string {
+  const special = [3, 6, 9].map((index) => Number(/[st]/iu.test(mode.charAt(index)))).join('');
+  const permissions = mode
+    .slice(1, 10)
+    .replaceAll(/[rwxst]/gu, '1')
+    .replaceAll(/\D/gu, '0');
+  return Number.parseInt(special + permissions, 2)
+    .toString(8)
+    .padStart(4, '0');
+}

@@ -1,0 +1,63 @@
+// Compares the installed packages, and finds the package to which a file belongs.
+import { type GuestRecord, linesOf } from './record.ts';
+import { type Difference, differingEntries, kindOf, transition } from './report.ts';
+
+export interface PackagedFile {
+  readonly package: string;
+  readonly digest?: string | undefined;
+  /** `MODE USER:GROUP`. Only rpm knows it. */
+  readonly access?: string | undefined;
+}
+
+/** The lines of dpkg's file lists, checksums and configuration files, and those of rpm. */
+const listingLines = [
+  /^\/(?<path>.*)/u,
+  /^(?<digest>[\da-f]{32}) {2}(?<path>.*)/u,
+  /^ \/(?<path>.*) (?<digest>[\da-f]{32})/u,
+  /^(?<digest>[\da-f]+)? (?<access>\S{10} \S+) \/(?<path>.*)/u,
+];
+
+export function* comparePackages(before: GuestRecord, after: GuestRecord): Generator<Difference> {
+  for (const [name, old, current] of differingEntries(packageVersions(before), packageVersions(after))) {
+    const kind = /\((?:half-|unpacked)/u.test(current ?? '') ? 'failed' : kindOf(old, current);
+    yield { kind, name, details: [transition(old, current)], group: kind };
+  }
+}
+
+/** rpm can have several versions of a package. */
+export function packageVersions(record: GuestRecord): ReadonlyMap<string, string> {
+  const versions = new Map<string, string>();
+  for (const line of linesOf(record, 'packages').toSorted()) {
+    const [name = '', version, selection, status = 'installed'] = line.split(' ');
+    if (status === 'not-installed' || status === 'config-files') continue;
+    const words = [
+      versions.get(name),
+      version,
+      selection === 'hold' && '(held)',
+      status !== 'installed' && `(${status})`,
+    ];
+    versions.set(name, words.filter(Boolean).join(' '));
+  }
+  return versions;
+}
+
+/** Returns the wanted files of all packages, by `packagePath`. */
+export function findPackagedFiles(
+  { listings }: GuestRecord,
+  isWanted: (path: string) => boolean,
+): ReadonlyMap<string, PackagedFile> {
+  const found = new Map<string, PackagedFile>();
+  for (const [name, listing] of listings) {
+    for (const line of listing.split('\n')) {
+      const { path = '', digest, access } = listingLines.find((each) => each.test(line))?.exec(line)?.groups ?? {};
+      const key = packagePath(`/${path}`);
+      if (isWanted(key) && (digest !== undefined || !found.has(key))) found.set(key, { package: name, digest, access });
+    }
+  }
+  return found;
+}
+
+/** A package can list /lib/x, which a link turns into /usr/lib/x. */
+export function packagePath(path: string): string {
+  return path.replace(/^\/usr(?=\/(?:s?bin|lib\w*)\/)/u, '');
+}

@@ -1,0 +1,143 @@
+import { expect, test } from 'vitest';
+import { compareRecords } from '../../../src/core/changes/compare.ts';
+import { Survey } from '../../../src/core/changes/survey.ts';
+import { changesText } from '../../../src/ui/changes.ts';
+import { md5, surveyOutput } from '../../fakes/model-survey.ts';
+import { changeLines } from '../../lab/changes.ts';
+
+/** The output arrives in pieces that split every mark. */
+function survey(guest, earlier) {
+  let request;
+  const reader = new Survey('id', '0123456789abcdef', earlier, (text) => (request = text));
+  const { first, answer } = surveyOutput(reader.call, guest);
+  for (const piece of first.match(/.{1,7}/gsu)) reader.read(piece);
+  reader.read(answer(request));
+  return { record: reader.record, request };
+}
+
+function compare(before, after, options = {}) {
+  const { record } = survey(before);
+  return compareRecords(record, survey(after, record).record, options);
+}
+
+const file = (value, path = '/etc/a') => ({ files: { [path]: value } });
+const many = (directory, count) =>
+  Object.fromEntries(Array.from({ length: count }, (_, n) => [`${directory}/${n}`, '']));
+const tool = (status) => ({
+  packages: 'tool 1 install installed',
+  listings: `==> tool.list <==\n/bin/tool\n==> tool.md5sums <==\n${md5('a')}  bin/tool\n`,
+  ...file({ text: 'a', modified: '1.000', ...status }, '/usr/bin/tool'),
+});
+const running = (id, rest = {}) => ({
+  services: `a.service loaded active running A\ninvocation:a.service ${id}`,
+  ...rest,
+});
+const socket = (table, address, inode = 9) => ({
+  ports: `${table}:  1: ${address} 0:0000 07 0:0 0:0 0 0 0 ${inode} 2`,
+});
+const limit = (value, boot) => ({ boot, kernel: `./fs/inotify/max_user_watches:${value}` });
+const rules = (...lines) => ({
+  firewall: `family ip\n# ${lines}\n*filter\n:INPUT ACCEPT [${lines.length}:0]\n${lines.join('\n')}`,
+});
+
+test.each([
+  ['an edit with the same size and time', file('a\n'), file('b\n'), ['files modified /etc/a: +1 -1']],
+  ['a rewrite', file('a'), file({ text: 'a', modified: '2.5', changed: '2' }), []],
+  ['a binary file', file('\0a'), file('\0b'), ['files modified /etc/a: contents differ']],
+  ['a mode', file(''), file({ mode: '-rwSr-x--t' }), ['files modified /etc/a: mode 0644 → 5651']],
+  ['a new package', {}, tool(), ['packages added tool: 1']],
+  ['a removed package', tool(), {}, ['packages removed tool: 1']],
+  ['a reinstalled package', tool(), tool({ changed: '2' }), []],
+  ['an edit in a package', tool(), tool({ text: 'b' }), ['files modified /usr/bin/tool: contents may differ']],
+  [
+    'an edit in a new package',
+    {},
+    tool({ text: 'b' }),
+    ['packages added tool: 1', 'files added /usr/bin/tool: differs from package tool'],
+  ],
+  ['a broken package', {}, { packages: 'a 1 install half-configured' }, ['packages failed a: 1 (half-configured)']],
+  [
+    'a large directory',
+    {},
+    { files: { '/opt/a/': '', '/opt/a/b/': '', ...many('/opt/a/b', 13), '/opt/a/b.conf': '' } },
+    ['files added /opt/a/b.conf', 'files added /opt/a/b/: 13 added'],
+  ],
+  ['a restart', running(1), running(2), ['services modified a.service: restarted']],
+  ['a reboot', running(1), running(2, { boot: '2' }), []],
+  ['a crash loop', running(1), running('2\na.service restarting'), ['services failed a.service: keeps failing']],
+  ['a session', {}, { services: 'user@1.service loaded active running U' }, []],
+  [
+    'a failed session',
+    {},
+    { services: 'user@1.service loaded failed failed U' },
+    ['services failed user@1.service: failed'],
+  ],
+  ['an IPv6 port', {}, socket('tcp6', 'B80D0120000000000000000011000000:01BB'), ['ports added tcp [2001:db8::11]:443']],
+  ["a client's port", {}, socket('udp', '00000000:CA6C'), []],
+  ["the kernel's port", {}, socket('udp', '00000000:CA6C', 0), ['ports added udp *:51820']],
+  ['a share', {}, { mounts: 's /src 9p rw 0 0' }, []],
+  ['a limit that follows the memory', limit(8190, 1), limit(8192, 2), []],
+  [
+    'a limit that a reboot resets',
+    limit(99999, 1),
+    limit(8192, 2),
+    ['kernel modified fs.inotify.max_user_watches: 99999 → 8192'],
+  ],
+  [
+    'reordered rules',
+    rules('-A INPUT a', '-A INPUT b'),
+    rules('-A INPUT b', '-A INPUT a'),
+    ['firewall removed ip filter INPUT: a', 'firewall added ip filter INPUT: a'],
+  ],
+])('%s', (_, before, after, lines) => {
+  const result = compare(before, after);
+  expect(changeLines(result)).toEqual(lines);
+  expect(result.status).toBe(lines.length === 0 ? 'unchanged' : 'changed');
+});
+
+test('an unchanged guest reads no file, and its record is complete', () => {
+  const guest = { ...tool(), ...file('a') };
+  const { record } = survey(guest);
+  expect(survey(guest, record)).toEqual({ record, request: '' });
+});
+
+test.each(['firewall', 'files'])('an unread section %s on either side is not unchanged', (section) => {
+  for (const result of [compare({ failing: section }, {}), compare({}, { failing: section })])
+    expect(result).toMatchObject({ status: 'unknown', unread: [{ section, unsupported: false }] });
+});
+
+test('noise and ignored names are counted, and --all lists them without changing the status', () => {
+  const after = {
+    ...socket('tcp6', `${'0'.repeat(32)}:0050`),
+    files: { '/etc/passwd-': '', '/srv/db/a\nb': '', '/a.log': '' },
+  };
+  const ignore = ['/srv/db/', '*.log', 'tcp [::]:80'];
+  expect(compare({}, after, { ignore })).toMatchObject({ status: 'unchanged', hidden: 4, changes: [] });
+  expect(compare({}, after, { ignore, all: true })).toMatchObject({
+    status: 'unchanged',
+    changes: Array(4).fill({ noise: true }),
+  });
+});
+
+test.each([
+  ['a public file', {}, file('SECRET'), true],
+  ['a private file', {}, file({ text: 'SECRET', mode: '-rw-r-----' }), false],
+  ['a file that was private', file({ text: 'SECRET', mode: '-rw-------' }), file(''), false],
+  ['a private directory', {}, { files: { '/etc/': { mode: 'drwxr-x---' }, '/etc/a': 'SECRET' } }, false],
+])('the contents of %s need the right option', (_, before, after, isPublic) => {
+  const shows = (options) => JSON.stringify(compare(before, after, options)).includes('SECRET');
+  expect([{ all: true }, { patch: true }, { showPrivate: true }].map(shows)).toEqual([false, isPublic, true]);
+});
+
+test('equal nodes share a block, and no text of a guest controls the terminal', () => {
+  const changed = compare({}, { files: { '/a\nb\u001b[31m': '', '/c': '\u001b[31m\r\n' } }, { patch: true });
+  const since = { name: 'before', savedAt: '2027-01-01T00:00:00.000Z' };
+  const nodes = [changed, compare({}, {}), changed].map((node, index) => ({ ...node, name: `n${index}`, since }));
+  const text = changesText({ nodes, saved: null, until: null, unreadDirectories: [] }, { color: false });
+  expect(text.split('\n\n')[0]).toBe(String.raw`n0, n2
+  files     + /a\nb\x1b[31m  no patch available
+            + /c
+                @@ -0,0 +1,1 @@
+                +\x1b[31m\x0d
+n1: no changes`);
+});
