@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { prepareDebianImage } from '../test/lab/debian-image.ts';
 import { copyImages, prepareMiniImage } from '../test/lab/mini-image.ts';
 import { type Lab, type LabOptions, openLab } from '../test/lab/open-lab.ts';
@@ -90,6 +91,18 @@ export async function run(runner: Runner, args: readonly string[]): Promise<stri
   const { exit, stdout, stderr } = await runner.run(args, { timeoutMs: commandTimeoutMs });
   if (exit !== 0) throw new Error(`${args.join(' ')} exited with ${exit}:\n${stdout}${stderr}`);
   return stdout;
+}
+
+/** Runs a command, and returns the peak resident memory of `program` itself. */
+export async function peakMemoryMiB(lab: Lab, program: string, args: readonly string[]): Promise<number> {
+  const spy = join(lab.folder, 'spy.cjs');
+  const seen = join(lab.folder, 'peak');
+  // Other Node.js programs inherit the environment.
+  const guard = `process.argv[1] === ${JSON.stringify(program)}`;
+  const write = `require('fs').writeFileSync(${JSON.stringify(seen)}, String(process.resourceUsage().maxRSS / 1024))`;
+  writeFileSync(spy, `if (${guard}) process.on('exit', () => ${write});\n`);
+  await run(lab.with({ env: { NODE_OPTIONS: `--require ${spy}` } }), args);
+  return Number(readFileSync(seen, 'utf8'));
 }
 
 /** Runs `up`, with `--cache` if a `result` is given. Throws unless the cache has that result. */

@@ -1,5 +1,6 @@
 import { ansibleSuites } from './groups/ansible.ts';
 import { cacheSuites } from './groups/cache.ts';
+import { changesSuites } from './groups/changes.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
 import { engineSuites } from './groups/engine.ts';
@@ -24,6 +25,7 @@ const withGuests = [
   networkSuites,
   restoreScaleSuites,
   debianSuites,
+  changesSuites,
   cacheSuites,
 ];
 

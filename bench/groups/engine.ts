@@ -1,10 +1,9 @@
 // The engine's own cost, with fake or simulated VMs.
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openFakeLab } from '../../test/crash/fake-lab.ts';
 import { bundleProgram, workDirectory } from '../bundle.mjs';
-import { run } from '../labs.ts';
+import { peakMemoryMiB } from '../labs.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import { targets } from '../targets.mjs';
 
@@ -44,14 +43,7 @@ ${hosts.join('\n')}
       const { program } = subject.build;
       const { lab, env, close } = await openFakeLab(manifest, program);
       subject.defer(close);
-      const spy = join(lab.folder, 'spy.cjs');
-      const seen = join(lab.folder, 'peak');
-      // The fakes are also Node.js programs and inherit the environment.
-      const guard = `process.argv[1] === ${JSON.stringify(program)}`;
-      const write = `require('fs').writeFileSync(${JSON.stringify(seen)}, String(process.resourceUsage().maxRSS / 1024))`;
-      writeFileSync(spy, `if (${guard}) process.on('exit', () => ${write});\n`);
-      await run(lab.with({ env: { ...env, NODE_OPTIONS: `--require ${spy}` } }), ['up']);
-      subject.record('peak', Number(readFileSync(seen, 'utf8')));
+      subject.record('peak', await peakMemoryMiB(lab.with({ env }), program, ['up']));
       await close();
     },
   };
