@@ -55,10 +55,16 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   ['kernel', 'net.*.conf.* net.*.neigh.*', 'presence'],
 ];
 
+/** A matcher remembers each name that it has seen. */
+const maxCachedNames = 10_000;
+
 /** `patterns` are the user's, and apply to all sections. Only they can hide a failure. */
 export function noiseFilter(section: Section, patterns: readonly string[]): (difference: Difference) => boolean {
   const matchers = new Map<string, Ignore>();
+  let lookups = 0;
   return ({ name, kind, condition }) => {
+    lookups += 1;
+    if (lookups % maxCachedNames === 0) matchers.clear();
     const key = kind === 'failed' ? kind : (condition ?? '');
     if (!matchers.has(key)) {
       const rows = noise.filter(([each, , needed = key]) => each === section && needed === key && kind !== 'failed');

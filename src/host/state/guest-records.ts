@@ -9,6 +9,7 @@ import { labDirectories } from '../../core/state/paths.ts';
 import type { GuestRecords, RecordDraft, StoredRecord } from '../../ports/guest-records.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
 import { fileFailure, listDirectory, safeReadFlags, syncDirectory } from '../files/fs.ts';
+import { collectGarbageEarly } from '../system/resources.ts';
 
 const draftPrefix = '.draft-';
 /** A draft of this age belongs to a command that was killed. */
@@ -17,7 +18,11 @@ const abandonedAfterMs = 24 * 3_600_000;
 export function createGuestRecords(home: string): GuestRecords {
   const directory = join(home, labDirectories.guestRecords);
   return {
-    list: () => listRecords(directory),
+    list() {
+      // Every use of the records starts here.
+      collectGarbageEarly();
+      return listRecords(directory);
+    },
     async read({ name, node }) {
       const { decodeRecord } = await import('../../core/changes/record.ts');
       const path = join(directory, `${name}@${node}`);

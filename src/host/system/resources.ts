@@ -132,3 +132,9 @@ function canBindGroup(group: string, port: number): Promise<boolean> {
 export function limitHeapGrowth(): void {
   setFlagsFromString('--semi-space-growth-factor=1');
 }
+
+/** For a command that holds much data. By default, V8 lets the heap grow to four times the data that is in use. */
+export function collectGarbageEarly(): void {
+  limitHeapGrowth();
+  setFlagsFromString('--heap-growing-percent=20');
+}
