@@ -35,8 +35,7 @@ export function* compareFiles(
     if (old && current && !hasNewContents && details.length === 0) continue;
     const name = file.mode.startsWith('d') && path !== '/' ? `${path}/` : path;
     const origin = file.packaged?.package ?? '';
-    const isFromPackage =
-      packages.has(origin) || (file.mode.startsWith('d') && origin !== '' && !(old && current) && packages.size > 0);
+    const isFromPackage = packages.has(origin);
     const isEdited = current !== undefined && !isAsPackaged(current);
     if (isFromPackage && isEdited && current.digest !== '' && current.packaged?.digest !== undefined)
       details.push(`differs from package ${origin}`);

@@ -6,6 +6,8 @@ type Line = Difference & Pick<Change, 'folded'>;
 /** The most lines that a group keeps. */
 const maxGroupLines: Partial<Record<Section, number>> = { packages: 10, kernel: 3, firewall: 30 };
 const maxDirectoryLines = 12;
+/** Services create such directories below /var for their temporary data. */
+const maxEmptyDirectories = 3;
 /** Reviewers care most about the configuration. */
 const maxConfigurationLines = 40;
 /** These hold unrelated things, so they fold only if they would flood the report. */
@@ -43,8 +45,21 @@ export function foldDirectory<T extends Difference>(files: readonly T[], directo
     const line = summarize(directory, own ? files.slice(1) : files);
     return [{ ...line, kind: own?.kind ?? 'modified', details: [...line.details, ...(own?.details ?? [])] }];
   }
+  const [first] = /^\/var\/\w+\/./u.test(directory) ? lines : [];
+  if (
+    first !== undefined &&
+    lines.length > maxEmptyDirectories &&
+    lines.every((line) => isEqualDirectory(line, first))
+  ) {
+    const details = [`${lines.length} directories`, ...first.details];
+    lines.splice(0, Infinity, { kind: first.kind, name: `${directory}*/`, details, folded: lines.length });
+  }
   // Its files imply an ordinary directory.
   return own && (own.details.length > 0 || lines.length === 0) ? [own, ...lines] : lines;
+}
+
+function isEqualDirectory({ kind, name, details, folded }: Line, other: Line): boolean {
+  return kind === 'added' && name.endsWith('/') && folded === undefined && details.join() === other.details.join();
 }
 
 function lineLimit(directory: string): number {

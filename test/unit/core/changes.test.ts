@@ -62,6 +62,12 @@ test.each([
     { files: { '/opt/a/': '', '/opt/a/b/': '', ...many('/opt/a/b', 13), '/opt/a/b.conf': '' } },
     ['files added /opt/a/b.conf', 'files added /opt/a/b/: 13 added'],
   ],
+  [
+    'equal empty directories',
+    {},
+    { files: Object.fromEntries([1, 2, 3, 4].map((n) => [`/var/lib/a/${n}/`, { ids: '7:0' }])) },
+    ['files added /var/lib/a/*/: 4 directories, owner 7:root'],
+  ],
   ['a restart', running(1), running(2), ['services modified a.service: restarted']],
   ['a reboot', running(1), running(2, { boot: '2' }), []],
   ['a crash loop', running(1), running('2\na.service restarting'), ['services failed a.service: keeps failing']],
