@@ -36,11 +36,12 @@ export function nodesOutcome(
   summarize: (report: ProvisionReport) => { readonly text: string; readonly exit: number | null },
 ): CommandOutcome {
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
-  const { status, nodes } = result.value;
+  const { status, nodes, failedUnits } = result.value;
   const { text, exit } = summarize(result.value);
   const json = {
     status,
     nodes: nodes.map(({ failure: problem, ...node }) => ({ ...node, reason: problem?.reason ?? null })),
+    ...(failedUnits && { failedUnits }),
   };
   if (status === 'complete') return success({ json, text });
   const failures = nodes.flatMap((node) => node.failure ?? []);

@@ -96,7 +96,7 @@ function readPorts(record: GuestRecord): ReadonlyMap<string, boolean> {
 function readMounts(record: GuestRecord): Values {
   const mounts = new Map<string, string>();
   for (const line of linesOf(record, 'mounts')) {
-    const [source = '', path = '', type = '', options] = line
+    const [source = '', path = '', type = '', options = ''] = line
       // ext4 shows this option only in the boot in which it has grown.
       .replace(/,mb_optimize_scan=\d/u, '')
       .split(/\s+/u)

@@ -46,7 +46,6 @@ export const changesReportSchema = z.strictObject({
 });
 
 export type Change = Infer<typeof changeSchema>;
-export type Unread = Infer<typeof unreadSchema>;
 export type NodeChanges = Infer<typeof nodeSchema>;
 export type ChangesReport = Infer<typeof changesReportSchema>;
 

@@ -81,7 +81,7 @@ export class Survey {
 
   #endSection(body: string): void {
     const [heading = '', ...errors] = body.split('\n');
-    const [name = '', status] = heading.split(' ');
+    const [name = '', status = ''] = heading.split(' ');
     const section = sections.find((each) => each === name);
     this.record.sections.set(name, this.#body);
     let problem = status === '0' ? null : lastLine(errors.join('\n')) || `its command exited with status ${status}`;
