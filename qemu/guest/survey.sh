@@ -118,7 +118,7 @@ survey_firewall() {
 
 # survey_files UNREAD_DIRECTORY...: prints `MODE UID:GID SIZE|MTIME|CTIME|PATH//LINK_TARGET`. No path contains `//`.
 survey_files() {
-  local path device root rest seen=' ' unread='-path /proc'
+  local path device root rest status=0 seen=' ' unread='-path /proc'
   for path; do unread="$unread -o -path $path"; done
   set -- /
   while read -r _ _ device root path rest; do
@@ -127,8 +127,13 @@ survey_files() {
     case $root$seen in *" $device "*) continue ;; '/ '*) seen="$seen$device " ;; *) continue ;; esac
     case $path in /) ;; *\\*) set -- "$@" "$(printf %b "$(printf %s "$path" | sed 's/\\/&0/g')")" ;; *) set -- "$@" "$path" ;; esac
   done </proc/self/mountinfo
+  # With several starting points, BusyBox would list each disk below the others too.
   # shellcheck disable=SC2086 # a list of words
-  set -- "$@" -xdev -type d \( $unread \) -prune -o
+  for path; do list_files "$path" -xdev -type d \( $unread \) -prune -o || status=1; done
+  return "$status"
+}
+
+list_files() {
   if find / -maxdepth 0 -printf '' 2>/dev/null; then
     find "$@" -printf "${MARK}f\\n%M %U:%G %s|%T@|%C@|%p//%l"
   else
