@@ -116,7 +116,8 @@ survey_firewall() {
   fi
 }
 
-# survey_files UNREAD_DIRECTORY...: prints `MODE UID:GID SIZE|MTIME|CTIME|PATH//LINK_TARGET`. No path contains `//`.
+# survey_files UNREAD_DIRECTORY...: prints `MODE UID:GID SIZE INODE|MTIME|CTIME|PATH//LINK_TARGET`.
+# No path contains `//`.
 survey_files() {
   local path device root rest status=0 seen=' ' unread='-path /proc'
   for path; do unread="$unread -o -path $path"; done
@@ -129,16 +130,16 @@ survey_files() {
   done </proc/self/mountinfo
   # With several starting points, BusyBox would list each disk below the others too.
   # shellcheck disable=SC2086 # a list of words
-  for path; do list_files "$path" -xdev -type d \( $unread \) -prune -o || status=1; done
+  for path; do list_files "$path" -xdev \( ! -type d -o ! \( $unread \) -o -prune \) || status=1; done
   return "$status"
 }
 
 list_files() {
   if find / -maxdepth 0 -printf '' 2>/dev/null; then
-    find "$@" -printf "${MARK}f\\n%M %U:%G %s|%T@|%C@|%p//%l"
+    find "$@" -printf "${MARK}f\\n%M %U:%G %s %i|%T@|%C@|%p//%l"
   else
     find "$@" -exec stat -c "${MARK}stat
-%A %u:%g %s|%y|%z|%n//%N" {} +
+%A %u:%g %s %i|%y|%z|%n//%N" {} +
   fi
 }
 

@@ -269,6 +269,8 @@ export interface GuestChanges {
     /** Includes the units that had already failed in the earlier record. */
     readonly failedUnits: readonly FailedUnit[];
     readonly unread: readonly { readonly section: string; readonly problem: string; readonly unsupported: boolean }[];
+    /** Shares, and other file systems that are not on a disk. */
+    readonly unreadMounts: readonly string[];
     /** The number of changes that are noise. */
     readonly hidden: number;
   }[];

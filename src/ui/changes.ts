@@ -36,7 +36,7 @@ export function changesText(report: ChangesReport, view: View): string {
 function verdict({ status, since, event, unread }: NodeChanges, { until }: ChangesReport): string {
   if (event === 'absent')
     return until === null ? ': no longer exists' : `: not compared, because the record ${until} lacks it`;
-  if (since === null) return ': not compared, because it has no earlier record';
+  if (since === null) return ': not compared, because the earlier record lacks it';
   if (status === 'changed') return event === null ? '' : `: ${event}`;
   return `: ${event === null ? 'no' : `${event}, no other`} changes${unread.length > 0 ? ' in the sections that were read' : ''}`;
 }
@@ -82,7 +82,8 @@ function footer({ nodes, until, unreadDirectories }: ChangesReport, { commandOpt
   const hidden = nodes.reduce((sum, node) => sum + node.hidden, 0);
   const isHidden = hidden > 0 && !nodes.some(({ changes }) => changes.some(({ noise }) => noise));
   const noise = isHidden ? ` Hidden as noise: ${hidden} (see --all).` : '';
-  const lines = [`Since the record ${[...records].join(', ')}.${noise}`, `Not read: ${unreadDirectories.join(' ')}`];
+  const unread = new Set([...unreadDirectories, ...nodes.flatMap(({ unreadMounts }) => unreadMounts)]);
+  const lines = [`Since the record ${[...records].join(', ')}.${noise}`, `Not read: ${oneLine([...unread].join(' '))}`];
   const advised = new Set<string>();
   for (const { name, failedUnits } of until === null ? nodes : []) {
     const units = failedUnits.filter(({ unit }) => !advised.has(unit));

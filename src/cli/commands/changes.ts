@@ -9,7 +9,7 @@ export const changesCommand: Command = {
   name: 'changes',
   summary: 'Show what has changed inside the guests since a record',
   details:
-    'Compares packages, services, ports, accounts, mounts, kernel settings, firewall rules and files. --save alone only records. With another option, the command compares first.',
+    'Compares packages, services, ports, accounts, mounts, kernel settings, firewall rules and files. --save alone only records. With another of these options, the command compares first.',
   arguments: [nodesArgument],
   options: [
     { flags: '--save <name>', description: 'Record the guests, and replace any record of this name' },

@@ -4,7 +4,7 @@ import { parseFailedUnits } from '../guest/failed-units.ts';
 import { accountFiles, compareAccounts } from './accounts.ts';
 import { compareFiles, type FileDifference } from './files.ts';
 import { foldDirectory, foldGroups } from './fold.ts';
-import { compareFirewall, compareKernel, compareMounts, comparePorts } from './kernel.ts';
+import { compareFirewall, compareKernel, compareMounts, comparePorts, findUnreadMounts } from './kernel.ts';
 import { noiseFilter } from './noise.ts';
 import { comparePackages } from './packages.ts';
 import { type PatchOptions, withLines } from './patch.ts';
@@ -62,6 +62,7 @@ export function compareRecords(
     changes,
     failedUnits: parseFailedUnits(after.sections.get('services') ?? ''),
     unread,
+    unreadMounts: findUnreadMounts(after),
     hidden,
   };
 }

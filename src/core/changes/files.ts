@@ -41,7 +41,8 @@ export function* compareFiles(
       details.push(`differs from package ${origin}`);
     const isImplied =
       isFromPackage && !isEdited && (!old || isAsPackaged(old)) && (!current || hasUsualAccess(current, old));
-    yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied };
+    const condition = before.instance !== after.instance && details.length === 0 ? 'recreated' : undefined;
+    yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied, condition };
   }
   yield* findDeletedOnArrival(before, after, packages);
 }

@@ -1,6 +1,7 @@
 // Compares the state of the running kernel: listening ports, mounts, settings and firewall rules.
 import { diffArrays } from 'diff';
 import ipaddr from 'ipaddr.js';
+import { unreadDirectories } from './noise.ts';
 import { type GuestRecord, linesOf } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
@@ -31,6 +32,16 @@ export function* compareMounts(before: GuestRecord, after: GuestRecord, isNewBoo
     ];
     yield difference.kind === 'modified' ? { ...difference, details } : difference;
   }
+}
+
+/** survey.sh lists the files of disks only. The system's own mounts and those of containers need no mention. */
+export function findUnreadMounts(record: GuestRecord): readonly string[] {
+  const paths = linesOf(record, 'mounts').flatMap(
+    (line) =>
+      /^\S+ (\/\S+) (?!ext[234] |xfs |vfat |f2fs |zfs |btrfs |autofs |overlay |squashfs )/u.exec(line)?.[1] ?? [],
+  );
+  const named = ['/proc', '/var/lib/docker', '/var/lib/kubelet', ...unreadDirectories];
+  return paths.filter((path) => !named.some((directory) => `${path}/`.startsWith(`${directory}/`)));
 }
 
 export function* compareKernel(before: GuestRecord, after: GuestRecord, isNewBoot: boolean): Generator<Difference> {

@@ -28,6 +28,9 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   ['files', '/root/.cache /home/*/.cache /var/lib/sudo /var/lib/wtmpdb /var/lib/lastlog'],
   // Each boot or restore writes these.
   ['files', '/var/lib/cloud /var/lib/paddock /var/lib/systemd/random-seed /boot/grub*/grubenv /boot/efi/NvVars'],
+  // Each new node gets its own identity, and its peers learn the keys.
+  ['files', '/etc/ssh/ssh_host_* /etc/dropbear/*_key /etc/machine-id /var/lib/dbus/machine-id', 'recreated'],
+  ['files', '**/.ssh/paddock_*'],
   // Timers, clocks and leases.
   ['files', '/var/lib/systemd/timers /var/lib/systemd/timesync /var/lib/chrony /var/lib/logrotate /var/spool/anacron'],
   ['files', '/var/lib/dhcp/dhclient* /var/lib/dhcpcd /var/lib/NetworkManager /var/lib/rsyslog/imjournal.state'],

@@ -19,7 +19,7 @@ export interface GuestRecord {
   unread: Infer<typeof headerSchema>['unread'];
   /** The output of each section of survey.sh. It is parsed for each comparison, so that old records get later fixes. */
   readonly sections: Map<string, string>;
-  /** By path: `DIGEST|MODE UID:GID SIZE|MTIME|CTIME|LINK_TARGET`. Objects would need several times the memory. */
+  /** By path: `DIGEST|MODE UID:GID SIZE INODE|MTIME|CTIME|LINK_TARGET`. Objects would need far more memory. */
   readonly files: Map<string, string>;
   /** The contents of small text files, by digest. */
   readonly texts: Map<string, string>;

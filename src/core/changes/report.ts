@@ -35,6 +35,7 @@ const nodeSchema = z.strictObject({
   changes: z.array(changeSchema),
   failedUnits: z.array(z.strictObject({ unit: z.string(), state: z.enum(['failed', 'restarting']) })),
   unread: z.array(unreadSchema),
+  unreadMounts: z.array(z.string()).describe('Shares, and other file systems that are not on a disk'),
   hidden: z.int().describe('The number of changes that are noise or match --ignore'),
 });
 
@@ -56,7 +57,7 @@ export interface Difference extends Pick<Change, 'kind' | 'name' | 'details'> {
   /** A large number of differences in one group becomes one line. */
   readonly group?: string;
   /** Makes a conditional row of the noise table apply. */
-  readonly condition?: 'drift' | 'presence' | 'one_shot' | 'ephemeral' | 'activity' | undefined;
+  readonly condition?: 'drift' | 'presence' | 'one_shot' | 'ephemeral' | 'activity' | 'recreated' | undefined;
 }
 
 /** Yields the name and both values of each entry that differs. */

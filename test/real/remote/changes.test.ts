@@ -11,7 +11,7 @@ const manifest = `all:
   hosts: { a: { ansible_host: 10.10.10.10 } }
 `;
 
-const edits = String.raw`echo 'bob:x:7:7::/:/bin/sh' >>/etc/passwd; cd /data
+const edits = String.raw`echo 'bob:x:7:7::/:/bin/sh' >>/etc/passwd; chmod 700 /tmp; cd /data; mv y w; mv z y; mv w z
 touch -r same /tmp/time; echo b >same; touch -r /tmp/time same
 ln -s "/it's//a|b" link; echo c >'back\slash'; touch 'two
 lines' $(printf 'x\351 x\350')`;
@@ -22,7 +22,7 @@ test('it reports files and accounts, and names the sections that the guest lacks
   const cli = remoteCli(() => hosts);
   hosts.write('paddock.yml', manifest);
   await cli.check('up --remote server', { timeoutMs: 600_000 });
-  await cli.guest('a', 'echo a >/data/same', rootShell);
+  await cli.guest('a', 'cd /data; echo a >same; mkdir y z; echo y >y/f; echo z >z/f; touch y/f z/f', rootShell);
   await cli.check('snapshot save before');
   await cli.check('changes --save before');
   await cli.guest('a', edits, rootShell);
@@ -34,6 +34,9 @@ test('it reports files and accounts, and names the sections that the guest lacks
     "files added /data/link: link to /it's//a|b",
     'files modified /data/same: +1 -1',
     ...['two\nlines', 'x\ufffd', 'x\ufffd\ufffd'].map((name) => `files added /data/${name}: no patch available`),
+    'files modified /data/y/f: +1 -1',
+    'files modified /data/z/f: +1 -1',
+    'files modified /tmp/: mode 1777 → 0700',
   ]);
   await cli.check('snapshot restore before --yes');
   await cli.check('changes --exit-code');

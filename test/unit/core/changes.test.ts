@@ -68,6 +68,12 @@ test.each([
     { files: Object.fromEntries([1, 2, 3, 4].map((n) => [`/var/lib/a/${n}/`, { ids: '7:0' }])) },
     ['files added /var/lib/a/*/: 4 directories, owner 7:root'],
   ],
+  [
+    'a mode in a large directory',
+    file('', '/opt/a/x'),
+    { files: { ...many('/opt/a', 13), '/opt/a/x': { mode: '-rw-------' } } },
+    ['files modified /opt/a/: 13 added, 1 modified, 1 with changed or special permissions'],
+  ],
   ['a restart', running(1), running(2), ['services modified a.service: restarted']],
   ['a reboot', running(1), running(2, { boot: '2' }), []],
   ['a crash loop', running(1), running('2\na.service restarting'), ['services failed a.service: keeps failing']],
@@ -110,6 +116,17 @@ test('an unchanged guest reads no file, and its record is complete', () => {
 test.each(['firewall', 'files'])('an unread section %s on either side is not unchanged', (section) => {
   for (const result of [compare({ failing: section }, {}), compare({}, { failing: section })])
     expect(result).toMatchObject({ status: 'unknown', unread: [{ section, unsupported: false }] });
+});
+
+test('the mounts whose files are not read are named', () => {
+  const mounts = 's /src 9p rw\nt /srv/t tmpfs rw\nt /run/lock tmpfs rw\n/dev/vdb /data xfs rw';
+  expect(compare({}, { mounts }).unreadMounts).toEqual(['/src', '/srv/t']);
+});
+
+test('a new host key is noise only in a recreated node', () => {
+  const [before, after] = ['a', 'b'].map((key) => survey(file(key, '/etc/ssh/ssh_host_ed25519_key')).record);
+  expect(compareRecords(before, after, {}).status).toBe('changed');
+  expect(compareRecords(before, { ...after, instance: 'new' }, {}).status).toBe('unchanged');
 });
 
 test('noise and ignored names are counted, and --all lists them without changing the status', () => {

@@ -134,6 +134,7 @@ async function compareNode(
     changes: [],
     failedUnits: [],
     unread: [],
+    unreadMounts: [],
     hidden: 0,
   } as const;
   if (later === undefined) return ok({ ...uncompared, event: 'absent' });
