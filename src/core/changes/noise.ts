@@ -51,7 +51,11 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   ['mounts', '/proc/sys/fs/binfmt_misc /sys/kernel/debug/tracing'],
   // Sizes that follow the memory of a boot.
   ['mounts', '/dev /run /tmp', 'drift'],
-  ['kernel', 'user.max_* kernel.threads-max fs.*max* net.*_mem net.*_[rw]mem vm.*_kbytes', 'drift'],
+  [
+    'kernel',
+    'user.max_* kernel.threads-max fs.*max* net.*_mem net.*_[rw]mem *.inet_peer_threshold vm.*_kbytes',
+    'drift',
+  ],
   // Values that the kernel itself adjusts.
   ['kernel', 'kernel.ns_last_pid kernel.perf_event_max_sample_rate kernel.sched_domain.*'],
   // Each interface brings its own settings.
