@@ -1,10 +1,12 @@
 // `paddock changes` and the reports of failed units, in one Debian guest.
 /** @module-tag root */
 import { readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { writeProject } from '../../lab/ansible-project.ts';
 import { changeLines } from '../../lab/changes.ts';
+import { checkout } from '../../lab/checkout.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
 import { downloadPackages } from '../../lab/packages/package-proxy.ts';
@@ -53,6 +55,13 @@ test('each seeded change appears, and nothing else', async () => {
     unexpected: found.filter((line) => !expected.some((wanted) => matches(line, wanted))),
   }).toEqual({ missing: [], unexpected: [] });
   expect(await lab.output('changes --all --patch --json')).not.toContain('SECRETHASH');
+});
+
+test('the library returns the JSON of the command', async () => {
+  const library = await createRequire(import.meta.url)(checkout).openLab({ cwd: lab.folder, env: lab.env });
+  const report = await library.changes({ since: 'plain', until: 'prepared', patch: true, ignore: ['/data'] });
+  await library.dispose();
+  expect(report).toEqual(await lab.json('changes --since plain --until prepared --patch --ignore /data'));
 });
 
 test('Ansible, steps, scripts and status name the failed units, and keep their exit status', async () => {
