@@ -1,6 +1,12 @@
 // Renders the report of `paddock changes`. Every name and detail comes from a guest, and is escaped before it is colored.
 import { oneLine } from '../core/base/text.ts';
-import { type Change, type ChangesReport, type NodeChanges, type Section, sections } from '../core/changes/report.ts';
+import {
+  type ReportedChange,
+  type ChangesReport,
+  type NodeChanges,
+  type Section,
+  sections,
+} from '../core/changes/report.ts';
 import { failureWords } from '../core/changes/services.ts';
 import { unitLogCommand } from '../core/guest/failed-units.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
@@ -11,7 +17,7 @@ interface View {
   readonly commandOptions: InvocationOptions;
 }
 
-const signs: Record<Change['kind'], readonly [string, Style]> = {
+const signs: Record<ReportedChange['kind'], readonly [string, Style]> = {
   added: ['+', 'green'],
   removed: ['-', 'red'],
   modified: ['~', 'yellow'],
@@ -45,7 +51,7 @@ function nodeLines({ changes, failedUnits, unread }: NodeChanges, color: boolean
   const earlierFailures = failedUnits
     .filter(({ unit }) => !changes.some(({ name }) => name === unit))
     .map(
-      ({ unit, state }): Change => ({
+      ({ unit, state }): ReportedChange => ({
         section: 'services',
         kind: 'failed',
         name: unit,
@@ -63,7 +69,7 @@ function nodeLines({ changes, failedUnits, unread }: NodeChanges, color: boolean
 }
 
 function changeLines(
-  { section, kind, name, details, folded, noise, patch }: Change,
+  { section, kind, name, details, folded, noise, patch }: ReportedChange,
   color: boolean,
 ): readonly string[] {
   const separator = section === 'packages' && folded !== undefined ? ': ' : (separators[section] ?? '  ');

@@ -1,5 +1,5 @@
 // Compares the local users and groups. No detail contains a password hash.
-import { type GuestRecord, linesOf } from './record.ts';
+import { type SystemRecord, linesOf } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 type Table = ReadonlyMap<string, readonly string[]>;
@@ -12,7 +12,7 @@ interface User extends Record<(typeof shownFields)[number] | 'password' | 'expir
 
 export const accountFiles = ['/etc/passwd', '/etc/group', '/etc/shadow', '/etc/gshadow'];
 
-export function* compareAccounts(before: GuestRecord, after: GuestRecord): Generator<Difference> {
+export function* compareAccounts(before: SystemRecord, after: SystemRecord): Generator<Difference> {
   const [oldUsers, users] = [readUsers(before), readUsers(after)];
   for (const [name, old, current] of differingEntries(oldUsers, users)) {
     const details = current === undefined ? [] : describeUser(old, current);
@@ -34,7 +34,7 @@ export function* compareAccounts(before: GuestRecord, after: GuestRecord): Gener
 }
 
 /** Returns a function that turns `UID:GID` into names, because a recreated node can assign other numbers. */
-export function ownerNames(record: GuestRecord): (ids: string) => string {
+export function ownerNames(record: SystemRecord): (ids: string) => string {
   const names = ['passwd', 'group'].map((file) => namesById(readTable(record, file)));
   return (ids) =>
     ids
@@ -56,7 +56,7 @@ function describeUser(old: User | undefined, user: User): readonly string[] {
   return details;
 }
 
-function readUsers(record: GuestRecord): ReadonlyMap<string, User> {
+function readUsers(record: SystemRecord): ReadonlyMap<string, User> {
   const [groupTable, shadow] = [readTable(record, 'group'), readTable(record, 'shadow')];
   const groupNames = namesById(groupTable);
   const memberships = new Map<string, readonly string[]>();
@@ -87,7 +87,7 @@ function namesById(table: Table): ReadonlyMap<string | undefined, string> {
   return new Map([...table].toReversed().map(([name, fields]) => [fields[1], name]));
 }
 
-function readTable(record: GuestRecord, file: string): Table {
+function readTable(record: SystemRecord, file: string): Table {
   const rows = linesOf(record, 'accounts').map((line) => line.split(':'));
   return new Map(rows.filter(([source]) => source === file).map(([, name = '', ...fields]) => [name, fields]));
 }

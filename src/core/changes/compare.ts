@@ -8,8 +8,8 @@ import { compareFirewall, compareKernel, compareMounts, comparePorts, findUnread
 import { noiseFilter } from './noise.ts';
 import { comparePackages } from './packages.ts';
 import { type PatchOptions, withLines } from './patch.ts';
-import type { GuestRecord } from './record.ts';
-import { type Change, type Difference, type NodeChanges, type Section, sections } from './report.ts';
+import type { SystemRecord } from './record.ts';
+import { type ReportedChange, type Difference, type NodeChanges, type Section, sections } from './report.ts';
 import { compareServices, unitEnabledBy } from './services.ts';
 
 export interface CompareOptions extends PatchOptions {
@@ -18,8 +18,8 @@ export interface CompareOptions extends PatchOptions {
   readonly ignore?: readonly string[] | undefined;
 }
 
-type Line = FileDifference & Pick<Change, 'folded' | 'noise'>;
-type Comparison = (before: GuestRecord, after: GuestRecord, isNewBoot: boolean) => Iterable<Difference>;
+type Line = FileDifference & Pick<ReportedChange, 'folded' | 'noise'>;
+type Comparison = (before: SystemRecord, after: SystemRecord, isNewBoot: boolean) => Iterable<Difference>;
 
 const comparisons: Record<Exclude<Section, 'files'>, Comparison> = {
   packages: comparePackages,
@@ -32,14 +32,14 @@ const comparisons: Record<Exclude<Section, 'files'>, Comparison> = {
 };
 
 export function compareRecords(
-  before: GuestRecord,
-  after: GuestRecord,
+  before: SystemRecord,
+  after: SystemRecord,
   options: CompareOptions,
 ): Omit<NodeChanges, 'name' | 'since'> {
   const isNewBoot = before.sections.get('boot') !== after.sections.get('boot');
   const unread = findUnread(before, after);
   const found = new Map<Section, readonly Difference[]>();
-  const changes: Change[] = [];
+  const changes: ReportedChange[] = [];
   let hidden = 0;
   for (const section of sections) {
     if (unread.some((each) => each.section === section)) continue;
@@ -68,7 +68,7 @@ export function compareRecords(
 }
 
 /** A section is unsupported only if both sides lack it. */
-function findUnread(before: GuestRecord, after: GuestRecord): NodeChanges['unread'] {
+function findUnread(before: SystemRecord, after: SystemRecord): NodeChanges['unread'] {
   return sections.flatMap((section) => {
     const [old, current] = [before, after].map(({ unread }) => unread.find((each) => each.section === section));
     const problem = current?.problem ?? (old && `in the earlier record, ${old.problem}`);
@@ -80,8 +80,8 @@ function findUnread(before: GuestRecord, after: GuestRecord): NodeChanges['unrea
 
 /** Marks the files for which the lines of other sections account. */
 function findFiles(
-  before: GuestRecord,
-  after: GuestRecord,
+  before: SystemRecord,
+  after: SystemRecord,
   found: ReadonlyMap<Section, readonly Difference[]>,
 ): FileDifference[] {
   const namesIn = (section: Section): ReadonlySet<string> => new Set(found.get(section)?.map(({ name }) => name));

@@ -1,6 +1,6 @@
 // Chooses the files that a guest must read for a record. Reading all of them would take minutes under emulation.
 import { compareText } from '../base/text.ts';
-import { digestOf, type GuestRecord, isUnpacked, parseEntry } from './record.ts';
+import { digestOf, type SystemRecord, isUnpacked, parseEntry } from './record.ts';
 
 export const maxTextBytes = 256 * 2 ** 10;
 /** For the texts in /etc, and again for all others. */
@@ -24,8 +24,8 @@ interface Candidate {
 /** `paths` are the regular files whose status differs from that in the earlier record. */
 export function chooseContents(
   paths: readonly string[],
-  record: GuestRecord,
-  earlier: GuestRecord,
+  record: SystemRecord,
+  earlier: SystemRecord,
 ): { readonly digests: readonly string[]; readonly texts: readonly string[] } {
   const [digests, configuration, others]: [Candidate[], Candidate[], Candidate[]] = [[], [], []];
   for (const path of paths) {

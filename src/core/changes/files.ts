@@ -2,7 +2,7 @@
 import { displaySize } from '../base/text.ts';
 import { ownerNames } from './accounts.ts';
 import { findPackagedFiles, type PackagedFile, packagePath } from './packages.ts';
-import { type FileEntry, type GuestRecord, isUnpacked, parseEntry } from './record.ts';
+import { type FileEntry, type SystemRecord, isUnpacked, parseEntry } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 interface File extends FileEntry {
@@ -20,8 +20,8 @@ const ordinaryAccess = /^(?:-rw-r--r--|[-d]rwxr-xr-x|lrwxrwxrwx) root:root$/u;
 
 /** `packages` are the names of those that differ. */
 export function* compareFiles(
-  before: GuestRecord,
-  after: GuestRecord,
+  before: SystemRecord,
+  after: SystemRecord,
   packages: ReadonlySet<string>,
 ): Generator<FileDifference> {
   const paths = Array.from(differingEntries(before.files, after.files), ([path]) => path);
@@ -56,7 +56,7 @@ export function describeUnreadContents(old: FileEntry, current: FileEntry): stri
 }
 
 function fileReader(
-  record: GuestRecord,
+  record: SystemRecord,
   paths: readonly string[],
   packages: ReadonlySet<string>,
 ): (path: string) => File | undefined {
@@ -75,8 +75,8 @@ function fileReader(
 
 /** A playbook often deletes the default configuration of a package that it has just installed. */
 function* findDeletedOnArrival(
-  before: GuestRecord,
-  after: GuestRecord,
+  before: SystemRecord,
+  after: SystemRecord,
   packages: ReadonlySet<string>,
 ): Generator<FileDifference> {
   const listings = new Map([...after.listings].filter(([name]) => packages.has(name) && !before.listings.has(name)));

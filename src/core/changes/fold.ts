@@ -1,7 +1,7 @@
 // Replaces long runs of related differences with one line each.
-import type { Change, Difference, Section } from './report.ts';
+import type { ReportedChange, Difference, Section } from './report.ts';
 
-type Line = Difference & Pick<Change, 'folded'>;
+type Line = Difference & Pick<ReportedChange, 'folded'>;
 
 /** The most lines that a group keeps. */
 const maxGroupLines: Partial<Record<Section, number>> = { packages: 10, kernel: 3, firewall: 30 };

@@ -2,7 +2,7 @@
 import { diffArrays } from 'diff';
 import ipaddr from 'ipaddr.js';
 import { unreadDirectories } from './noise.ts';
-import { type GuestRecord, linesOf } from './record.ts';
+import { type SystemRecord, linesOf } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 type Values = ReadonlyMap<string, string>;
@@ -12,7 +12,7 @@ const driftFraction = 0.02;
 const firstEphemeralPort = 32768;
 const maxRuleEdits = 2000;
 
-export function* comparePorts(before: GuestRecord, after: GuestRecord): Generator<Difference> {
+export function* comparePorts(before: SystemRecord, after: SystemRecord): Generator<Difference> {
   for (const [name, old, current] of differingEntries(readPorts(before), readPorts(after)))
     yield {
       kind: kindOf(old, current),
@@ -22,7 +22,7 @@ export function* comparePorts(before: GuestRecord, after: GuestRecord): Generato
     };
 }
 
-export function* compareMounts(before: GuestRecord, after: GuestRecord, isNewBoot: boolean): Generator<Difference> {
+export function* compareMounts(before: SystemRecord, after: SystemRecord, isNewBoot: boolean): Generator<Difference> {
   const sides = [readMounts(before), readMounts(after)] as const;
   for (const difference of compareValues(...sides, isNewBoot)) {
     const [old = [], current = []] = sides.map((mounts) => mounts.get(difference.name)?.split(/[ ,]/u));
@@ -35,7 +35,7 @@ export function* compareMounts(before: GuestRecord, after: GuestRecord, isNewBoo
 }
 
 /** survey.sh lists the files of disks only. The system's own mounts and those of containers need no mention. */
-export function findUnreadMounts(record: GuestRecord): readonly string[] {
+export function findUnreadMounts(record: SystemRecord): readonly string[] {
   const paths = linesOf(record, 'mounts').flatMap(
     (line) =>
       /^\S+ (\/\S+) (?!ext[234] |xfs |vfat |f2fs |zfs |btrfs |autofs |overlay |squashfs )/u.exec(line)?.[1] ?? [],
@@ -44,7 +44,7 @@ export function findUnreadMounts(record: GuestRecord): readonly string[] {
   return paths.filter((path) => !named.some((directory) => `${path}/`.startsWith(`${directory}/`)));
 }
 
-export function* compareKernel(before: GuestRecord, after: GuestRecord, isNewBoot: boolean): Generator<Difference> {
+export function* compareKernel(before: SystemRecord, after: SystemRecord, isNewBoot: boolean): Generator<Difference> {
   const [old, current] = [readSettings(before), readSettings(after)];
   for (const difference of compareValues(old, current, isNewBoot)) {
     const { name, kind } = difference;
@@ -59,7 +59,7 @@ export function* compareKernel(before: GuestRecord, after: GuestRecord, isNewBoo
 }
 
 /** The order of the rules matters within a chain. */
-export function* compareFirewall(before: GuestRecord, after: GuestRecord): Generator<Difference> {
+export function* compareFirewall(before: SystemRecord, after: SystemRecord): Generator<Difference> {
   for (const [chain, old = [], current = []] of differingEntries(readChains(before), readChains(after))) {
     const parts = diffArrays(old, current, { maxEditLength: maxRuleEdits }) ?? [
       { value: old, removed: true, added: false },
@@ -89,7 +89,7 @@ function isDrift(before: string, after: string): boolean {
 }
 
 /** The value is true if the kernel may have picked the port for a process. Its own sockets, such as WireGuard's, have no inode. */
-function readPorts(record: GuestRecord): ReadonlyMap<string, boolean> {
+function readPorts(record: SystemRecord): ReadonlyMap<string, boolean> {
   const ports = new Map<string, boolean>();
   for (const line of linesOf(record, 'ports')) {
     const [, protocol, hex = '', number = '', inode] =
@@ -104,7 +104,7 @@ function readPorts(record: GuestRecord): ReadonlyMap<string, boolean> {
   return ports;
 }
 
-function readMounts(record: GuestRecord): Values {
+function readMounts(record: SystemRecord): Values {
   const mounts = new Map<string, string>();
   for (const line of linesOf(record, 'mounts')) {
     const [source = '', path = '', type = '', options = ''] = line
@@ -121,7 +121,7 @@ function readMounts(record: GuestRecord): Values {
   return mounts;
 }
 
-function readSettings(record: GuestRecord): Values {
+function readSettings(record: SystemRecord): Values {
   const settings = new Map<string, string>();
   for (const line of linesOf(record, 'kernel')) {
     const [, path = '', value = ''] = /^\.+\/([^:]+):(.*)/u.exec(line) ?? [];
@@ -132,7 +132,7 @@ function readSettings(record: GuestRecord): Values {
 }
 
 /** Reads the output of nft and of iptables-save. The keys have the form `FAMILY TABLE CHAIN`. */
-function readChains(record: GuestRecord): ReadonlyMap<string, string[]> {
+function readChains(record: SystemRecord): ReadonlyMap<string, string[]> {
   const chains = new Map<string, string[]>();
   let [family, table, chain] = ['', '', ''];
   for (const line of linesOf(record, 'firewall')) {

@@ -1,5 +1,5 @@
 // Compares the installed packages, and finds the package to which a file belongs.
-import { type GuestRecord, linesOf } from './record.ts';
+import { type SystemRecord, linesOf } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 export interface PackagedFile {
@@ -17,7 +17,7 @@ const listingLines = [
   /^(?<digest>[\da-f]+)? (?<access>\S{10} \S+) \/(?<path>.*)/u,
 ];
 
-export function* comparePackages(before: GuestRecord, after: GuestRecord): Generator<Difference> {
+export function* comparePackages(before: SystemRecord, after: SystemRecord): Generator<Difference> {
   for (const [name, old, current] of differingEntries(packageVersions(before), packageVersions(after))) {
     const kind = /\((?:half-|unpacked)/u.test(current ?? '') ? 'failed' : kindOf(old, current);
     yield { kind, name, details: [transition(old, current)], group: kind };
@@ -25,7 +25,7 @@ export function* comparePackages(before: GuestRecord, after: GuestRecord): Gener
 }
 
 /** rpm can have several versions of a package. */
-export function packageVersions(record: GuestRecord): ReadonlyMap<string, string> {
+export function packageVersions(record: SystemRecord): ReadonlyMap<string, string> {
   const versions = new Map<string, string>();
   for (const line of linesOf(record, 'packages').toSorted()) {
     const [name = '', version, selection, status = 'installed'] = line.split(' ');
@@ -43,7 +43,7 @@ export function packageVersions(record: GuestRecord): ReadonlyMap<string, string
 
 /** Returns the wanted files of all packages, by `packagePath`. */
 export function findPackagedFiles(
-  { listings }: GuestRecord,
+  { listings }: SystemRecord,
   isWanted: (path: string) => boolean,
 ): ReadonlyMap<string, PackagedFile> {
   const found = new Map<string, PackagedFile>();

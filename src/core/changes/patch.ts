@@ -1,8 +1,8 @@
 // Compares the lines of a changed file. This is the only code that puts the contents of a file into a report.
 import { structuredPatch } from 'diff';
 import { describeUnreadContents } from './files.ts';
-import { type GuestRecord, parseEntry } from './record.ts';
-import type { Change } from './report.ts';
+import { type SystemRecord, parseEntry } from './record.ts';
+import type { ReportedChange } from './report.ts';
 
 const maxEditLength = 4000;
 
@@ -13,10 +13,10 @@ export interface PatchOptions {
 }
 
 export function withLines(
-  change: Change,
-  records: readonly [GuestRecord, GuestRecord],
+  change: ReportedChange,
+  records: readonly [SystemRecord, SystemRecord],
   { patch, showPrivate }: PatchOptions,
-): Change {
+): ReportedChange {
   const showsPatch = patch === true || showPrivate === true;
   if (change.kind !== 'modified' && !showsPatch) return change;
   const path = change.name;
@@ -52,7 +52,7 @@ function range(start: number, length: number): string {
 }
 
 /** A closed directory also keeps other users from the readable files below it. */
-function isPrivate({ files }: GuestRecord, path: string): boolean {
+function isPrivate({ files }: SystemRecord, path: string): boolean {
   const modeOf = (name: string): string => parseEntry(files.get(name) ?? '').mode;
   if (!files.has(path)) return false;
   const directories = [...path.matchAll(/\//gu)].map(({ index }) => path.slice(0, index) || '/');

@@ -13,7 +13,7 @@ export const recordNamePattern = /^\w[\w.+-]{0,63}$/u;
 const headerSchema = z.object({ instance: text, unread: z.array(unreadSchema), rows: z.int() });
 const batchSchema = z.tuple([z.enum(tableNames), z.array(text), z.array(text)]);
 
-export interface GuestRecord {
+export interface SystemRecord {
   /** The UUID of the node. */
   instance: string;
   unread: Infer<typeof headerSchema>['unread'];
@@ -39,7 +39,7 @@ export interface FileEntry {
   readonly target: string;
 }
 
-export function emptyRecord(instance: string): GuestRecord {
+export function emptyRecord(instance: string): SystemRecord {
   return { instance, unread: [], sections: new Map(), files: new Map(), texts: new Map(), listings: new Map() };
 }
 
@@ -58,11 +58,11 @@ export function isUnpacked({ modified }: FileEntry): boolean {
   return !/\.0*[1-9]/u.test(modified);
 }
 
-export function linesOf({ sections }: GuestRecord, section: string): readonly string[] {
+export function linesOf({ sections }: SystemRecord, section: string): readonly string[] {
   return sections.get(section)?.match(/[^\n]+/gu) ?? [];
 }
 
-export function* encodeRecord(record: GuestRecord): Generator<string> {
+export function* encodeRecord(record: SystemRecord): Generator<string> {
   yield `${JSON.stringify({ format, instance: record.instance, unread: record.unread, rows: countRows(record) })}\n`;
   for (const table of tableNames) {
     let [keys, values, length] = [[] as string[], [] as string[], 0];
@@ -79,7 +79,7 @@ export function* encodeRecord(record: GuestRecord): Generator<string> {
 }
 
 /** Returns the problem if the lines are not a complete record. */
-export async function decodeRecord(lines: AsyncIterable<string>): Promise<GuestRecord | 'damaged' | 'too_new'> {
+export async function decodeRecord(lines: AsyncIterable<string>): Promise<SystemRecord | 'damaged' | 'too_new'> {
   const record = emptyRecord('');
   let rows: number | undefined;
   for await (const line of lines) {
@@ -99,6 +99,6 @@ export async function decodeRecord(lines: AsyncIterable<string>): Promise<GuestR
   return rows === countRows(record) ? record : 'damaged';
 }
 
-function countRows(record: GuestRecord): number {
+function countRows(record: SystemRecord): number {
   return tableNames.reduce((sum, table) => sum + record[table].size, 0);
 }

@@ -46,12 +46,12 @@ export const changesReportSchema = z.strictObject({
   unreadDirectories: z.array(z.string()),
 });
 
-export type Change = Infer<typeof changeSchema>;
+export type ReportedChange = Infer<typeof changeSchema>;
 export type NodeChanges = Infer<typeof nodeSchema>;
 export type ChangesReport = Infer<typeof changesReportSchema>;
 
 /** A change before noise is hidden and groups are folded. */
-export interface Difference extends Pick<Change, 'kind' | 'name' | 'details'> {
+export interface Difference extends Pick<ReportedChange, 'kind' | 'name' | 'details'> {
   /** Another line of the report accounts for it. */
   readonly isImplied?: boolean;
   /** A large number of differences in one group becomes one line. */
@@ -69,7 +69,7 @@ export function* differingEntries<T>(
   for (const [name, value] of before) if (!after.has(name)) yield [name, value, undefined];
 }
 
-export function kindOf(before: unknown, after: unknown): Change['kind'] {
+export function kindOf(before: unknown, after: unknown): ReportedChange['kind'] {
   if (before === undefined) return 'added';
   return after === undefined ? 'removed' : 'modified';
 }

@@ -1,6 +1,6 @@
 // Compares the units of systemd. Their enablement comes from the file list, because systemd needs seconds to list it.
 import { parseFailedUnits } from '../guest/failed-units.ts';
-import { type GuestRecord, linesOf, parseEntry } from './record.ts';
+import { type SystemRecord, linesOf, parseEntry } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 interface Unit {
@@ -16,7 +16,7 @@ const enablingLink =
   /^\/etc\/(?:systemd\/system\/[^/]+\.(?:wants|requires|upholds)\/([^/]+)|rc[2-5S]\.d\/S\d\d([^/]+))$/u;
 export const failureWords = { failed: 'failed', restarting: 'keeps failing' };
 
-export function* compareServices(before: GuestRecord, after: GuestRecord, isNewBoot: boolean): Generator<Difference> {
+export function* compareServices(before: SystemRecord, after: SystemRecord, isNewBoot: boolean): Generator<Difference> {
   for (const [name, old, current] of differingEntries(readUnits(before), readUnits(after))) {
     const unit = current ?? old;
     if (unit === undefined) continue;
@@ -50,7 +50,7 @@ export function unitEnabledBy(path: string): string | undefined {
   return script === undefined ? unit : `${script}.service`;
 }
 
-function readUnits(record: GuestRecord): ReadonlyMap<string, Unit> {
+function readUnits(record: SystemRecord): ReadonlyMap<string, Unit> {
   const units = readUnitFiles(record);
   for (const line of linesOf(record, 'services')) {
     const [name = '', second = '', active, sub = ''] = line.split(/ +/u);
@@ -67,7 +67,7 @@ function readUnits(record: GuestRecord): ReadonlyMap<string, Unit> {
   return units;
 }
 
-function readUnitFiles({ files }: GuestRecord): Map<string, Unit> {
+function readUnitFiles({ files }: SystemRecord): Map<string, Unit> {
   const units = new Map<string, Unit>();
   const links: string[] = [];
   for (const [path, row] of files) {

@@ -3,7 +3,7 @@ import { lastLine, shellQuote } from '../base/text.ts';
 import { chooseContents, maxTextBytes } from './contents.ts';
 import { unreadDirectories } from './noise.ts';
 import { packageVersions } from './packages.ts';
-import { digestOf, emptyRecord, type GuestRecord, parseEntry } from './record.ts';
+import { digestOf, emptyRecord, type SystemRecord, parseEntry } from './record.ts';
 import { sections } from './report.ts';
 
 const maxFiles = 1_000_000;
@@ -12,10 +12,10 @@ const unsupportedStatus = '99';
 const batchSize = { digests: 400, texts: 100, listings: 50 };
 
 export class Survey {
-  readonly record: GuestRecord;
+  readonly record: SystemRecord;
   isComplete = false;
   readonly #mark: string;
-  readonly #earlier: GuestRecord;
+  readonly #earlier: SystemRecord;
   readonly #reply: (commands: string) => void;
   /** The regular files that differ from the earlier record. */
   readonly #unknown: string[] = [];
@@ -24,7 +24,7 @@ export class Survey {
   #body = '';
 
   /** `token` is random. The digests and texts of `earlier` still hold for the files whose status is the same. */
-  constructor(instance: string, token: string, earlier: GuestRecord | undefined, reply: (commands: string) => void) {
+  constructor(instance: string, token: string, earlier: SystemRecord | undefined, reply: (commands: string) => void) {
     this.record = emptyRecord(instance);
     this.#mark = `@${token.slice(0, 12)}`;
     this.#earlier = earlier ?? emptyRecord(instance);

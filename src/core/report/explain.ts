@@ -4,6 +4,7 @@ import { exitCodes, type FailureClass, type FailureText, type RemainingChanges }
 import { failureTexts } from '../errors/reasons.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 import type { Outcome } from '../plan/model.ts';
+import { changeLabels } from './labels/changes.ts';
 import { findingLabels } from './labels/findings.ts';
 import { hostLabels } from './labels/host.ts';
 import type { LabelSet } from './labels/label-set.ts';
@@ -78,6 +79,7 @@ export const labelSets: readonly LabelSet[] = [
   ...operationLabels,
   ...hostLabels,
   ...findingLabels,
+  ...changeLabels,
 ];
 
 /** Returns null for an unknown name. Text output prints some labels with spaces for their underscores. */

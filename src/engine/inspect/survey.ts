@@ -1,6 +1,6 @@
 // Makes the record of a running guest, in one SSH session.
 import { lastLine } from '../../core/base/text.ts';
-import type { GuestRecord } from '../../core/changes/record.ts';
+import type { SystemRecord } from '../../core/changes/record.ts';
 import { Survey } from '../../core/changes/survey.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { readSudoRefusal } from '../../core/guest/lockout.ts';
@@ -15,7 +15,7 @@ const maxOutputLength = 400 * 2 ** 20;
 const maxErrorLength = 4096;
 
 interface SurveyRequest {
-  readonly earlier: GuestRecord | undefined;
+  readonly earlier: SystemRecord | undefined;
   /** Receives the length of the output so far. The guest waits until the promise resolves. */
   readonly onGrowth: (length: number) => Promise<void>;
   readonly signal: AbortSignal;
@@ -25,7 +25,7 @@ export async function surveyGuest(
   { guest, identifiers, clock, events }: EnginePorts,
   target: GuestTarget,
   { earlier, onGrowth, signal }: SurveyRequest,
-): Promise<Result<GuestRecord>> {
+): Promise<Result<SystemRecord>> {
   const [node, script] = [target.name, 'survey'] as const;
   let reply: (commands: string) => void = () => undefined;
   const finalInput = new Promise<string>((resolve) => (reply = resolve));

@@ -2,7 +2,7 @@
 import pLimit, { type LimitFunction } from 'p-limit';
 import { type CompareOptions, compareRecords } from '../../../core/changes/compare.ts';
 import { unreadDirectories } from '../../../core/changes/noise.ts';
-import type { GuestRecord } from '../../../core/changes/record.ts';
+import type { SystemRecord } from '../../../core/changes/record.ts';
 import type { ChangesReport, NodeChanges } from '../../../core/changes/report.ts';
 import { all, fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -139,7 +139,7 @@ async function compareNode(
   } as const;
   if (later === undefined) return ok({ ...uncompared, event: 'absent' });
   if (earlier === undefined && draft === undefined) return ok(uncompared);
-  const read = (record: StoredRecord): Promise<Result<GuestRecord>> =>
+  const read = (record: StoredRecord): Promise<Result<SystemRecord>> =>
     reserve(record.bytes).then(() => ports.guestRecords.read(record));
   const loaded = earlier && (await read(earlier));
   // A new record must be able to replace a damaged one.
