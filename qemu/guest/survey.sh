@@ -54,7 +54,8 @@ survey_services() {
     echo 'the boot has not finished' >&2
     return 1
   fi
-  print_units && find /run/systemd/units -ignore_readdir_race -name 'invocation:*' -printf '%f %l\n'
+  print_units active,activating,deactivating,reloading &&
+    find /run/systemd/units -ignore_readdir_race -name 'invocation:*' -printf '%f %l\n'
 }
 
 survey_boot() { read -r REPLY </proc/sys/kernel/random/boot_id && echo "$REPLY"; }

@@ -28,6 +28,13 @@ export const seeds = [
   ['edit /lib/fresh/a', 'files added /usr/lib/fresh/a: differs from package fresh'],
   ['chmod 600 /lib/fresh/b', 'files added /usr/lib/fresh/b: mode 0600'],
   ['rm /etc/fresh/b', 'files removed /etc/fresh/b: from package fresh'],
+  ['rm /lib/fresh/c', 'files removed /usr/lib/fresh/c: from package fresh'],
+  ['rm /lib/kept/c', 'files removed /usr/lib/kept/c'],
+  [
+    "unit typo ''; systemctl enable typo",
+    'services failed typo.service: failed',
+    'files added /etc/systemd/system/typo.service',
+  ],
   ['systemctl restart again', 'services modified again.service: restarted'],
   ['systemctl stop halted', 'services modified halted.service: running → stopped'],
   ['systemctl --no-reload disable unwanted', 'services modified unwanted.service: not enabled'],

@@ -25,7 +25,14 @@ export function* compareFiles(
   packages: ReadonlySet<string>,
 ): Generator<FileDifference> {
   const paths = Array.from(differingEntries(before.files, after.files), ([path]) => path);
-  const [readOld, readCurrent] = [fileReader(before, paths, packages), fileReader(after, paths, packages)];
+  // Parsing the listings is the main cost of comparing an idle node, whose changes are all in these directories.
+  const wanted = new Set(
+    paths.filter((path) => packages.size > 0 || !/^\/(?:var|home|root)\b/u.test(path)).map(packagePath),
+  );
+  const [oldPackaged, packaged] = [before, after].map((record) =>
+    wanted.size === 0 ? undefined : findPackagedFiles(record, (path) => wanted.has(path)),
+  );
+  const [readOld, readCurrent] = [fileReader(before, oldPackaged), fileReader(after, packaged)];
   for (const path of paths) {
     const [old, current] = [readOld(path), readCurrent(path)];
     const file = current ?? old;
@@ -39,8 +46,8 @@ export function* compareFiles(
     const isEdited = current !== undefined && !isAsPackaged(current);
     if (isFromPackage && isEdited && current.digest !== '' && current.packaged?.digest !== undefined)
       details.push(`differs from package ${origin}`);
-    const isImplied =
-      isFromPackage && !isEdited && (!old || isAsPackaged(old)) && (!current || hasUsualAccess(current, old));
+    const isAsListed = current ? !isEdited && hasUsualAccess(current, old) : packaged?.has(packagePath(path)) !== true;
+    const isImplied = isFromPackage && isAsListed && (!old || isAsPackaged(old));
     const condition = before.instance !== after.instance && details.length === 0 ? 'recreated' : undefined;
     yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied, condition };
   }
@@ -57,14 +64,8 @@ export function describeUnreadContents(old: FileEntry, current: FileEntry): stri
 
 function fileReader(
   record: SystemRecord,
-  paths: readonly string[],
-  packages: ReadonlySet<string>,
+  packaged: ReadonlyMap<string, PackagedFile> | undefined,
 ): (path: string) => File | undefined {
-  // Parsing the listings is the main cost of comparing an idle node, whose changes are all in these directories.
-  const wanted = new Set(
-    paths.filter((path) => packages.size > 0 || !/^\/(?:var|home|root)\b/u.test(path)).map(packagePath),
-  );
-  const packaged = wanted.size === 0 ? undefined : findPackagedFiles(record, (path) => wanted.has(path));
   const ownerOf = ownerNames(record);
   return (path) => {
     const row = record.files.get(path);
@@ -80,10 +81,18 @@ function* findDeletedOnArrival(
   packages: ReadonlySet<string>,
 ): Generator<FileDifference> {
   const listings = new Map([...after.listings].filter(([name]) => packages.has(name) && !before.listings.has(name)));
-  const isMissing = (path: string): boolean =>
-    path.startsWith('/etc/') && !after.files.has(path) && !before.files.has(path);
-  for (const [name, file] of findPackagedFiles({ ...after, listings }, isMissing))
-    if (file.digest !== undefined) yield { kind: 'removed', name, details: [`from package ${file.package}`] };
+  // A listed path can lead through a link.
+  const isInDirectory = (path: string): boolean =>
+    after.files.get(path.replace(/\/[^/]*$/u, ''))?.startsWith('|d') === true;
+  // Images tell the package manager to omit parts of /usr/share.
+  for (const [path, file] of findPackagedFiles(
+    { ...after, listings },
+    (each) => !/^\/(?:usr\/share|var|run)\//u.test(each),
+  )) {
+    const name = path.startsWith('/etc/') ? path : [path, `/usr${path}`].find(isInDirectory);
+    if (name !== undefined && file.digest !== undefined && !after.files.has(name) && !before.files.has(name))
+      yield { kind: 'removed', name, details: [`from package ${file.package}`] };
+  }
 }
 
 function hasSameContents(old: File, current: File): boolean {

@@ -65,16 +65,17 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
 /** A matcher remembers each name that it has seen. */
 const maxCachedNames = 10_000;
 
-/** `patterns` are the user's, and apply to all sections. Only they can hide a failure. */
+/** `patterns` are the user's, and apply to all sections. Only they can hide a failure or a changed mode. */
 export function noiseFilter(section: Section, patterns: readonly string[]): (difference: Difference) => boolean {
   const matchers = new Map<string, Ignore>();
   let lookups = 0;
-  return ({ name, kind, condition }) => {
+  return ({ name, kind, details, condition }) => {
     lookups += 1;
     if (lookups % maxCachedNames === 0) matchers.clear();
-    const key = kind === 'failed' ? kind : (condition ?? '');
+    const isSerious = kind === 'failed' || details.some((each) => /^mode .* → /u.test(each));
+    const key = isSerious ? 'serious' : (condition ?? '');
     if (!matchers.has(key)) {
-      const rows = noise.filter(([each, , needed = key]) => each === section && needed === key && kind !== 'failed');
+      const rows = noise.filter(([each, , needed = key]) => each === section && needed === key && !isSerious);
       const all = [...rows.flatMap(([, words]) => words.split(' ')), ...patterns];
       matchers.set(key, ignore({ ignorecase: false, allowRelativePaths: true }).add(all));
     }

@@ -10,7 +10,8 @@ export interface FailedUnitOnNode extends FailedUnit {
   readonly node: string;
 }
 
-const failedLine = /^([\w:.@\\-]+\.[a-z]+) +(?:(\S+ +failed +failed\b)|\S+ +activating +auto-restart\b|restarting$)/gmu;
+const failedLine =
+  /^([\w:.@\\-]+\.[a-z]+) +(?:(\S+ +failed +failed\b|bad-setting )|\S+ +activating +auto-restart\b|restarting$)/gmu;
 
 export function parseFailedUnits(output: string): readonly FailedUnit[] {
   const units = new Map<string, FailedUnit>();

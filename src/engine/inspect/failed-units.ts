@@ -37,7 +37,7 @@ export async function findFailedUnits(
   const target = guestTarget(record);
   if (!target.ok || vmRefusals({ record }, 'script').length > 0) return { units: [], warnings: [] };
   // The first line break ends any output of the shell's start-up files.
-  const script = `${compactScript(await guest.readScript('failed-units'))}echo; print_units --state=failed,auto-restart`;
+  const script = `${compactScript(await guest.readScript('failed-units'))}echo; print_units auto-restart`;
   let stdout = '';
   const exit = await guest.capture(target.value, {
     command: [...withSystemd, ...fastShell(script)],

@@ -74,6 +74,18 @@ test.each([
     { files: { ...many('/opt/a', 13), '/opt/a/x': { mode: '-rw-------' } } },
     ['files modified /opt/a/: 13 added, 1 modified, 1 with changed or special permissions'],
   ],
+  [
+    'a deletion in a held package',
+    tool(),
+    { ...tool(), packages: 'tool 1 hold installed', files: {} },
+    ['packages modified tool: 1 → 1 (held)', 'files removed /usr/bin/tool'],
+  ],
+  [
+    'a mode of a noisy file',
+    file({ mode: '-rw-------' }, '/etc/shadow-'),
+    file('', '/etc/shadow-'),
+    ['files modified /etc/shadow-: mode 0600 → 0644'],
+  ],
   ['a restart', running(1), running(2), ['services modified a.service: restarted']],
   ['a reboot', running(1), running(2, { boot: '2' }), []],
   ['a crash loop', running(1), running('2\na.service restarting'), ['services failed a.service: keeps failing']],

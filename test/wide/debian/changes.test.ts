@@ -68,6 +68,7 @@ test('Ansible, steps, scripts and status name the failed units, and keep their e
   const failedUnits = [
     { unit: 'dead.service', state: 'failed' },
     { unit: 'loop.service', state: 'restarting' },
+    { unit: 'typo.service', state: 'failed' },
   ];
   writeProject(lab.folder, {
     'paddock.yml': debianManifest({ vm_provision: [{ name: 'step', run: 'true' }] }),
@@ -79,7 +80,7 @@ test('Ansible, steps, scripts and status name the failed units, and keep their e
   expect(await lab.json('status --check --exit-code')).toMatchObject({ nodes: [{ failedUnits }] });
   const [command] = /exec meta -- .*/u.exec((await lab.check('ansible all -m debug')).stderr);
   expect(await lab.output(command)).toContain('dead.service: Failed');
-  await asRoot('systemctl stop loop; systemctl reset-failed');
+  await asRoot('systemctl stop loop; systemctl disable typo; systemctl reset-failed');
   expect(await lab.json('ansible all -m debug')).not.toHaveProperty('failedUnits');
 });
 

@@ -40,7 +40,7 @@ const kinds: LabelSet<ReportedChange['kind'] | FailedUnit['state']> = {
     added: 'The earlier record lacks the item.',
     removed: 'The item no longer exists.',
     modified: 'The item differs from its record.',
-    failed: 'A unit has failed, or a package is only partly installed.',
+    failed: 'A unit has failed or has an invalid setting, or a package is only partly installed.',
     restarting: 'The service is waiting for an automatic restart, or had one within the last minute.',
   },
 };
