@@ -41,7 +41,7 @@ test('up probes writes only after errors, and its warning ends with the problem'
   let text = 'paddock-unwritable /data\n';
   const probe = vi
     .spyOn(cli.ports.guest, 'capture')
-    .mockImplementation((_, run) => run.onOutput({ from: 'stdout', text }));
+    .mockImplementation((_, run) => run.onOutput({ from: 'stdout', text }).then(() => ok(0)));
   const warningDetails = [{ reason: 'file_system_unwritable', next: ['paddock restart meta'] }];
   await succeed(cli, 'up');
   expect(probe).not.toHaveBeenCalled();
@@ -68,7 +68,9 @@ test.each([
 test('a full file system is only a warning', async () => {
   const cli = await runningLab();
   const text = 'paddock-full /data\n';
-  vi.spyOn(cli.ports.guest, 'capture').mockImplementation((_, run) => run.onOutput({ from: 'stdout', text }));
+  vi.spyOn(cli.ports.guest, 'capture').mockImplementation((_, run) =>
+    run.onOutput({ from: 'stdout', text }).then(() => ok(0)),
+  );
   expect(await check(cli)).toMatchObject({ exit: 0, warningDetails: [{ reason: 'file_system_full' }] });
 });
 
@@ -136,4 +138,17 @@ test('the repair keeps its own line on a narrow terminal', () => {
     file: null,
   });
   expect(fitToTerminal(text, { isTTY: true, columns: 30 }).split('\n').at(-1)).toBe(`  next: ${sudoRepair}`);
+});
+
+test.each([
+  ['a.service loaded failed failed A\n', 0, 'units_failed', [{ unit: 'a.service', state: 'failed' }]],
+  ['', 1, 'units_unchecked', undefined],
+])('the units %j with exit status %i give only the warning %s', async (text, status, reason, failedUnits) => {
+  const cli = await runningLab();
+  vi.spyOn(cli.ports.guest, 'capture').mockImplementation((_, run) =>
+    run.onOutput({ from: 'stdout', text }).then(() => ok(status)),
+  );
+  const result = await check(cli);
+  expect(result).toMatchObject({ exit: 0, warningDetails: [{ reason }] });
+  expect(result.failedUnits).toEqual(failedUnits);
 });
