@@ -10,7 +10,7 @@ print_units() {
   # Asking for the properties of all services would take seconds under emulation.
   find /run/systemd/units -name 'invocation:*.service' -mmin -1 -printf '%f\0' 2>/dev/null | cut -z -d : -f 2- |
     xargs -0 -r systemctl show -p Id,NRestarts -- | while read -r line; do
-    case $line in Id=*) unit=${line#*=} ;; NRestarts=*) restarts=${line#*=} ;; esac
+    case $line in 'Id='*) unit=${line#*=} ;; 'NRestarts='*) restarts=${line#*=} ;; esac
     if [ -z "$unit" ] || [ -z "$restarts" ]; then continue; fi
     [ "$restarts" = 0 ] || printf '%s restarting\n' "$unit"
     unit='' restarts=''

@@ -58,7 +58,7 @@ survey_services() {
     find /run/systemd/units -ignore_readdir_race -name 'invocation:*' -printf '%f %l\n'
 }
 
-survey_boot() { read -r REPLY </proc/sys/kernel/random/boot_id && echo "$REPLY"; }
+survey_boot() { cat /proc/sys/kernel/random/boot_id; }
 
 # Prints `NAME VERSION [SELECTION STATUS]`.
 survey_packages() {
@@ -99,14 +99,14 @@ survey_kernel() {
 
 # Each tool would load its kernel module, without which no rule can exist.
 survey_firewall() {
-  local family tool users=0
+  local family tool release users=0
   for family in ip ip6; do
     read -r _ 2>/dev/null <"/proc/net/${family}_tables_names" || continue
     tool=$(command -v "${family}tables-legacy-save" || echo "${family}tables-save")
     echo "family $family" && "$tool" || return 1
   done
-  read -r REPLY </proc/sys/kernel/osrelease
-  [ -d /sys/module/nf_tables ] || grep -qs /nf_tables.ko "/lib/modules/$REPLY/modules.builtin" || return 0
+  read -r release </proc/sys/kernel/osrelease
+  [ -d /sys/module/nf_tables ] || grep -qs /nf_tables.ko "/lib/modules/$release/modules.builtin" || return 0
   if command -v nft >/dev/null; then
     nft --stateless list ruleset
   elif command -v iptables-nft-save >/dev/null; then
