@@ -103,7 +103,8 @@ export const guestTexts = {
         : `${missing}; it has ${known.join(', ')}`;
     },
     next: (f) => (f.problem === 'missing' && f.known.length === 0 ? [['changes', '--save', 'before']] : []),
-    explanation: 'paddock changes cannot find or read the record. Clones and imported labs start without records.',
+    explanation:
+      'The record for paddock changes is missing or unreadable. Clones and imported labs start without records.',
     commands: ['changes --save <name>'],
   }),
   /** The spec hash that the guest reports differs from the expected hash. */
