@@ -17,7 +17,7 @@ export const statusCommand: Command = {
   summary: 'Show the status of each node',
   arguments: [nodesArgument],
   options: [
-    { flags: '--check', description: 'Also log in to each running node and correct its clock' },
+    { flags: '--check', description: 'Also log in to each running node, correct its clock and name its failed units' },
     { flags: '--exit-code', description: 'With --check, exit with status 10 unless all are healthy' },
   ],
   examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],

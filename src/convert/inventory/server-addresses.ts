@@ -24,6 +24,7 @@ export function chooseServerAddresses(
   report: Reporter,
 ): ReadonlyMap<string, readonly string[]> {
   const chosen = new Map<string, readonly string[]>();
+  if (lab.nodes.length === 0) return chosen;
   const withoutAddress: RealHost[] = [];
   const users = usersByAddress(project.hosts);
   const unplaced = findOwnAddresses(project).filter(({ address }) => !users.has(address));

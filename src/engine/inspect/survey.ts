@@ -1,5 +1,4 @@
 // Makes the record of a running guest, in one SSH session.
-import { lastLine } from '../../core/base/text.ts';
 import type { SystemRecord } from '../../core/changes/record.ts';
 import { Survey } from '../../core/changes/survey.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -55,7 +54,7 @@ export async function surveyGuest(
   if (signal.aborted) return fail(failure('interrupted', { command: 'changes' }));
   if (timeout.aborted) return fail(failure('guest_script_late', { node, script, timeoutMs }));
   if (!exit.ok && length <= maxOutputLength) return exit;
-  const detail = exit.ok ? sanitizeGuestMessage(lastLine(stderr)) || 'the connection ended' : 'its output is too large';
+  const detail = exit.ok ? sanitizeGuestMessage(stderr) || 'the connection ended' : 'its output is too large';
   if (survey.record.sections.size > 0)
     return fail(failure('guest_script_cut_off', { node, script, detail, connectionLost: exit.ok }));
   return fail(failure('guest_script_refused', { node, script, detail, lockout: readSudoRefusal(target.user, stderr) }));

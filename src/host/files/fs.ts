@@ -12,7 +12,7 @@ import {
   type Stats,
   statSync,
 } from 'node:fs';
-import { type FileHandle, lstat, open, readdir, realpath, rmdir, unlink } from 'node:fs/promises';
+import { type FileHandle, lstat, open, readdir, realpath, rm, rmdir, unlink } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
@@ -211,6 +211,13 @@ export async function removeIfKind(path: string, expected: 'file' | 'socket'): P
     if (errorCode(error) === 'ENOENT') return ok(undefined);
     return fail(fileFailure(error, { path, doing: 'remove it' }));
   }
+}
+
+/** Only for a path that holds none of the user's files. Follows no link. */
+export function removeTree(path: string): Promise<Result<void>> {
+  return rm(path, { recursive: true, force: true }).then(ok, (error: unknown) =>
+    fail(fileFailure(error, { path, doing: 'delete it' })),
+  );
 }
 
 /** Flushes an open file to stable storage. Throws system errors. */

@@ -40,11 +40,6 @@ export function createGuestRecords(home: string): GuestRecords {
   };
 }
 
-export function removeGuestRecords(home: string): Promise<Result<void>> {
-  const directory = join(home, labDirectories.guestRecords);
-  return attempt(directory, 'delete it', () => rm(directory, { recursive: true, force: true }));
-}
-
 async function listRecords(directory: string): Promise<Result<readonly StoredRecord[]>> {
   const files = await listDirectory(directory);
   if (!files.ok) return files;

@@ -20,15 +20,14 @@ import {
   readBounded,
   refuseSymlinks,
   removeKnownDirectory,
+  removeTree,
 } from '../files/fs.ts';
 import { isFrozenEntry, listFrozenFiles, removeFrozenFiles } from '../images/frozen-files.ts';
 import { isBaseImageName, storeBase, pruneBases } from '../images/lab-copies.ts';
 import { ignoreFileName } from './git-ignore.ts';
-import { removeGuestRecords } from './guest-records.ts';
 import { truncateLog } from './logs.ts';
 import { isOrderFile, operationFileNames } from './operations.ts';
 import { isVersionFile, listState, versionFileName } from './read.ts';
-import { removeRehearsalFiles } from './rehearsal-files.ts';
 import { isAuxiliaryStateFile } from './store.ts';
 import { isTicketName } from './wait-queue.ts';
 
@@ -223,8 +222,8 @@ async function eraseLabDirectory(layout: Pick<Layout, 'absolute' | 'cache'>, soc
     const removed = await removeKnownDirectory(directory, isKnown);
     if (!removed.ok) return removed;
   }
-  for (const remove of [removeRehearsalFiles, removeGuestRecords]) {
-    const cleared = await remove(layout.absolute('.'));
+  for (const directory of [labDirectories.rehearsal, labDirectories.guestRecords]) {
+    const cleared = await removeTree(layout.absolute(directory));
     if (!cleared.ok) return cleared;
   }
   const frozen = await listFrozenFiles(layout);

@@ -1,10 +1,10 @@
 // The files of a lab whose manifest has `vm_ansible.local_tasks`. They are no part of the state.
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import { replacePrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure } from '../files/fs.ts';
+import { errorCode, fileFailure, removeTree } from '../files/fs.ts';
 
 /** Holds the path of that manifest, or `-` for stdin. */
 export const rehearsalMarker = {
@@ -27,16 +27,10 @@ export const rehearsalMarker = {
       return fail(fileFailure(error, { path, doing: 'write it' }));
     }
   },
-  remove: (home: string): Promise<Result<void>> => remove(join(home, labPaths.rehearsalMarker)),
+  remove: (home: string): Promise<Result<void>> => removeTree(join(home, labPaths.rehearsalMarker)),
 };
 
 /** Also deletes the lab's passwords. Follows no link. */
 export function removeRehearsalFiles(home: string): Promise<Result<void>> {
-  return remove(join(home, labDirectories.rehearsal));
-}
-
-function remove(path: string): Promise<Result<void>> {
-  return rm(path, { recursive: true, force: true }).then(ok, (error: unknown) =>
-    fail(fileFailure(error, { path, doing: 'delete it' })),
-  );
+  return removeTree(join(home, labDirectories.rehearsal));
 }
