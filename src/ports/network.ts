@@ -18,7 +18,7 @@ export interface LabSwitch {
   /** True if a running VM is on this multicast group instead of a switch. */
   isMulticastInUse(group: MulticastGroup): boolean;
   /** Read-only. Null if no VM needs a switch. */
-  inspect(config: SwitchConfig): Promise<SwitchStatus | null>;
+  inspect(config: SwitchConfig): Promise<SwitchObservation | null>;
   /**
    * Connects the VMs and the host, and applies their conditions. Starts a switch unless a recent enough one responds.
    * Idempotent. The lab works without the host link and the gateway, so each fails only if it is the `purpose`.
@@ -50,6 +50,16 @@ export interface SwitchConfig {
   readonly members: readonly SwitchMember[];
   /** The lab's subnet if the host is to be connected to it, or else null. */
   readonly hostSubnet: string | null;
+  /** For the DNS queries of the nodes with a `vm_internet` list. */
+  readonly hosts?: HostRecords;
+}
+
+/** The IPv4 and IPv6 addresses of each full name and alias in the lab. */
+export type HostRecords = Readonly<Record<string, readonly string[]>>;
+
+export interface SwitchObservation extends SwitchStatus {
+  /** The switch answers with other `hosts` than the configuration has. */
+  readonly hasStaleHosts?: true;
 }
 
 /** Null matches all. With a node, a capture has the frames that the node sends and receives. */

@@ -119,7 +119,9 @@ export class Filter {
     };
     // apt asks for the service record `_http._tcp.HOST` before each download.
     const host = query.type === 'SRV' ? query.name.replace(/^(?:_[\w-]+\.)+/u, '') : query.name;
-    if (!this.#list.allowsName(host)) {
+    const inLab = this.#names.resolveInLab({ ...query, name: host });
+    if (inLab !== null) answer(inLab);
+    else if (!this.#list.allowsName(host)) {
       this.#countQuery({ ...query, name: host });
       answer('unknown');
     } else if (query.type !== 'A') answer([]);

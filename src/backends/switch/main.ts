@@ -6,6 +6,7 @@ import { dirname } from 'node:path';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { Capture } from './capture.ts';
 import { LearningSwitch } from './learning-switch.ts';
+import { NameTable } from './names.ts';
 import { controlFlag, featureLevel, parseMessage } from './protocol.ts';
 import { quitRequest, Watchdogs } from './watchdog.ts';
 
@@ -17,7 +18,8 @@ const maxStartupTicks = 20;
 const requestTimeoutMs = 10_000;
 
 function serve(path: string): void {
-  const network = new LearningSwitch(Math.random);
+  const names = new NameTable();
+  const network = new LearningSwitch(Math.random, names);
   const watchdogs = new Watchdogs();
   const watchUplinks = (): void => {
     for (const { config } of network.ports) if (config.hostMonitor !== undefined) watchdogs.watch(config.hostMonitor);
@@ -33,13 +35,14 @@ function serve(path: string): void {
     }
     if (request?.login !== undefined) network.openLoginLink(request.login);
     if (request?.ports !== undefined) {
+      names.hosts = request.hosts ?? {};
       network.configure(request.ports);
       watchUplinks();
       remainingTicks = maxIdleTicks;
     }
     network.saveLogs();
     const ports = network.ports.filter(({ state }) => state !== 'down').map(({ config }) => config);
-    client.end(request === null ? '' : encodeMessage({ ports, level: featureLevel }));
+    client.end(request === null ? '' : encodeMessage({ ports, hosts: names.hosts, level: featureLevel }));
   };
   const listen = (): Server =>
     createServer((client) => void answer(client))

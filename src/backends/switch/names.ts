@@ -1,7 +1,9 @@
-// The name server of nodes with a `vm_internet` list. It asks the host's resolver, and remembers the answers.
+// The name server of nodes with a `vm_internet` list. It knows the lab's names, and asks the host's resolver for others.
 import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
 import dns from 'dns-packet';
 import { LRUCache } from 'lru-cache';
+import type { HostRecords } from '../../ports/network.ts';
 
 const maxAddresses = 4096;
 const maxNamesPerAddress = 16;
@@ -10,13 +12,15 @@ const maxQueryBytes = 1232;
 const maxAnswerBytes = 512;
 const responseCodes = { failed: 2, unknown: 3 };
 
-/** IPv4 addresses, or why there are none. */
+/** Addresses, or why there are none. */
 export type Resolution = readonly string[] | keyof typeof responseCodes;
 
 type LookUp = (name: string) => Promise<readonly { readonly address: string }[]>;
 
 /** All nodes share one table, because a node may resolve names through a peer. Each applies its own list to it. */
 export class NameTable {
+  /** Guests also have these names in /etc/hosts, but a playbook can replace that file, and containers do not read it. */
+  hosts: HostRecords = {};
   readonly #byAddress = new LRUCache<string, readonly string[]>({ max: maxAddresses });
   readonly #pending = new Map<string, Promise<Resolution>>();
   readonly #lookUp: LookUp;
@@ -28,6 +32,12 @@ export class NameTable {
   /** The names that have resolved to this address, the latest first. */
   of(address: string): readonly string[] {
     return this.#byAddress.get(address) ?? [];
+  }
+
+  /** Null unless the name belongs to a node. */
+  resolveInLab({ name, type }: NameQuery): readonly string[] | null {
+    const addresses = Object.hasOwn(this.hosts, name) ? this.hosts[name] : undefined;
+    return addresses?.filter((address) => recordType(address) === type) ?? null;
   }
 
   /** Never rejects. The retries of a guest share one lookup. */
@@ -47,6 +57,10 @@ export class NameTable {
       return (error as NodeJS.ErrnoException).code === 'ENOTFOUND' ? 'unknown' : 'failed';
     }
   }
+}
+
+function recordType(address: string): 'A' | 'AAAA' {
+  return isIP(address) === 6 ? 'AAAA' : 'A';
 }
 
 export interface NameQuery {
@@ -78,7 +92,7 @@ export function readQuery(datagram: Buffer): NameQuery | null {
 /** No answer may be cached, so that a guest notices an edit of the list, and a new switch learns the addresses. */
 export function encodeAnswer({ message, question }: NameQuery, resolution: Resolution): Buffer {
   const [code, addresses] = typeof resolution === 'string' ? [responseCodes[resolution], []] : [0, resolution];
-  const answers = addresses.map((data): dns.Answer => ({ type: 'A', name: question.name, ttl: 0, data }));
+  const answers = addresses.map((data): dns.Answer => ({ type: recordType(data), name: question.name, ttl: 0, data }));
   // Without this record, systemd-resolved repeats its query in an older format. A query for signatures must not get
   // the record, because only its absence makes `DNSSEC=allow-downgrade` accept unsigned answers.
   const extension = message.additionals?.find((record) => record.type === 'OPT');

@@ -1,8 +1,9 @@
 // The messages on the control socket of the switch. A switch can outlive an upgrade of Paddock, so fields may be added
 // but not changed. The checks avoid zod to keep the switch's bundle small.
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import type { LinkConditions } from '../../core/state/network-faults.ts';
-import type { OutboundFilter } from '../../ports/network.ts';
+import type { HostRecords, OutboundFilter } from '../../ports/network.ts';
 
 /** Precedes the control socket on the switch's command line. The pair identifies the process. */
 export const controlFlag = '--paddock-switch';
@@ -14,8 +15,8 @@ export function controlSocket(directory: string): string {
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
  * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
- * Level 6 adds login links, and changes the filter's DNS answers and log. A switch has its own copy of `packageHosts`,
- * so an edit of those also needs a new level.
+ * Level 6 adds login links and the lab's own names, and changes the filter's DNS answers and log. A switch has its own
+ * copy of `packageHosts`, so an edit of those also needs a new level.
  */
 export const featureLevel = 6;
 export const captureLevel = 2;
@@ -62,6 +63,7 @@ export const loginLinkTimeoutMs = 2_000;
 /** A request with `ports` replaces the configuration. Every reply lists the connected ports. */
 export interface Message {
   readonly ports?: readonly PortConfig[];
+  readonly hosts?: HostRecords;
   readonly level?: number;
   /** Turns the connection into a capture, instead of a reply. */
   readonly capture?: PortFilter;
@@ -82,12 +84,21 @@ export function usesGateway({ gateway, filter }: PortConfig): boolean {
 
 export function parseMessage(value: unknown): Message | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { ports, level, capture, login } = value as Record<string, unknown>;
+  const { ports, hosts, level, capture, login } = value as Record<string, unknown>;
   if (login !== undefined) return isLoginRequest(login) ? { login } : null;
   if (capture !== undefined) return isPortFilter(capture) ? { capture } : null;
-  const message = typeof level === 'number' ? { level } : {};
+  const message = { ...(typeof level === 'number' && { level }), ...(isHostRecords(hosts) && { hosts }) };
   if (ports === undefined) return message;
   return Array.isArray(ports) && ports.every(isPortConfig) ? { ...message, ports } : null;
+}
+
+function isHostRecords(value: unknown): value is HostRecords {
+  const isAddress = (each: unknown): boolean => typeof each === 'string' && isIP(each) !== 0;
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    Object.values(value).every((each) => Array.isArray(each) && each.every(isAddress))
+  );
 }
 
 function isLoginRequest(value: unknown): value is LoginRequest {

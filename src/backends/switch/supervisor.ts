@@ -21,6 +21,7 @@ import type {
   HostNetwork,
   LabSwitch,
   SwitchConfig,
+  SwitchObservation,
 } from '../../ports/network.ts';
 import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
@@ -115,7 +116,7 @@ function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readon
   );
 }
 
-async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<SwitchStatus | null> {
+async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<SwitchObservation | null> {
   const links = findLinks(config, host);
   if (links.length === 0) return null;
   const linksIn = async (reply: Message | null, directory: string): Promise<Omit<SwitchStatus, 'state' | 'pid'>> => ({
@@ -133,6 +134,7 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
     return {
       state: reply === null ? 'unresponsive' : 'running',
       pid: identity.pid,
+      ...(reply?.hosts && config.hosts && !isDeepStrictEqual(reply.hosts, config.hosts) && { hasStaleHosts: true }),
       ...(await linksIn(reply, directory)),
     };
   }
@@ -190,7 +192,8 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
     ...links.map(({ port, vm }) => ({ ...port, node: vm.name })),
     ...uplinks.map(uplinkPort),
   ];
-  const configure = (): Promise<Message | null> => request(directory, { ports: ports() });
+  const configure = (): Promise<Message | null> =>
+    request(directory, { ports: ports(), ...(config.hosts && { hosts: config.hosts }) });
   // A VM that an earlier release launched asks for no login link, so it can keep its switch.
   const needsLogins = links.some(({ isStarting, port }) => isStarting && port.gateway !== undefined);
   const level = Math.max(

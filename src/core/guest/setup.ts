@@ -110,9 +110,13 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
 /** `hostname -f` prints the first name. */
 function hostLines(node: NodeSpec): readonly string[] {
   const names = [...new Set([fullName(node), ...namesOf(node)])].join(' ');
+  return namedAddresses(node).map((address) => `host ${address} ${names}`);
+}
+
+/** The addresses to which the names of a node resolve inside the lab. */
+export function namedAddresses(node: NodeSpec): readonly string[] {
   const addresses = serverAddressesOf(node);
-  const ipv4 = addresses.find((address) => !isIpv6(address)) ?? node.address;
-  return [ipv4, ...addresses.filter(isIpv6).slice(0, 1)].map((address) => `host ${address} ${names}`);
+  return [addresses.find((address) => !isIpv6(address)) ?? node.address, ...addresses.filter(isIpv6).slice(0, 1)];
 }
 
 /** The names and addresses under which the control node's SSH client knows a node. */

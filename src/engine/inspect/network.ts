@@ -1,4 +1,6 @@
 // Read-only checks of the lab's networks.
+import { appliedLab, namedAddresses } from '../../core/guest/setup.ts';
+import { namesOf } from '../../core/spec/spec.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
@@ -9,7 +11,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
-import type { SwitchConfig, SwitchMember } from '../../ports/network.ts';
+import type { HostRecords, SwitchConfig, SwitchMember } from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -17,7 +19,7 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export async function inspectNetwork(ports: EnginePorts, state: LabState | null): Promise<NetworkReport | null> {
   const lab = state?.lab ?? null;
   if (state === null || lab === null) return null;
-  const config = switchConfig(ports, state);
+  const { hosts: _, ...config } = switchConfig(ports, state);
   const observed = await ports.labSwitch.inspect(config);
   // Added NICs use the switch whatever the transport of the inventory network is.
   const hasAddedNics = allInstances(state).some(({ spec }) => spec.nics !== undefined);
@@ -81,7 +83,17 @@ export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: Lab
   return {
     members,
     hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
+    ...(lab !== null && nodesWithList(state).length > 0 && { hosts: hostRecords(state) }),
   };
+}
+
+function hostRecords(state: LabState): HostRecords {
+  const records = Object.values(appliedLab(state).specs).flatMap((spec) =>
+    namesOf(spec)
+      .filter((name) => name.includes('.'))
+      .map((name) => [name, namedAddresses(spec)] as const),
+  );
+  return Object.fromEntries(records);
 }
 
 export function nodesWithList({ nodes }: LabState): readonly NodeRecord[] {

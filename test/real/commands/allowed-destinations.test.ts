@@ -45,6 +45,16 @@ withRealQemu(() => {
     await internet.expectOpen(lab, '10.10.10.11');
     await internet.expectFiltered(lab);
     expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
+  });
+
+  test('DNS has the names of the nodes, and follows an edit', async () => {
+    const peer = (address) =>
+      `10.10.10.11: { nodename: peer, vm_default_route: inventory, vm_alias: [db.example.com], vm_server_addresses: ${address} }`;
+    for (const address of ['192.0.2.7', '192.0.2.8']) {
+      edit({ peer: peer(address) });
+      expect((await lab.json('up')).nodes[0].repairs).not.toContain('reconnected to the network switch');
+      expect(await lab.guest('box', 'busybox nslookup db.example.com')).toContain(`Address: ${address}`);
+    }
     await lab.check('destroy peer --yes');
     edit({});
   });

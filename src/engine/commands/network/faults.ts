@@ -4,7 +4,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { networkMembers, selectNetwork } from '../../../core/network/networks.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
-import type { NodeReport, OperationReport, SwitchStatus } from '../../../core/report/reports.ts';
+import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import {
@@ -16,6 +16,7 @@ import {
   updateFaults,
 } from '../../../core/state/network-faults.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
+import type { SwitchObservation } from '../../../ports/network.ts';
 import { labTransport, switchConfig } from '../../inspect/network.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import { verifyState } from '../../runtime/mutation.ts';
@@ -182,7 +183,7 @@ export async function repairSwitch(ports: EnginePorts, request: LockRequest): Pr
   const before = await inspectSwitch(ports);
   const broken = before?.pending ?? [];
   const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];
-  if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false)
+  if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false && !before?.hasStaleHosts)
     return ok({ broken, hadNoGateway, remaining: [], lacksHost: false });
   const connected = await withLock(ports, request, (session) =>
     ports.labSwitch.connect(session, switchConfig(ports, session.state), 'gateway'),
@@ -192,7 +193,7 @@ export async function repairSwitch(ports: EnginePorts, request: LockRequest): Pr
   return ok({ broken, hadNoGateway, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
 }
 
-async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
+async function inspectSwitch(ports: EnginePorts): Promise<SwitchObservation | null> {
   const state = await ports.store.read();
   if (!state.ok || state.value === null) return null;
   const config = switchConfig(ports, state.value);

@@ -22,7 +22,7 @@ function openFilter(destinations, addressesOf = (_name) => [server]) {
   const withList = (list) => new Filter({ destinations: list, log }, names, link);
   const filter = withList(destinations);
   return {
-    ...{ filter, withList, lookups, replies, retries },
+    ...{ filter, names, withList, lookups, replies, retries },
     passes: (...packet) => filter.passes(ipFrame(...packet)),
     async ask(name, type, additionals) {
       expect(filter.passes(queryFrame(name, type, additionals))).toBe(false);
@@ -44,6 +44,17 @@ test('a listed name admits its addresses on the web ports only', async () => {
   expect([80, 443, 25].map((port) => passes('tcp', server, port))).toEqual([true, true, false]);
   expect(passes('udp', server, 443)).toBe(false);
   expect(logged()).toEqual(['tcp files.example.org:25 1', `udp ${server}:443 1`]);
+});
+
+test("a node's name resolves to the node even if it is listed, and admits no outside server", async () => {
+  const { ask, names, lookups, logged, passes } = openFilter(['*.example.org']);
+  names.hosts = { 'db.example.org': [server, '2001:db8::1'], 'web.test': ['10.10.10.10'] };
+  expect((await ask('DB.example.org')).answers).toMatchObject([{ type: 'A', data: server }]);
+  expect((await ask('db.example.org', 'AAAA')).answers).toMatchObject([{ type: 'AAAA', data: '2001:db8::1' }]);
+  expect(await ask('web.test', 'MX')).toMatchObject({ rcode: 'NOERROR', answers: [] });
+  expect([lookups, logged()]).toEqual([[], []]);
+  expect(passes('tcp', server, 443)).toBe(false);
+  expect((await ask('constructor')).rcode).toBe('NXDOMAIN');
 });
 
 test('other names fail without a lookup, even at a listed name server, and are logged as plain text', async () => {
