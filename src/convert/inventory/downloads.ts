@@ -1,9 +1,12 @@
-// Finds the literal hosts from which a project's tasks download.
+// Finds the hosts from which a project's tasks download, if a task or a plain variable spells them out.
 import { parseDestination } from '../../core/network/destinations.ts';
 import type { Location } from '../files.ts';
+import type { Line } from '../source-reader.ts';
 import { argumentsOf, scalarsOf, type AnsibleTask } from './tasks.ts';
 
 const packageArguments = ['name', 'pkg'];
+const maxVariableDepth = 3;
+const maxExpandedLength = 4096;
 
 /** The arguments that hold the URL of a download. `uri` is absent, because it usually calls a service. */
 const urlArguments = Object.entries({
@@ -47,7 +50,8 @@ interface Download {
   readonly at: Location;
 }
 
-export function findDownloads(tasks: readonly AnsibleTask[]): readonly Download[] {
+export function findDownloads(tasks: readonly AnsibleTask[], lines: readonly Line[]): readonly Download[] {
+  const variables = plainVariables(lines);
   const downloads: Download[] = [];
   for (const task of tasks) {
     const values = argumentsOf(task, 'apt_key', ['keyserver']).map((server) =>
@@ -56,9 +60,27 @@ export function findDownloads(tasks: readonly AnsibleTask[]): readonly Download[
     for (const [module, names] of urlArguments)
       if (!argumentsOf(task, module, ['state']).includes('absent')) values.push(...argumentsOf(task, module, names));
     for (const value of values.flatMap((each) => expandLoop(task, each)))
-      for (const entry of entriesIn(value)) downloads.push({ entry, at: task.at });
+      for (const entry of entriesIn(expandVariables(value, variables))) downloads.push({ entry, at: task.at });
   }
   return downloads;
+}
+
+/** The top-level variables with a value on one line. Null if the files disagree, because precedence is not evaluated. */
+function plainVariables(lines: readonly Line[]): ReadonlyMap<string, string | null> {
+  const variables = new Map<string, string | null>();
+  for (const { text } of lines) {
+    const [, name, , quoted, plain] = /^(\w+):\s+(?:(["'])(.*)\2|(\w.*?))\s*(?:\s#.*)?$/u.exec(text) ?? [];
+    const value = quoted ?? plain ?? null;
+    if (name !== undefined) variables.set(name, variables.has(name) && variables.get(name) !== value ? null : value);
+  }
+  return variables;
+}
+
+function expandVariables(value: string, variables: ReadonlyMap<string, string | null>): string {
+  let text = value;
+  for (let depth = 0; depth < maxVariableDepth && text.length < maxExpandedLength; depth += 1)
+    text = text.replaceAll(/\{\{\s*(\w+)\s*\}\}/gu, (reference, name: string) => variables.get(name) ?? reference);
+  return text;
 }
 
 function expandLoop({ yaml, entries }: AnsibleTask, value: string): readonly string[] {

@@ -34,8 +34,12 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
   if (!requested.includes(packagesEntry)) return ok(requested);
   const allowed = new AllowList(requested);
   const added = new Set<string>();
-  // In a rehearsal, the list also applies to downloads on this computer.
-  for (const { entry, at } of findDownloads(project.isRehearsal ? project.tasks : guestTasks(project.tasks))) {
+  // In a rehearsal, the list also applies to downloads on this computer. Other conversions do not follow variables,
+  // so that repeating one of an earlier release reports no difference.
+  const downloads = project.isRehearsal
+    ? findDownloads(project.tasks, project.nodeLines)
+    : findDownloads(guestTasks(project.tasks), []);
+  for (const { entry, at } of downloads) {
     const [host = '', port] = entry.split(':');
     if ((port === undefined ? [80, 443] : [Number(port)]).every((each) => allowed.allowsServer(host, each))) continue;
     if (host === gatewayAddress || host.startsWith('169.254.')) continue;

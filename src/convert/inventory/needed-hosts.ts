@@ -88,6 +88,7 @@ function withoutStatedFacts(text: string, host: RealHost): string {
 
 /** For example, `groups.db | first` gives `db[0]`. */
 function patternsIn(text: string): readonly string[] {
+  if (/\bin hostvars(?![\w[.])/u.test(text)) return ['all'];
   return [...text.matchAll(reference)].map(
     ([, quoted, plain = '', index = '']) => (quoted ?? plain) + index.replace(/^[^[].*/u, '[0]'),
   );

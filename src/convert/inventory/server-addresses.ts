@@ -134,6 +134,6 @@ function reportMissing(servers: readonly RealHost[], report: Reporter): void {
     'real_address',
     'vm_server_addresses',
     { ...first.at, line: 0 },
-    `the inventory has no literal address for ${names.join(', ')}${rest}. If the project uses their addresses, set this variable for each host in the manifest`,
+    `the inventory has no literal address for ${names.join(', ')}${rest}. If the project uses the address of such a server, set this variable for its host in the manifest`,
   );
 }

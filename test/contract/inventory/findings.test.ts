@@ -68,6 +68,7 @@ test.each([
   ['db', withTask({ command: 'true', delegate_to: '{{ item }}', loop: '{{ groups.db }}' })],
   ['db1', printing("{{ hostvars['db1'].ansible_default_ipv4.address }}")],
   ['db', { ...withTask({ template: 'src=a.j2' }), 'a.j2': '{% for h in groups.db %}\n{{ hostvars[h].ansible_fqdn }}' }],
+  ['all', { ...withTask({ template: 'src=a.j2' }), 'a.j2': '{% for h in hostvars %}\n{{ hostvars[h].ansible_wg0 }}' }],
 ])('%s is needed until --limit has it', (name, files) => {
   expect(settingsOf(files, { ...rehearsal, limit: 'web' })).toEqual([name]);
   expect(settingsOf(files, { ...rehearsal, limit: `web,${name}` })).toEqual([]);

@@ -222,3 +222,14 @@ test("init warns about a listed server in the lab's subnet, until --cidr moves t
   expect(await run('init --from hosts --cidr 10.20.30.0/24')).toMatchObject({ exit: 0, stderr: '' });
   expect((await run('validate --json')).stdout).not.toContain('destination_in_subnet');
 });
+
+test.each([
+  [{}, ['a.test']],
+  [{ 'group_vars/all.yml': 'server: b.test # ours' }, ['b.test']],
+  [{ 'group_vars/all.yml': 'server: b.test', 'host_vars/web1.yml': 'server: c.test' }, []],
+  [{ 'group_vars/all.yml': 'server: "{{ release }}"' }, []],
+])('a rehearsal follows the variables of a download, with %j', (files, added) => {
+  const defaults = { 'roles/web/defaults/main.yml': 'server: a.test\nrelease: "https://{{ server }}/{{ version }}"' };
+  const project = withTasks('- get_url: url={{ release }}', { ...defaults, ...files });
+  expect(convert(project, { internet, isRehearsal: true }).vars.vm_internet).toEqual([...internet, ...added]);
+});
