@@ -97,11 +97,14 @@ test.each(['python3', 'script'])('a terminal has its size, Ctrl-C and an exit st
 test('the escape key ends the shell', async () => {
   const shell = openShell({ mode: terminal });
   await expect.poll(shell.shown).toMatch(/# $/u);
-  shell.input.write("trap ': >ended' EXIT; echo $((6 * 7))done\r");
-  await expect.poll(shell.shown).toContain('42done');
+  shell.input.write('echo pid=$$.\r');
+  await expect.poll(shell.shown).toMatch(/pid=\d+\./u);
+  // Bash does not always run an exit trap when its terminal hangs up, so the test watches the process.
+  const isRunning = () => existsSync(`/proc/${/pid=(\d+)/u.exec(shell.shown())[1]}/exe`);
+  expect(isRunning()).toBe(true);
   shell.input.write('\u{1d}');
   expect(await shell.ended).toEqual(ok('left'));
-  await expect.poll(() => existsSync(join(shell.folder, 'ended'))).toBe(true);
+  await expect.poll(isRunning).toBe(false);
 });
 
 test('skips the output of an earlier session, and reads a message that arrives in pieces', async () => {
