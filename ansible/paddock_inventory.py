@@ -8,6 +8,7 @@ from ansible import constants, context
 from ansible.inventory.data import InventoryData
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager, split_host_pattern
+from ansible.module_utils.parsing.convert_bool import boolean
 
 import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address, records
@@ -49,8 +50,17 @@ def parse_sources(original: Original, inventory: InventoryManager, *args: Any, *
     """A play can refresh the inventory."""
     original(inventory, *args, **options)
     if inventory in selections:
+        remove_hidden_hosts(inventory)
         keep_project_order(inventory)
         route_hosts(inventory)
+
+
+def remove_hidden_hosts(inventory: InventoryManager) -> None:
+    """A node that stands in for an outside service is not one of the project's servers."""
+    for host in list(inventory.hosts.values()):
+        if boolean(host.vars.get('paddock_hidden'), strict=False):
+            inventory._inventory.remove_host(host)
+            inventory.reconcile_inventory()
 
 
 def warn_about_differences(hosts: Collection[Host]) -> None:

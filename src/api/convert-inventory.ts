@@ -1,6 +1,8 @@
 // Reads an Ansible project and translates its inventory. Nothing is written.
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { findAdditions } from '../convert/inventory/additions.ts';
+import { certificateScript } from '../convert/inventory/certificates.ts';
 import { isListing, listingPipe, readListing } from '../convert/inventory/listing.ts';
 import type { Inventory } from '../convert/inventory/model.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
@@ -8,7 +10,7 @@ import { translateInventory } from '../convert/inventory/translate.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { inspectPath, listNames, readPipedInput } from './adapters.ts';
 import { userHome } from './compose.ts';
-import type { Environment, ReadOnlyPorts } from './environment.ts';
+import { type Environment, packageRoot, type ReadOnlyPorts } from './environment.ts';
 import { loadManifest } from './manifest.ts';
 
 /** A listing repeats the variables of each group for each of its hosts. */
@@ -30,6 +32,13 @@ export async function convertInventory(
   const lab = existing?.ok === true ? existing.value.desired : undefined;
   if (replaces || lab === undefined) return translateInventory(files, { ...request, machine, replaced: lab });
   return findAdditions(files, { ...request, machine }, lab);
+}
+
+export function readCertificateScript(): { readonly name: string; readonly text: string } {
+  const path = join(packageRoot(), 'examples', 'certificates', certificateScript);
+  const found = inspectPath(path);
+  if (found?.kind !== 'file') throw new Error(`the installation lacks ${path}`);
+  return { name: certificateScript, text: found.text };
 }
 
 /** Reads the output of ansible-inventory from a file, a pipe or standard input. Undefined for any other inventory. */

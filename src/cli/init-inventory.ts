@@ -1,7 +1,7 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
 import { dirname, relative, resolve } from 'node:path';
 import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
-import { convertInventory, loadListing } from '../api/convert-inventory.ts';
+import { convertInventory, loadListing, readCertificateScript } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
@@ -96,6 +96,7 @@ async function convert(
     internet,
     isOpen,
     warnings: overlapWarnings(converted.value),
+    companions: converted.value.needsCertificateScript === true ? [readCertificateScript()] : [],
   };
   if (described.text !== null) return ok({ ...described, text: withStamp(described.text, options.value), replaces });
   const ignored = ['image', 'cpu', 'mem'].filter((name) => earlier === null && typed.options[name] !== undefined);

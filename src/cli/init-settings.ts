@@ -21,6 +21,8 @@ export interface NewManifest {
   readonly text: string | null;
   /** The file exists, and is an unedited conversion. */
   readonly replaces?: boolean;
+  /** Files that the manifest needs beside it. Existing files of these names stay as they are. */
+  readonly companions?: readonly { readonly name: string; readonly text: string }[];
   readonly origin: string;
   readonly exit: number;
   readonly json: object;

@@ -1,6 +1,5 @@
 // The messages on the control socket of the switch. A switch can outlive an upgrade of Paddock, so fields may be added
 // but not changed. The checks avoid zod to keep the switch's bundle small.
-import { isIP } from 'node:net';
 import { join } from 'node:path';
 import type { LinkConditions } from '../../core/state/network-faults.ts';
 import type { HostRecords, OutboundFilter } from '../../ports/network.ts';
@@ -93,7 +92,7 @@ export function parseMessage(value: unknown): Message | null {
 }
 
 function isHostRecords(value: unknown): value is HostRecords {
-  const isAddress = (each: unknown): boolean => typeof each === 'string' && isIP(each) !== 0;
+  const isAddress = (each: unknown): boolean => typeof each === 'string';
   return (
     typeof value === 'object' &&
     value !== null &&

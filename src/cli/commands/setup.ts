@@ -1,4 +1,5 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
+import { dirname, join } from 'node:path';
 import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
@@ -67,7 +68,7 @@ export const initCommand: Command = {
     {
       flags: '--rehearsal',
       description:
-        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
+        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, add a stand-in for Let's Encrypt if a play needs it, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
     },
     {
       flags: '--limit <pattern>',
@@ -131,9 +132,14 @@ export const initCommand: Command = {
       home: invocation.global.home,
       lab: invocation.global.lab ?? null,
     };
-    const written = await initProject(location, path.value, () =>
-      invocation.newFiles()[replaces ? 'replace' : 'create'](path.value, text),
-    );
+    const written = await initProject(location, path.value, async () => {
+      const files = invocation.newFiles();
+      for (const companion of manifest.value.companions ?? []) {
+        const created = await files.create(join(dirname(path.value), companion.name), companion.text);
+        if (!created.ok && created.failures[0]?.reason !== 'manifest_exists') return created;
+      }
+      return files[replaces ? 'replace' : 'create'](path.value, text);
+    });
     if (!written.ok) return written;
     warn();
     const lab = written.value;

@@ -7,6 +7,7 @@ import { Findings, type Reporter } from '../findings.ts';
 import { renderInventory } from '../render.ts';
 import { toLabel } from '../values.ts';
 import { networkOf } from './addresses.ts';
+import { findCertificateNode } from './certificates.ts';
 import { internetOf, lackingInternet } from './internet.ts';
 import { layOutHosts } from './layout.ts';
 import { chooseLoginUser, loginVariables } from './logins.ts';
@@ -62,7 +63,7 @@ export function findAdditions(
   }
   if (project.isRehearsal && localTasks === true)
     report.note('manifest', 'local_tasks', { file: manifest, line: 0 }, 'is already set. Replace its value');
-  const steps = lackingSteps(project, request, existing);
+  const steps = lackingSteps(project, request, existing, findCertificateNode(project, existing, report));
   const vars = {
     ...(needed !== null && { vm_internet: needed }),
     ...(project.isRehearsal && !limitsLocalTasks && { vm_ansible: { local_tasks: false } }),
@@ -96,10 +97,11 @@ function lackingSteps(
   project: ProjectSurvey,
   { manifest, playbooks }: InventoryConversionRequest,
   { steps = [] }: ResolvedLab,
+  hiddenNode: string | undefined,
 ): readonly object[] {
   const covered = steps.flatMap(({ action }) => (action.kind === 'playbook' ? posix.normalize(action.path) : []));
   if (covered.length > 0 && (playbooks ?? []).length === 0) return [];
-  return playbookSteps(project, posix.dirname(manifest))
+  return playbookSteps(project, posix.dirname(manifest), hiddenNode)
     .filter(({ playbook }) => !covered.includes(posix.normalize(playbook)))
     .map((step) => (steps.some(({ name }) => name === step.name) ? { ...step, name: toLabel(step.playbook) } : step));
 }

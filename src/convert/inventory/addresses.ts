@@ -6,6 +6,7 @@ import { addressesOf, type RealHost } from './servers.ts';
 const defaultNetwork = '10.10.10';
 /** Low addresses often belong to routers, so they come last. */
 const lastOctets = Array.from({ length: 253 }, (_, index) => ((index + 8) % 253) + 2);
+const highestSpareOctet = 240;
 
 /** The first three octets. */
 export function networkOf(address: string): string {
@@ -48,6 +49,20 @@ export function assignAddresses(
       return [server, address];
     }),
   );
+}
+
+/** For a node without a server. It comes from the end of the network, so that added servers leave it alone. */
+export function spareAddress(
+  previous: string | undefined,
+  { network, taken, mentioned }: Omit<AddressSpace, 'previous'>,
+): string {
+  const free = Array.from(
+    { length: highestSpareOctet - 1 },
+    (_, index) => `${network}.${highestSpareOctet - index}`,
+  ).filter((address) => !taken.includes(address));
+  const address = free.find((each) => each === previous) ?? free.find((each) => !mentioned.has(each)) ?? free[0];
+  if (address === undefined) throw new Error('the network has no free address');
+  return address;
 }
 
 function usableAddresses(server: RealHost): readonly string[] {

@@ -46,7 +46,7 @@ export function layOutHosts(
   inventory: Inventory,
   nodes: readonly NamedServer[],
   amended: ReadonlyMap<string, Options> = new Map(),
-): Options {
+): Options & { readonly hosts: Map<string, Options> } {
   const hosts = new Map(
     nodes.map(({ server: { key }, address, variables: own }) => [key, { vm_address: address, ...own }]),
   );

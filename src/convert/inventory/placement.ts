@@ -35,6 +35,8 @@ export interface InventoryConversion {
   readonly exists: boolean;
   readonly text: string;
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
+  /** Whether the manifest's steps run `certificateScript`. */
+  readonly needsCertificateScript?: boolean;
   /** The commands that run the project's playbooks. */
   readonly next: readonly NextCommand[];
   /** The requested value with the project's download hosts, or null without a request. */
@@ -122,17 +124,12 @@ function addNodes(
       from,
       `${count} hosts need a node, but a lab has at most ${maxManagedHosts}. Select hosts or groups with --limit`,
     );
-  const mentioned = new Set([
-    ...hosts.flatMap(addressesOf),
-    ...lines.flatMap(({ text }) => addressesIn(text)),
-    ...destinations.flatMap(addressesIn),
-  ]);
   const previous = new Map(replaced?.nodes.map(({ hostKey, spec }) => [hostKey, spec.address]));
   const addresses = assignAddresses(missing, {
     network,
     previous,
     taken: nodes.flatMap(({ spec }) => [spec.address, ...serverAddressesOf(spec)]),
-    mentioned,
+    mentioned: mentionedAddresses({ hosts, lines }, destinations),
   });
   const named = nameServers(
     addresses,
@@ -143,6 +140,17 @@ function addNodes(
     variables: { ...node.variables, ...loginVariables(node.server, remoteUsers) },
   }));
   return ok(added);
+}
+
+export function mentionedAddresses(
+  { hosts, lines }: Pick<ProjectSurvey, 'hosts' | 'lines'>,
+  destinations: readonly string[],
+): ReadonlySet<string> {
+  return new Set([
+    ...hosts.flatMap(addressesOf),
+    ...lines.flatMap(({ text }) => addressesIn(text)),
+    ...destinations.flatMap(addressesIn),
+  ]);
 }
 
 export function refuse(file: string, problem: string): Result<never> {

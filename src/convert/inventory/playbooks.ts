@@ -11,10 +11,11 @@ import { callsModule } from './tasks.ts';
 const defaultRolePaths = ['~/.ansible/roles', '/usr/share/ansible/roles', '/etc/ansible/roles'];
 const maxListedPlaybooks = 10;
 
-/** `directory` is that of the manifest, in which the steps run. */
+/** `directory` is that of the manifest, in which the steps run. They leave out `hiddenNode`. */
 export function playbookSteps(
   project: ProjectSurvey,
   directory: string,
+  hiddenNode?: string,
 ): readonly (Options & Readonly<Record<'name' | 'playbook', string>>)[] {
   const { playbooks, sources, requirements } = project;
   // Without the original inventory, a step would run without its variables.
@@ -22,10 +23,14 @@ export function playbookSteps(
   const labels = playbooks.map((path) => toLabel(posix.parse(path).name).slice(0, 40) || 'play');
   return playbooks.map((playbook, index) => {
     const label = labels[index] ?? '';
-    const name = labels.indexOf(label) === index ? label : `${label}-${index + 1}`;
+    const name =
+      labels.indexOf(label) === index && !(hiddenNode !== undefined && label.startsWith('acme-'))
+        ? label
+        : `${label}-${index + 1}`;
     const env = environmentOf(project, playbook, directory);
     return {
       name: playbooks.length === 1 ? 'site' : name,
+      ...(hiddenNode !== undefined && { hosts: `!${hiddenNode}` }),
       playbook: relativePath(directory, playbook),
       args: sources.flatMap((source) => ['-i', relativePath(directory, source)]),
       ...(Object.keys(env).length > 0 && { env }),
@@ -39,8 +44,8 @@ export function playbookSteps(
 }
 
 /** The commands that run the playbooks, from the working directory `root`. */
-export function playbookCommands(project: ProjectSurvey, root: string): readonly NextCommand[] {
-  const steps = playbookSteps(project, root);
+export function playbookCommands(project: ProjectSurvey, root: string, hiddenNode?: string): readonly NextCommand[] {
+  const steps = playbookSteps(project, root, hiddenNode);
   if (steps.length > 0) return steps.map(({ name }) => ['provision', '--step', name]);
   const inventory = project.sources.length === 0 ? ['-i', 'INVENTORY'] : [];
   const playbooks = project.playbooks.map((path) => relativePath(root, path));

@@ -31,6 +31,8 @@ export interface SearchResult {
   readonly lines: readonly Line[];
   /** The lines of the plays that match a node, with nested playbooks. */
   readonly nodeLines: readonly Line[];
+  /** The same, without nested playbooks, the inventory, group_vars and host_vars. */
+  readonly playLines: readonly Line[];
   /** The plays that match a node and their tasks, without nested playbooks. */
   readonly tasks: readonly AnsibleTask[];
   /** The same, with nested playbooks. */
@@ -85,6 +87,9 @@ export function searchProject(files: ProjectFiles, project: SearchedProject, rep
   return {
     lines: whole.mainLines,
     nodeLines: used.lines,
+    playLines: used.mainLines.filter(
+      ({ at }) => !/\/(?:group|host)_vars\//u.test(at.file) && !isInventory(project, at.file),
+    ),
     tasks: tasksIn(used.mainLines),
     nodeTasks: search.tasks,
     readsIpv6: used.mainLines.some(({ text }) => /\b(?:ansible_)?default_ipv6\b/u.test(text)),
@@ -107,7 +112,7 @@ function createInterfaceSearch(
   const readings = new Map<string, readonly InterfaceLine[]>();
   const originOf = ({ at: { file } }: Line): InterfaceLine['origin'] => {
     if (/\/(?:group_vars|host_vars|defaults)\//u.test(file)) return 'variables';
-    return inventoriesOf(project).some((path) => `${file}/`.startsWith(`${path}/`)) ? 'inventory' : 'play';
+    return isInventory(project, file) ? 'inventory' : 'play';
   };
   return (server) => {
     const keys = keysOf(server);
@@ -127,6 +132,10 @@ function createInterfaceSearch(
 /** A listing does not name its source, which is probably the inventory of ansible.cfg. */
 function inventoriesOf({ sources, config }: SearchedProject): readonly string[] {
   return sources.length > 0 ? sources : config.inventories;
+}
+
+function isInventory(project: SearchedProject, file: string): boolean {
+  return inventoriesOf(project).some((path) => `${file}/`.startsWith(`${path}/`));
 }
 
 /** Rejects the variable files of other hosts and groups. */

@@ -6,6 +6,7 @@ import { type ProjectFiles, relativePath } from '../files.ts';
 import { Findings } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { chooseNetwork, networkOf } from './addresses.ts';
+import { planCertificateNode } from './certificates.ts';
 import { layOutHosts, machineVariables, nodeMemoryBytes } from './layout.ts';
 import { chooseLoginUid, chooseLoginUser } from './logins.ts';
 import {
@@ -42,7 +43,8 @@ export function translateInventory(
   const placed = placeServers(project, request, site, report);
   if (!placed.ok) return placed;
   const { added, summary } = placed.value;
-  const [steps, whole] = [playbookSteps(project, directory), { file: from, line: 0 }];
+  const authority = planCertificateNode(project, request, { nodes: added, network }, report);
+  const [playbooks, whole] = [playbookSteps(project, directory, authority?.name), { file: from, line: 0 }];
   reportOtherFiles(project, directory, whole, report);
   checkPackageManager(project, request.image, report);
   if (nodeMemoryBytes(request, added.length) * added.length > request.machine.memoryBytes)
@@ -53,17 +55,25 @@ export function translateInventory(
       'the nodes need more memory than this machine has. Select fewer with --limit, or use a remote lab',
     );
   const user = chooseLoginUser(project.servers, project.remoteUsers, report);
+  const steps = [...(authority?.steps ?? []), ...playbooks];
   const vars = {
     ...machineVariables(request, added.length),
     ...(summary.internet !== null && { vm_internet: summary.internet }),
     ...(project.isRehearsal && { vm_ansible: { local_tasks: false } }),
     node_admin_username: user,
     node_admin_uid: chooseLoginUid(project.lines, user),
-    ...(steps.length > 0
-      ? { vm_provision: steps }
-      : project.sources.length > 0 && { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),
+    ...(steps.length > 0 && { vm_provision: steps }),
+    ...(playbooks.length === 0 &&
+      project.sources.length > 0 && { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),
   };
-  const body = renderInventory({ all: { vars, ...layOutHosts(project.inventory, added) } });
+  const { hosts, ...groups } = layOutHosts(project.inventory, added);
+  const machines = [...summary.machines];
+  if (authority !== null) {
+    // It comes last, because the first host is the control node.
+    hosts.set(authority.name, authority.variables);
+    machines.push({ name: authority.name, node: authority.name, address: authority.address });
+  }
+  const body = renderInventory({ all: { vars, hosts, ...groups } });
   for (const message of describeManifestErrors(files, manifest, body))
     report.behavior('manifest', posix.basename(manifest), whole, message);
   const found = relativeFindings(findings, directory);
@@ -72,7 +82,9 @@ export function translateInventory(
     exists: false,
     text: header + body,
     ...summary,
-    next: playbookCommands(project, files.root),
+    machines,
+    needsCertificateScript: authority !== null,
+    next: playbookCommands(project, files.root, authority?.name),
     findings: found,
   });
 }

@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
+import { runPlaybookStep } from './playbook-step.ts';
+import { say, versions } from './rehearsal.ts';
+
+const cases = versions.flatMap((version) => ['host', 'control'].map((place) => [place, version]));
+
+test.each(cases)('a play on the %s does not see a hidden node (%s)', { timeout: 120_000 }, async (place, version) => {
+  const root = temporaryDirectory('paddock-hidden-');
+  const step = { name: 'site', hosts: '!b', playbook: 'site.yml', args: ['-i', 'hosts'], run_on: place };
+  const hosts = { a: { vm_address: '10.10.10.10' }, b: { vm_address: '10.10.10.11', paddock_hidden: true } };
+  const seen = say('{{ groups.all | join }} {{ groups.ungrouped | join }} {{ "b" in hostvars }}');
+  writeProject(`${root}/project`, {
+    'paddock.yml': { all: { vars: { vm_provision: [step] }, hosts } },
+    hosts: 'a',
+    'site.yml': [{ hosts: 'all', gather_facts: false, tasks: [seen, { meta: 'refresh_inventory' }, seen] }],
+  });
+  const path = version === 'installed' ? undefined : ansibleEnvironment(version).PATH;
+  const { status, output } = await runPlaybookStep(root, { path });
+  expect([status, output.match(/(?<="said )[^"]*/gu)], output).toEqual([0, ['a a False', 'a a False']]);
+});
