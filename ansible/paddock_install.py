@@ -86,6 +86,7 @@ def install_patches() -> None:
     patch(DataLoader, 'is_directory', overrides.is_directory)
     patch(DataLoader, 'list_directory', overrides.list_directory)
     patch(DataLoader, 'path_dwim_relative_stack', overrides.find_file)
+    patch(ActionBase, '__init__', overrides.init_action)
 
     patch(InventoryManager, '_enumerate_matches', reports.enumerate_matches)
     patch(TaskQueueManager, 'send_callback', reports.send_callback)

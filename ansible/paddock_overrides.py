@@ -3,15 +3,18 @@ from __future__ import annotations
 
 import atexit
 import os
+import shutil
+import tempfile
 from pathlib import Path
 from typing import Any
 
 from ansible import constants
 from ansible.errors import AnsibleFileNotFound
 from ansible.parsing.dataloader import DataLoader
+from ansible.plugins.action import ActionBase
 
 from paddock_passwords import mirror, password_store
-from paddock_patches import Original
+from paddock_patches import Original, patch
 from paddock_run import WORK, append, is_within, lab, project_path, report, warn
 
 # By the path in the project: the name of the file below the directory of overrides.
@@ -71,6 +74,38 @@ def stand_in(loader: DataLoader, path: Any) -> Any:
     return os.path.join(lab['overrides'], name)
 
 
+def stand_in_directory(loader: DataLoader, path: str) -> str:
+    """Ansible walks some directories itself. If the overrides add files to such a directory, it gets a merged copy."""
+    absolute = loader.path_dwim(path)
+    members = [each for each in files if each.startswith(absolute + '/')]
+    if all(map(os.path.exists, members)) or is_within(lab['project'], absolute):
+        return path
+    merged = Path(tempfile.mkdtemp(dir=WORK), os.path.basename(absolute))
+    if os.path.isdir(absolute):
+        shutil.copytree(absolute, merged, copy_function=lambda source, target: shutil.copy(stand_in(loader, source), target))
+    for member in members:
+        copy = merged / os.path.relpath(member, absolute)
+        if not copy.exists():
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(stand_in(loader, member), copy)
+    return str(merged)
+
+
+def init_action(original: Original, action: ActionBase, *args: Any, **options: Any) -> None:
+    """include_vars locates its `dir` without the loader."""
+    def locate(set_root_dir: Original) -> None:
+        set_root_dir()
+        role = action._task._role
+        path = os.path.join(role._role_path if role else '', action.source_dir)
+        merged = stand_in_directory(action._loader, path)
+        if merged != path:
+            action.source_dir = merged
+
+    original(action, *args, **options)
+    if directories and hasattr(action, '_set_root_dir'):
+        patch(action, '_set_root_dir', locate)
+
+
 def read_file(original: Original, loader: DataLoader, file_name: str) -> Any:
     return original(loader, stand_in(loader, file_name))
 
@@ -110,6 +145,8 @@ def find_file(original: Original, loader: DataLoader, paths: list[str], dirname:
             for candidate in (stand_in(loader, path), mirror(store['directory'], path) if store else path):
                 if os.path.isfile(candidate):
                     return candidate
+            if path in directories:
+                return stand_in_directory(loader, path)
         raise
     # The script module opens its file itself. A template keeps its path, beside the templates that it includes.
-    return stand_in(loader, found) if dirname == 'files' else found
+    return stand_in_directory(loader, stand_in(loader, found)) if files and dirname == 'files' else found

@@ -74,6 +74,27 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     expect(reported('warning')).toMatchObject([{ text: expect.stringContaining('misplaced.yml was not used') }]);
   });
 
+  releaseTest('overrides fill the directories that tasks read as a whole', async () => {
+    const { root, project, run, write } = openComputer(version);
+    const tasks = [
+      { include_vars: { dir: 'private/vars' } },
+      { include_role: { name: 'mail' } },
+      { copy: { src: 'private/keys', dest: root } },
+      { copy: { src: 'mixed/', dest: `${root}/keys` } },
+      say(`{{ token }}{{ role }}{% for name in "abcd" %}{{ lookup("file", "${root}/keys/" + name) }}{% endfor %}`),
+      say('{{ query("fileglob", "mixed/*") | map("basename") | sort | join }}'),
+    ];
+    write(tasks, {
+      ...{ 'roles/mail/tasks/main.yml': [{ include_vars: { dir: 'vars/secret' } }] },
+      ...{ 'lab/private/vars/a.yml': 'token: 1', 'lab/roles/mail/vars/secret/a.yml': 'role: 2' },
+      ...{ 'lab/private/keys/a': '3', 'files/mixed/b': '4', 'files/mixed/c': vault },
+      ...{ 'lab/files/mixed/c': '5', 'lab/files/mixed/d': '6' },
+    });
+    const changes = watchFiles(project);
+    const { output, said, reported } = await run({ overrides: join(project, 'lab') });
+    expect([said, changes(), reported('warning')], output).toEqual([['123456', 'bcd'], [], []]);
+  });
+
   test('a vault without an override is named, and opens with the configured password', async () => {
     const { project, run, write } = openComputer(version);
     write([say('{{ token | length }}')], { 'ansible.cfg': config, 'group_vars/all.yml': vault, 'lab/.keep': '' });
