@@ -139,6 +139,8 @@ list_files() {
   if find / -maxdepth 0 -printf '' 2>/dev/null; then
     find "$@" -printf "${MARK}f\\n%M %U:%G %s %i|%T@|%C@|%p//%l"
   else
+    # The error of find about a missing program would look like that about a deleted file.
+    stat / >/dev/null || return
     find "$@" -exec stat -c "${MARK}stat
 %A %u:%g %s %i|%y|%z|%n//%N" {} +
   fi

@@ -127,7 +127,10 @@ async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Prom
   const reached = hosts.flatMap((host) => (host.unreachable === 0 ? (host.node ?? []) : []));
   if (changed.length + reached.length === 0) return [];
   const checked = await lab.checkGuests({ changed, reached });
-  return checked.ok ? checked.value : [];
+  if (checked.ok) return checked.value;
+  for (const node of new Set(reached))
+    lab.events.emit({ kind: 'warning', node, warning: warning('units_unchecked', { node }) });
+  return [];
 }
 
 async function readRefused(lab: LabAccess, startedAt: string | undefined): Promise<readonly Refusal[]> {
