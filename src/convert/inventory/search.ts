@@ -12,6 +12,7 @@ import { checkLookups, checkPlugins } from './plugins.ts';
 import type { AnsibleProject } from './project.ts';
 import { isController, keysOf, type RealHost } from './servers.ts';
 import type { StaticInventory } from './sources.ts';
+import { checkSubmodules } from './submodules.ts';
 import type { AnsibleTask } from './tasks.ts';
 import { checkVaults } from './vaults.ts';
 
@@ -76,6 +77,7 @@ export function searchProject(files: ProjectFiles, project: SearchedProject, rep
   const loadedFiles = [...filesOf(loaded.lines), ...project.problems.map(({ file }) => file)];
 
   reportGaps(whole.reader, used.reader, report);
+  checkSubmodules(files, report);
   if (!project.isRehearsal) {
     checkLocalPlays(allTasks, report);
     checkLocalTasks(search.tasks, targets.localHosts, report);
@@ -200,12 +202,7 @@ function reportGaps(whole: SourceReader, used: SourceReader, report: Reporter): 
       'all tasks and variables were searched, but not all templates and copied files, starting with this file',
     );
   for (const [role, file] of used.missingRoles)
-    report.note(
-      'script',
-      `role ${role}`,
-      { file, line: 0 },
-      "is not among the project's roles, so it was not searched",
-    );
+    report.note('script', `role ${role}`, { file, line: 0 }, "not among the project's roles, and so not searched");
 }
 
 /** The directories of the playbooks, the inventories and the roles. */

@@ -170,3 +170,9 @@ test.each([
   expect(differences).toContain('last.yml:1 task');
   expect(findings.filter(({ setting }) => setting === 'search').map(({ level }) => level)).toEqual(levels);
 });
+
+test('an empty submodule gets a note', () => {
+  const modules = ['private', 'roles/mail'].map((path) => `[submodule "${path}"]\n\tpath = ${path}\n`).join('');
+  const files = { hosts, 'site.yml': play([]), '.git/HEAD': '', '.gitmodules': modules, 'roles/mail/README': '' };
+  expect(convert(files).notes).toEqual(['private:0 submodule']);
+});
