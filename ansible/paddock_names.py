@@ -25,7 +25,7 @@ class Skip(BaseException):
 def find_entry(entries: list[str], task: Task, variables: Variables) -> str | None:
     names = list(names_of(task, variables)) if entries else []
     for entry in entries:
-        if any(matches(entry, name) for name in names) or (not task.name and entry == place_of(task)):
+        if any(matches(entry, name) for name in names) or entry == place_of(task):
             return entry
     return None
 

@@ -15,21 +15,32 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
       say('kept', { name: 'Announce t change', changed_when: true, notify: 'Page the team' }),
       say('no', { name: 'Tell {{ inventory_hostname }}' }),
       { name: 'Monitoring', block: [say('no', { name: 'Register', delegate_to: '{{ groups.monitors[0] }}' })] },
+      { import_tasks: 'line.yml' },
     ];
     const files = {
       'more.yml': [{ name: 'Alerts', hosts: 'a', gather_facts: false, tasks: [say('no')] }],
+      'line.yml': '- { name: Twin, debug: msg="said no" }\n- { name: Twin, debug: msg="said twin" }',
       'roles/backup/meta/main.yml': { dependencies: ['base'] },
       'roles/backup/tasks/main.yml': [say('no', { name: 'Upload' }), { meta: 'end_play' }],
       'roles/base/tasks/main.yml': [say('base'), say('no', { name: 'Enroll' })],
     };
     write(tasks, files, { name: 'backup', roles: ['backup'], handlers: [say('no', { name: 'Page the team' })] });
-    const skip = ['base: enroll', 'backup', 'Announce [the] change', 'Tell a', 'Monitoring', 'Page *', 'Alerts'];
+    const skip = [
+      'base: enroll',
+      'backup',
+      'Announce [the] change',
+      'Tell a',
+      'Monitoring',
+      'line.yml:1',
+      'Page *',
+      'Alerts',
+    ];
     const { exitCode, output, said, reported } = await run(
       { skip: [...skip, 'Anounce t change', 'Unrelated'] },
       { args: ['more.yml'] },
     );
     expect(reported('warning')).toMatchObject([{ text: expect.stringContaining('Did you mean "Announce t change"') }]);
-    expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['base', 'kept'] });
+    expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['base', 'kept', 'twin'] });
     expect(reported('skipped').map(({ detail }) => detail)).toEqual(skip.toSpliced(1, 0, 'backup'));
   });
 
