@@ -23,6 +23,7 @@ const clientNames = [
   /(?<!\/etc\/)lets[_-]?encrypt/u,
 ];
 const client = new RegExp(`(?<![a-z])(?:${clientNames.map(({ source }) => source).join('|')})(?![a-z])`, 'iu');
+const dnsPlugin = /certbot[_-]dns|--dns-\w+-credentials/u;
 
 interface CertificateNode {
   readonly name: string;
@@ -54,6 +55,14 @@ export function planCertificateNode(
   tell(
     `added the node ${name}, which stands in for Let's Encrypt, and its script ${certificateScript}. Plays do not see that node`,
   );
+  const plugin = project.playLines.find(({ text }) => dnsPlugin.test(text));
+  if (plugin !== undefined)
+    report.note(
+      'machine',
+      'DNS plugin',
+      plugin.at,
+      'still needs your DNS provider. Request the certificate in a step instead, with certbot --manual --manual-auth-hook true',
+    );
   return {
     name,
     address,

@@ -17,6 +17,12 @@ const loopDistance = 5;
 const nameFacts = /\bansible_(?:facts\W+)?(?:hostname|fqdn)\b/gu;
 const addressFacts = /\bansible_(?:facts\W+)?(?:default_ipv[46]\W+address|all_ipv[46]_addresses)\b/gu;
 
+const delegation = { text: 'a task is delegated to', alternative: 'skip the task' };
+const factReading = {
+  text: 'a play reads the facts of',
+  alternative: 'supply them as variables in vm_ansible.overrides',
+};
+
 /** Gives one finding for each host or group, at its first use. */
 export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boolean, report: Reporter): void {
   const { inventory, nodeLines: lines, nodeTasks: tasks } = project;
@@ -25,7 +31,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boo
   const check = (
     patterns: readonly string[],
     at: Location,
-    use: string,
+    use: typeof delegation,
     needsNode: (host: RealHost) => boolean,
   ): void => {
     for (const pattern of patterns) {
@@ -40,7 +46,12 @@ export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boo
         others.length === 0
           ? [first, 'this host, which has']
           : [pattern, `${others.length + 1} hosts of this group, which have`];
-      report.behavior('inventory', name, at, `${use} ${hosts} no node. Add ${name} to --limit`);
+      report.behavior(
+        'inventory',
+        name,
+        at,
+        `${use.text} ${hosts} no node. Add ${name} to --limit, or ${use.alternative}`,
+      );
     }
   };
   for (const task of tasks) {
@@ -48,7 +59,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boo
     if (delegate === '') continue;
     const loop = /\bitem\b/u.test(delegate) ? (task.entries.get('loop') ?? task.entries.get('with_items')) : undefined;
     for (const text of [delegate, ...scalarsOf(loop?.value).map((item) => item.text)])
-      check(absent.has(text) ? [text] : patternsIn(text), task.at, 'a task is delegated to', () => true);
+      check(absent.has(text) ? [text] : patternsIn(text), task.at, delegation, () => true);
   }
   for (const [index, { text, at }] of lines.entries()) {
     if (!factOfOtherHost.test(text)) continue;
@@ -58,12 +69,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boo
     const named = patternsIn(text);
     const lacksFact = (host: RealHost): boolean =>
       !hasServerAddresses || factOfOtherHost.test(withoutStatedFacts(text, host));
-    check(
-      named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)),
-      at,
-      'a play reads the facts of',
-      lacksFact,
-    );
+    check(named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)), at, factReading, lacksFact);
   }
 }
 

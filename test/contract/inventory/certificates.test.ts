@@ -89,3 +89,7 @@ test.each([
 ])('beside %s, the node runs %s', (image, chosen) => {
   expect(rehearse(project(), { image }).hosts.letsencrypt.vm_image).toBe(chosen);
 });
+
+test('a DNS plugin gets a note of its own', () => {
+  expect(rehearse(project('apt: name=python3-certbot-dns-cloudflare')).notes).toContain('site.yml:3 DNS plugin');
+});
