@@ -13,7 +13,7 @@ readonly lifetime_days=3650
 set_up_server() {
   apt-get update -q
   DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=600 \
-    pebble nginx curl openssl
+    -o DPkg::Use-Pty=0 pebble nginx curl openssl
   install -D -m 755 "$0" "$program"
   mkdir -p "$state"
   cd "$state"
