@@ -97,13 +97,26 @@ set_up_client() {
     update-ca-trust extract
     share_trust_store /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
   elif command -v update-ca-certificates >/dev/null; then
-    echo "$root" >"/usr/local/share/ca-certificates/$name"
-    [[ $(</etc/ssl/certs/ca-certificates.crt) == *"$root"* ]] || update-ca-certificates
+    add_to_debian_store "$name" "$root"
     share_trust_store /etc/ssl/certs/ca-certificates.crt
   else
     fail 'this node has no trust store. Install ca-certificates in an earlier step'
   fi
   replace_accounts
+}
+
+# update-ca-certificates takes minutes under emulation, so it runs only if it has hooks, such as the one for Java.
+add_to_debian_store() {
+  local file=/usr/local/share/ca-certificates/$1 link=${1%.crt}.pem root=$2 hooks=(/etc/ca-certificates/update.d/*)
+  [[ $(</etc/ssl/certs/ca-certificates.crt) != *"$root"* ]] || return 0
+  echo "$root" >"$file"
+  if [ ${#hooks[@]} -gt 0 ]; then
+    update-ca-certificates
+  else
+    ln -sf "$file" "/etc/ssl/certs/$link"
+    ln -sf "$link" "/etc/ssl/certs/$(openssl x509 -hash -noout -in "$file").0"
+    echo "$root" >>/etc/ssl/certs/ca-certificates.crt
+  fi
 }
 
 # Uses only Bash, because installing curl could hide that a playbook forgets to install it.
