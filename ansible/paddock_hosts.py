@@ -21,7 +21,7 @@ class HostRecord:
     is_controller: bool | None = None
     # Whether the project sets ansible_connection, which outranks the connection keyword.
     has_connection: bool = False
-    # Whether its node has the server's addresses, so that the project's values stay.
+    # Whether its node has the server's addresses or full name, so that the project's values stay.
     keeps_addresses: bool = False
     # For a host without a node.
     facts: Variables = field(default_factory=dict)

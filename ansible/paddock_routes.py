@@ -14,7 +14,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from paddock_facts import stated_facts
 from paddock_hosts import is_local, node_address, records
-from paddock_run import Node, Variables, append, lab, warn
+from paddock_run import Node, Variables, append, is_rehearsal, lab, warn
 from paddock_servers import (ADDRESS_VARIABLES, new_addresses, node_endpoints, read_vars_files, record_servers, refuse_names,
                              renumber)
 from paddock_templates import is_literal
@@ -25,6 +25,7 @@ PORT_VARIABLES = ('ansible_port', 'ansible_ssh_port')
 NO_ROUTE = {'paddock_route': 'none', 'ansible_connection': 'ssh'}
 # A sample inventory gives all of its hosts a value such as x.x.x.x or <address>.
 PLACEHOLDER = re.compile(r'[^a-z\d.:-]|(^|\.)x+$|^0\.0\.0\.0$')
+FULL_NAME = re.compile(r'.+\.[a-z][a-z\d-]*\.?')
 
 Endpoint = Tuple[str, str]
 
@@ -53,8 +54,8 @@ def route_hosts(inventory: InventoryManager) -> None:
         records[host].is_controller = host not in nodes and is_controller(host, variables[host], endpoints[host])
         if records[host].is_controller:
             continue
-        set_route(host, nodes.get(host))
-        if host not in nodes and any(node['serverAddresses'] for node in lab['nodes']):
+        set_route(host, nodes.get(host), endpoints[host][0])
+        if host not in nodes and is_rehearsal():
             records[host].facts = stated_facts(host.name, endpoints[host][0])
     refuse_names(address for node in lab['nodes'] for address in node['serverAddresses'])
     for path in paths or [os.getcwd()]:
@@ -72,9 +73,10 @@ def warn_about_outside_address(host: Host, node: Node, target: str) -> None:
         warn('the vm_server_addresses of %s lack its address %s, so that does not lead to its node' % (host.name, address))
 
 
-def set_route(host: Host, node: Node | None) -> None:
+def set_route(host: Host, node: Node | None, target: str) -> None:
     record, route = records[host], node['variables'] if node else NO_ROUTE
-    record.keeps_addresses = bool(node and node['serverAddresses'])
+    keeps_name = record.is_server and is_rehearsal() and FULL_NAME.fullmatch(target)
+    record.keeps_addresses = bool(node and (node['serverAddresses'] or keeps_name))
     for name, value in route.items():
         if name in ADDRESS_VARIABLES:
             # Templates read ansible_ssh_host, and ssh.sh does not need the loopback address in it.

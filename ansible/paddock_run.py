@@ -64,6 +64,11 @@ def is_main_process() -> bool:
     return os.getpid() == MAIN_PROCESS
 
 
+def is_rehearsal() -> bool:
+    """Whether plays get the inventory as production has it. Other labs keep the values of earlier releases."""
+    return isinstance(lab['localTasks'], list) or any(node['serverAddresses'] for node in lab['nodes'])
+
+
 def is_within(path: str, directory: str) -> bool:
     return path == directory or path.startswith(directory.rstrip('/') + '/')
 

@@ -24,7 +24,7 @@ const factReading = {
 };
 
 /** Gives one finding for each host or group, at its first use. */
-export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boolean, report: Reporter): void {
+export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean, report: Reporter): void {
   const { inventory, nodeLines: lines, nodeTasks: tasks } = project;
   const absent = findAbsentHosts(project);
   const [seen, matches] = [new Set<string>(), new Map<string, readonly RealHost[]>()];
@@ -68,7 +68,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasServerAddresses: boo
       .filter((line) => line.at.file === at.file && /\bfor \w+ in\b|\b(?:loop|with_items):/u.test(line.text));
     const named = patternsIn(text);
     const lacksFact = (host: RealHost): boolean =>
-      !hasServerAddresses || factOfOtherHost.test(withoutStatedFacts(text, host));
+      !hasStatedFacts || factOfOtherHost.test(withoutStatedFacts(text, host));
     check(named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)), at, factReading, lacksFact);
   }
 }
@@ -81,7 +81,7 @@ function findAbsentHosts({ hosts, servers }: ProjectSurvey): ReadonlyMap<string,
   return new Map(hosts.filter(({ key }) => absent.has(key)).map((host) => [host.key, host]));
 }
 
-/** In a lab with server addresses, a host without a node has the name and address facts that the inventory states. */
+/** In a rehearsal, a host without a node has the name and address facts that the inventory states. */
 function withoutStatedFacts(text: string, host: RealHost): string {
   const versions: readonly string[] = literalAddressesOf(host).map((address) => (isIpv6(address) ? '6' : '4'));
   const names = [host.key, host.target ?? host.key].filter((name) => parseAddress(name) === null);

@@ -92,7 +92,7 @@ export function placeServers(
     const lacking = variables.get(node);
     if (lacking !== undefined) amended.set(server.key, lacking);
   }
-  checkNeededHosts(project, serverAddresses.size > 0, report);
+  checkNeededHosts(project, project.isRehearsal || serverAddresses.size > 0, report);
   checkRealAddresses(
     project.nodeLines,
     { hosts: project.hosts, ...lab, serverAddresses, isInventoryFile, isReachable },

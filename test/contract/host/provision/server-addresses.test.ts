@@ -47,6 +47,21 @@ describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) =
     expect(existsSync(`${root}/sent`)).toBe(true);
   });
 
+  test.each(
+    firstRows(1, [
+      [[], 'web.invalid', 'web.invalid db'],
+      [[], '192.0.2.1', '10.10.10.10 db'],
+      [true, 'web.invalid', '10.10.10.10 -'],
+    ]),
+  )('without server addresses, and with the local tasks %j, %s gives "%s"', async (localTasks, target, seen) => {
+    const { run, write } = openComputer(version);
+    write([say('{{ hostvars.a.ansible_host }} {{ hostvars.db.ansible_hostname | default("-") }}'), inNode], {
+      hosts: `a ansible_host=${target}\ndb`,
+    });
+    const { exitCode, output, said } = await run({ localTasks });
+    expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: [seen] });
+  });
+
   test("a step keeps the order of the project's hosts, and warns about an address that the node lacks", async () => {
     const root = temporaryDirectory('paddock-order-');
     const vars = {
