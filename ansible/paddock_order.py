@@ -15,7 +15,7 @@ positions: dict[Group, dict[str, int]] = {}
 
 
 def keep_project_order(inventory: InventoryManager) -> None:
-    """Labs without server addresses keep the released order, from which their nodes may have derived IDs."""
+    """Labs that are not rehearsals keep the released order, from which their nodes may have derived IDs."""
     sources = [source for source in inventory._sources if os.path.realpath(source) != os.path.realpath(lab['manifest'])]
     if len(sources) in (0, len(inventory._sources)) or not is_rehearsal():
         return
