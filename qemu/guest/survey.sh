@@ -55,7 +55,9 @@ survey_services() {
     return 1
   fi
   print_units active,activating,deactivating,reloading &&
-    find /run/systemd/units -ignore_readdir_race -name 'invocation:*' -printf '%f %l\n'
+    find /run/systemd/units -ignore_readdir_race -name 'invocation:*' -printf '%f %l\n' || return
+  # A generator enables instances such as postgresql@15-main.service.
+  [ ! -d /run/systemd/generator ] || find /run/systemd/generator -path '*.service.wants/*@*' -printf 'generated %f\n'
 }
 
 survey_boot() { cat /proc/sys/kernel/random/boot_id; }

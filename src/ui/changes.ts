@@ -26,6 +26,7 @@ const signs: Record<ReportedChange['kind'], readonly [string, Style]> = {
 const patchStyles: Record<string, Style> = { '+': 'green', '-': 'red', '@': 'cyan' };
 const separators: Partial<Record<Section, string>> = { packages: ' ', services: ', ', accounts: ', ', firewall: ': ' };
 const labelWidth = 10;
+const maxListedPackages = 30;
 
 export function changesText(report: ChangesReport, view: View): string {
   const blocks = new Map<string, readonly string[]>();
@@ -72,12 +73,25 @@ function changeLines(
   { section, kind, name, details, folded, noise, patch }: ReportedChange,
   color: boolean,
 ): readonly string[] {
-  const separator = section === 'packages' && folded !== undefined ? ': ' : (separators[section] ?? '  ');
-  const text = oneLine(details.length === 0 ? name : name + separator + details.join(', '));
+  const isPackageList = section === 'packages' && folded !== undefined;
+  const separator = isPackageList ? ': ' : (separators[section] ?? '  ');
+  const text = oneLine(
+    details.length === 0 ? name : name + separator + (isPackageList ? packageList(details) : details.join(', ')),
+  );
   const patchLines = (patch?.split('\n') ?? []).map(
     (line) => `    ${colorize(escapeForTerminal(line), patchStyles[line.charAt(0)] ?? 'faint', color)}`,
   );
   return [`${colorize(...signs[kind], color)} ${text}${noise ? ' (noise)' : ''}`, ...patchLines];
+}
+
+/** Libraries are usually dependencies, so a long list only counts them. */
+function packageList(names: readonly string[]): string {
+  const programs = names.filter((name) => !name.startsWith('lib'));
+  const shown = (names.length > maxListedPackages && programs.length > 0 ? programs : names).slice(
+    0,
+    maxListedPackages,
+  );
+  return shown.join(', ') + (shown.length < names.length ? ` and ${names.length - shown.length} more` : '');
 }
 
 function footer({ nodes, until, unreadDirectories }: ChangesReport, { commandOptions }: View): readonly string[] {

@@ -23,8 +23,8 @@ export function surveyOutput(call: string, { files = {}, listings = '', failing 
     });
   }
   const list = [...entries].map(
-    ([path, { mode, ids, text, modified, changed }]) =>
-      `${mark}f\n${mode} ${ids} ${text.length}|${modified}|${changed}|${path}//`,
+    ([path, { mode, ids, target = '', text, modified, changed }]) =>
+      `${mark}f\n${mode} ${ids} ${text.length}|${modified}|${changed}|${path}//${target}`,
   );
   const accounts = 'passwd:root:x:0:0::/root:/bin/sh\ngroup:root:x:0:';
   const parts = Object.entries({ accounts, firewall: '', ...sections, files: list.join('') }).map(

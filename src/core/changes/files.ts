@@ -47,7 +47,9 @@ export function* compareFiles(
     if (isFromPackage && isEdited && current.digest !== '' && current.packaged?.digest !== undefined)
       details.push(`differs from package ${origin}`);
     const isAsListed = current ? !isEdited && hasUsualAccess(current, old) : packaged?.has(packagePath(path)) !== true;
-    const isImplied = isFromPackage && isAsListed && (!old || isAsPackaged(old));
+    const isImplied =
+      (isFromPackage && isAsListed && (!old || isAsPackaged(old))) ||
+      (!(old && current) && isByProduct(path, file, before, after));
     const condition = before.instance !== after.instance && details.length === 0 ? 'recreated' : undefined;
     yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied, condition };
   }
@@ -72,6 +74,17 @@ function fileReader(
     const entry = row === undefined ? undefined : parseEntry(row);
     return entry && { ...entry, owner: ownerOf(entry.ids), packaged: packaged?.get(packagePath(path)) };
   };
+}
+
+/** The public link of an alternative comes and goes with it, and the copies from /etc/skel with a home directory. */
+function isByProduct(path: string, file: File, before: SystemRecord, after: SystemRecord): boolean {
+  const comesOrGoes = (other: string): boolean => before.files.has(other) !== after.files.has(other);
+  if (file.target.startsWith('/etc/alternatives/')) return comesOrGoes(file.target);
+  const slash = path.lastIndexOf('/');
+  const row = after.files.get(`/etc/skel${path.slice(slash)}`);
+  if (row === undefined || file.digest === '' || path.startsWith('/etc/')) return false;
+  const { digest, mode } = parseEntry(row);
+  return digest === file.digest && mode === file.mode && comesOrGoes(path.slice(0, slash));
 }
 
 /** A playbook often deletes the default configuration of a package that it has just installed. */

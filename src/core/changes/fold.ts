@@ -10,6 +10,8 @@ const maxDirectoryLines = 12;
 const maxEmptyDirectories = 3;
 /** Reviewers care most about the configuration. */
 const maxConfigurationLines = 40;
+/** One package can register dozens. */
+const maxAlternatives = 6;
 /** These hold unrelated things, so they fold only if they would flood the report. */
 const generalDirectory = /^\/(?:etc|home|opt|srv|usr(?:\/(?:local|lib|share))?|var(?:\/lib)?)\/$/u;
 const maxGeneralLines = 400;
@@ -70,6 +72,7 @@ function isEqualDirectory({ kind, name, details, folded }: Line, other: Line): b
 
 function lineLimit(directory: string): number {
   if (directory === '/') return Infinity;
+  if (directory === '/etc/alternatives/') return maxAlternatives;
   if (generalDirectory.test(directory)) return maxGeneralLines;
   return directory.startsWith('/etc/') ? maxConfigurationLines : maxDirectoryLines;
 }

@@ -15,7 +15,10 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
     'files',
     '/var/lib/dpkg /var/lib/apt /var/lib/ucf /var/lib/pam /var/lib/systemd/deb-systemd-* /var/backups/*.[0-9]*',
   ],
-  ['files', '/var/lib/rpm /usr/lib/sysimage /var/lib/dnf /var/lib/alternatives /var/lib/PackageKit'],
+  [
+    'files',
+    '/var/lib/rpm /usr/lib/sysimage /var/lib/dnf /var/lib/alternatives /var/lib/PackageKit /var/lib/shells.state',
+  ],
   // Indexes and compiled files that follow from other files.
   ['files', '__pycache__ /etc/ld.so.cache /usr/share/info/dir* /usr/share/mime /var/lib/systemd/catalog'],
   ['files', '/usr/share/man /etc/alternatives/*.gz /etc/ssl/certs/????????.[0-9] /etc/.updated /var/.updated'],
@@ -34,6 +37,14 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   // Timers, clocks and leases.
   ['files', '/var/lib/systemd/timers /var/lib/systemd/timesync /var/lib/chrony /var/lib/logrotate /var/spool/anacron'],
   ['files', '/var/lib/dhcp/dhclient* /var/lib/dhcpcd /var/lib/NetworkManager /var/lib/rsyslog/imjournal.state'],
+  // An idle PostgreSQL writes its log, its maps and its statistics, whose catalogs have these numbers.
+  [
+    'files',
+    '**/pg_wal/* **/pg_xact/* **/pg_subtrans/* **/pg_stat/* **/global/pg_control pg_internal.init postmaster.pid',
+  ],
+  ['files', '**/base/*/*_fsm **/base/*/*_vm **/base/*/2619 **/base/*/2696 **/base/*/284[01]'],
+  // The lock and the random seed of Postfix.
+  ['files', '/var/lib/postfix/master.lock /var/lib/postfix/prng_exch /var/spool/postfix/pid/*'],
   // Logins and requests start these, and they stop when idle.
   [
     'services',
@@ -57,7 +68,7 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
     'drift',
   ],
   // Values that the kernel itself adjusts.
-  ['kernel', 'kernel.ns_last_pid kernel.perf_event_max_sample_rate kernel.sched_domain.*'],
+  ['kernel', 'kernel.ns_last_pid kernel.perf_event_max_sample_rate kernel.sched_domain.* net.netfilter.nf_log.*'],
   // Each interface brings its own settings.
   ['kernel', 'net.*.conf.* net.*.neigh.*', 'presence'],
 ];

@@ -54,6 +54,8 @@ function readUnits(record: SystemRecord): ReadonlyMap<string, Unit> {
   const units = readUnitFiles(record);
   for (const line of linesOf(record, 'services')) {
     const [name = '', second = '', active, sub = ''] = line.split(/ +/u);
+    const generated = name === 'generated' ? units.get(second) : undefined;
+    if (generated?.enablement === 'not enabled') generated.enablement = 'enabled';
     const started = name.startsWith('invocation:') ? units.get(name.slice('invocation:'.length)) : undefined;
     if (started !== undefined && started.state !== 'stopped') started.invocation = second;
     if (active === undefined || active === 'inactive' || !reportedUnit.test(name)) continue;

@@ -23,6 +23,8 @@ function compare(before, after, options = {}) {
 const file = (value, path = '/etc/a') => ({ files: { [path]: value } });
 const many = (directory, count) =>
   Object.fromEntries(Array.from({ length: count }, (_, n) => [`${directory}/${n}`, '']));
+const link = (target) => ({ mode: 'lrwxrwxrwx', target });
+const skeleton = { '/etc/skel/.profile': 'a', '/etc/skel/.bashrc': 'b' };
 const tool = (status) => ({
   packages: 'tool 1 install installed',
   listings: `==> tool.list <==\n/bin/tool\n==> tool.md5sums <==\n${md5('a')}  bin/tool\n`,
@@ -85,6 +87,36 @@ test.each([
     file({ mode: '-rw-------' }, '/etc/shadow-'),
     file('', '/etc/shadow-'),
     ['files modified /etc/shadow-: mode 0600 → 0644'],
+  ],
+  [
+    'new alternatives',
+    {},
+    {
+      files: {
+        ...many('/etc/alternatives', 7),
+        '/usr/bin/a': link('/etc/alternatives/0'),
+        '/usr/bin/b': link('/etc/alternatives/b'),
+      },
+    },
+    ['files modified /etc/alternatives/: 7 added', 'files added /usr/bin/b: link to /etc/alternatives/b'],
+  ],
+  [
+    'a new home directory',
+    { files: skeleton },
+    { files: { ...skeleton, '/home/a/': '', '/home/a/.profile': 'a', '/home/a/.bashrc': 'edited' } },
+    ['files added /home/a/.bashrc'],
+  ],
+  [
+    'the files of PostgreSQL',
+    {},
+    { files: { '/db/pg_wal/01': '', '/db/base/1/2619': '', '/db/base/1/16384': '' } },
+    ['files added /db/base/1/16384'],
+  ],
+  [
+    'an instance that a generator enables',
+    {},
+    { services: 'a@1.service loaded active running A\ngenerated a@1.service' },
+    ['services added a@1.service: running'],
   ],
   ['a restart', running(1), running(2), ['services modified a.service: restarted']],
   ['a reboot', running(1), running(2, { boot: '2' }), []],
@@ -175,4 +207,13 @@ test('equal nodes share a block, and no text of a guest controls the terminal', 
                 @@ -0,0 +1,1 @@
                 +\x1b[31m\x0d
 n1: no changes`);
+});
+
+test('the text of a long list of packages names the programs, and counts the libraries', () => {
+  const names = [...Array.from({ length: 40 }, (_, index) => `lib${index}`), 'nginx', 'vim'];
+  const node = compare({}, { packages: names.map((name) => `${name} 1`).join('\n') });
+  const nodes = [{ ...node, name: 'a', since: { name: 'before', savedAt: '2027-01-01T00:00:00.000Z' } }];
+  const text = changesText({ nodes, saved: null, until: null, unreadDirectories: [] }, { color: false });
+  expect(text).toContain('+ 42 packages: nginx, vim and 40 more\n');
+  expect(node.changes[0].details).toHaveLength(42);
 });
