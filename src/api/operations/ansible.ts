@@ -129,7 +129,7 @@ async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Prom
   const checked = await lab.checkGuests({ changed, reached });
   if (checked.ok) return checked.value;
   for (const node of new Set(reached))
-    lab.events.emit({ kind: 'warning', node, warning: warning('units_unchecked', { node }) });
+    lab.events.emit({ kind: 'warning', node: null, warning: warning('units_unchecked', { node }) });
   return [];
 }
 
