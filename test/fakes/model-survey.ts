@@ -8,7 +8,8 @@ export const md5 = (text) => createHash('md5').update(text).digest('hex');
  * directory. `failing` names a section that fails. Every other key is the output of a section.
  */
 export function surveyOutput(call: string, { files = {}, listings = '', failing = '', ...sections }) {
-  const [mark] = /@\w+/u.exec(call);
+  // The script itself may precede the call.
+  const mark = call.match(/@\w+/gu).at(-1);
   const entries = new Map();
   for (const [name, value] of Object.entries({ '/': '', '/etc/': '', ...files })) {
     const { text = '', ...status } = typeof value === 'string' ? { text: value } : value;
