@@ -5,6 +5,7 @@ import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import type { Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
 import { spareAddress } from './addresses.ts';
+import { entriesOf } from './internet.ts';
 import type { NamedServer } from './names.ts';
 import { type InventoryConversionRequest, mentionedAddresses } from './placement.ts';
 import type { ProjectSurvey } from './survey.ts';
@@ -50,7 +51,7 @@ export function planCertificateNode(
   const address = spareAddress(replaced?.nodes.find(({ hostKey }) => hostKey === name)?.spec.address, {
     network,
     taken: nodes.map((node) => node.address),
-    mentioned: mentionedAddresses(project, typeof internet === 'object' ? internet : []),
+    mentioned: mentionedAddresses(project, entriesOf(internet ?? false)),
   });
   tell(
     `added the node ${name}, which stands in for Let's Encrypt, and its script ${certificateScript}. Plays do not see that node`,
