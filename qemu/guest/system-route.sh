@@ -131,9 +131,13 @@ forget_gateway() {
   route_device 10.0.2.15 || return 0
   device=$REPLY
   ip -4 route add unreachable 10.0.2.3/32
-  # systemd-networkd routes IPv6 through nexthop objects, which outlive IPv6 on the interface.
-  ip -6 nexthop flush dev "$device"
-  echo 1 >"/proc/sys/net/ipv6/conf/$device/disable_ipv6"
+  # A guest that was already closed keeps the setting, because `changes` would report it.
+  case $(ip -6 route show dev "$device") in *default* | *fec0:*)
+    # systemd-networkd routes IPv6 through nexthop objects, which outlive IPv6 on the interface.
+    ip -6 nexthop flush dev "$device"
+    echo 1 >"/proc/sys/net/ipv6/conf/$device/disable_ipv6"
+    ;;
+  esac
   # systemd-resolved binds its queries to the interface, where the unreachable route does not apply.
   case $(resolvectl dns "$device") in *.*.*.*) resolvectl dns "$device" '' ;; esac
 } >/dev/null 2>&1

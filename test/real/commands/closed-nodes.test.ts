@@ -92,6 +92,15 @@ withRealQemu(() => {
     await expectClosed();
   });
 
+  test('a restore of a closed snapshot changes no kernel setting', async () => {
+    const settings = () => lab.guest('box', 'grep . /proc/sys/net/ipv6/conf/*/disable_ipv6');
+    const before = await settings();
+    await lab.check('snapshot save closed');
+    await lab.check('snapshot restore closed --yes');
+    expect(await settings()).toBe(before);
+    await expectOnlyIpv4Route();
+  });
+
   test('a resume keeps it closed', async () => {
     await lab.check('suspend');
     await lab.check('resume');
