@@ -69,3 +69,7 @@ export function findVarsFiles(
     return found?.kind === 'file' ? { file, text: found.text } : [];
   });
 }
+
+export function isWithin(paths: readonly string[], file: string): boolean {
+  return paths.some((path) => `${file}/`.startsWith(`${path}/`));
+}

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
-import type { ProjectFiles } from '../files.ts';
+import { isWithin, type ProjectFiles } from '../files.ts';
 import { Findings, type Reporter } from '../findings.ts';
 import { renderInventory } from '../render.ts';
 import { toLabel } from '../values.ts';
@@ -15,7 +15,6 @@ import type { NamedServer } from './names.ts';
 import {
   type InventoryConversion,
   type InventoryConversionRequest,
-  isWithin,
   placeServers,
   relativeFindings,
 } from './placement.ts';

@@ -7,6 +7,7 @@ import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { listedInSubnet } from '../../core/network/subnet-overlap.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import { fullName } from '../../core/spec/spec.ts';
+import { isWithin } from '../files.ts';
 import type { Finding, Findings, Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
 import { assignAddresses } from './addresses.ts';
@@ -160,8 +161,4 @@ export function refuse(file: string, problem: string): Result<never> {
 export function relativeFindings(findings: Findings, directory: string): readonly Finding[] {
   const locate = (file: string): string => posix.relative(directory, file) || '.';
   return findings.list().map((each) => ({ ...each, at: { ...each.at, file: locate(each.at.file) } }));
-}
-
-export function isWithin(paths: readonly string[], file: string): boolean {
-  return paths.some((path) => `${file}/`.startsWith(`${path}/`));
 }

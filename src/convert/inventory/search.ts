@@ -1,7 +1,7 @@
 // Searches the playbooks of a project and the files that they use, and reports what the user must decide.
 import { posix } from 'node:path';
 import { localNames } from '../../core/manifest/this-computer.ts';
-import type { ProjectFiles } from '../files.ts';
+import { isWithin, type ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Line, SourceReader } from '../source-reader.ts';
 import { interfacesIn } from './interface-names.ts';
@@ -137,7 +137,7 @@ function inventoriesOf({ sources, config }: SearchedProject): readonly string[] 
 }
 
 function isInventory(project: SearchedProject, file: string): boolean {
-  return inventoriesOf(project).some((path) => `${file}/`.startsWith(`${path}/`));
+  return isWithin(inventoriesOf(project), file);
 }
 
 /** Rejects the variable files of other hosts and groups. */

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { describeManifestErrors } from '../check.ts';
-import { type ProjectFiles, relativePath } from '../files.ts';
+import { isWithin, type ProjectFiles, relativePath } from '../files.ts';
 import { Findings } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { chooseNetwork, networkOf } from './addresses.ts';
@@ -12,7 +12,6 @@ import { chooseLoginUid, chooseLoginUser } from './logins.ts';
 import {
   type InventoryConversion,
   type InventoryConversionRequest,
-  isWithin,
   placeServers,
   refuse,
   relativeFindings,
