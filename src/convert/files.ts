@@ -73,3 +73,7 @@ export function findVarsFiles(
 export function isWithin(paths: readonly string[], file: string): boolean {
   return paths.some((path) => `${file}/`.startsWith(`${path}/`));
 }
+
+export function isVariableFile(file: string): boolean {
+  return /\/(?:group|host)_vars\//u.test(file);
+}

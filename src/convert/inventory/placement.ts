@@ -7,7 +7,7 @@ import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { listedInSubnet } from '../../core/network/subnet-overlap.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import { fullName } from '../../core/spec/spec.ts';
-import { isWithin } from '../files.ts';
+import { isVariableFile, isWithin } from '../files.ts';
 import type { Finding, Findings, Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
 import { assignAddresses } from './addresses.ts';
@@ -79,8 +79,7 @@ export function placeServers(
   const added = addNodes(project, request, site, entries);
   if (!added.ok) return added;
   const isReachable = reachabilityOf([...site.access, internet.value ?? false]);
-  const isInventoryFile = (file: string): boolean =>
-    isWithin(project.sources, file) && !/\/(?:group|host)_vars\//u.test(file);
+  const isInventoryFile = (file: string): boolean => isWithin(project.sources, file) && !isVariableFile(file);
   const lab = { nodes: [...site.present, ...added.value], network: site.network };
   const nodes = project.isRehearsal ? lab.nodes : [];
   const { variables, serverAddresses } = configureNetworks(

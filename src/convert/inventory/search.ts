@@ -1,7 +1,7 @@
 // Searches the playbooks of a project and the files that they use, and reports what the user must decide.
 import { posix } from 'node:path';
 import { localNames } from '../../core/manifest/this-computer.ts';
-import { isWithin, type ProjectFiles } from '../files.ts';
+import { isVariableFile, isWithin, type ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Line, SourceReader } from '../source-reader.ts';
 import { interfacesIn } from './interface-names.ts';
@@ -89,9 +89,7 @@ export function searchProject(files: ProjectFiles, project: SearchedProject, rep
   return {
     lines: whole.mainLines,
     nodeLines: used.lines,
-    playLines: used.mainLines.filter(
-      ({ at }) => !/\/(?:group|host)_vars\//u.test(at.file) && !isInventory(project, at.file),
-    ),
+    playLines: used.mainLines.filter(({ at }) => !isVariableFile(at.file) && !isInventory(project, at.file)),
     tasks: tasksIn(used.mainLines),
     nodeTasks: search.tasks,
     readsIpv6: used.mainLines.some(({ text }) => /\b(?:ansible_)?default_ipv6\b/u.test(text)),
