@@ -8,7 +8,6 @@ from ansible import constants, context
 from ansible.inventory.data import InventoryData
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager, split_host_pattern
-from ansible.module_utils.parsing.convert_bool import boolean
 
 import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address, records
@@ -58,7 +57,7 @@ def parse_sources(original: Original, inventory: InventoryManager, *args: Any, *
 def remove_hidden_hosts(inventory: InventoryManager) -> None:
     """A node that stands in for an outside service is not one of the project's servers."""
     for host in list(inventory.hosts.values()):
-        if boolean(host.vars.get('paddock_hidden'), strict=False):
+        if host.name in lab['hidden']:
             inventory._inventory.remove_host(host)
             inventory.reconcile_inventory()
 

@@ -49,6 +49,7 @@ class Lab(TypedDict):
     localTasks: list[str] | bool | None
     skip: list[str]
     overrides: str | None
+    hidden: list[str]
     project: str
     passwords: Passwords | None
     ownDirectories: list[str]

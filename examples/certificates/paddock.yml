@@ -16,4 +16,4 @@ all:
       vm_cpu: 1
       vm_mem: 512MiB
       vm_alias: [acme-v02.api.letsencrypt.org, acme-staging-v02.api.letsencrypt.org]
-      paddock_hidden: true
+      vm_hidden: true

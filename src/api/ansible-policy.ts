@@ -10,18 +10,20 @@ import type { ReadOnlyPorts } from './environment.ts';
 
 const subject = 'vm_ansible.overrides';
 
-/** Returns undefined without `vm_ansible`. */
+/** Returns undefined without `vm_ansible` and hidden nodes. */
 export async function readAnsiblePolicy(
   manifests: ManifestFiles,
   { desired: { ansible, nodes }, inventory }: LoadedManifest,
   sent?: OverridesDirectory['sent'],
 ): Promise<Result<AnsiblePolicy | undefined>> {
-  if (ansible === undefined) return ok(undefined);
+  const hidden = nodes.filter(({ isHidden }) => isHidden).map(({ hostKey }) => hostKey);
+  if (ansible === undefined && hidden.length === 0) return ok(undefined);
   const internet = new Map(nodes.map(({ hostKey, spec }) => [hostKey, writeAccess(spec)]));
-  if (ansible.overrides === undefined) return ok({ ...ansible, internet });
+  const policy = { ...ansible, internet, hidden };
+  if (ansible?.overrides === undefined) return ok(policy);
   const overrides = (await manifests.expandPath(ansible.overrides, inventory.directory)) ?? ansible.overrides;
   const usable = await manifests.checkOverrides({ subject, path: overrides, project: inventory.directory, sent });
-  return usable.ok ? ok({ ...ansible, internet, overrides, overridesAsWritten: ansible.overrides }) : usable;
+  return usable.ok ? ok({ ...policy, overrides, overridesAsWritten: ansible.overrides }) : usable;
 }
 
 /** Digests the policy for the cache key of a playbook step. The overrides may hold passwords. */
@@ -30,8 +32,9 @@ export async function digestPolicy(
   policy: AnsiblePolicy | undefined,
 ): Promise<Result<readonly Part[]>> {
   if (policy === undefined) return ok([]);
-  const { localTasks = null, skip = [], overrides, internet } = policy;
+  const { localTasks = null, skip = [], overrides, internet, hidden } = policy;
   const parts = [{ name: 'vm_ansible', digest: identifiers.sha256(canonicalJson({ localTasks, skip })) }];
+  if (hidden.length > 0) parts.push({ name: 'vm_hidden', digest: identifiers.sha256(canonicalJson(hidden)) });
   // A longer list otherwise keeps its templates, but here it lets a skipped download run.
   if (localTasks !== null && localTasks !== true)
     parts.push({ name: 'vm_internet', digest: identifiers.sha256(canonicalJson([...internet])) });

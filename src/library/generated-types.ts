@@ -185,6 +185,8 @@ export interface ManifestVariables {
     /** directory whose files replace those of the project */
     readonly overrides?: string;
   };
+  /** Keep the node out of Ansible's plays and groups, because it stands in for an outside service. Default: false. */
+  readonly vm_hidden?: boolean | string;
   readonly [name: string]: unknown;
 }
 

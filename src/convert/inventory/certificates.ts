@@ -2,6 +2,7 @@
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
+import { isVariableFile } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
 import { spareAddress } from './addresses.ts';
@@ -24,7 +25,9 @@ const clientNames = [
   /(?<!\/etc\/)lets[_-]?encrypt/u,
 ];
 const client = new RegExp(`(?<![a-z])(?:${clientNames.map(({ source }) => source).join('|')})(?![a-z])`, 'iu');
-const dnsPlugin = /certbot[_-]dns|--dns-\w+-credentials/u;
+const listedPackage =
+  /(?:[:-]\s|[[,])\s*["']?(?:python3-)?(?:certbot(?:-\w+)*|caddy|lego|dehydrated)["']?\s*(?:[\],#]|$)/u;
+const dnsPlugin = /certbot[_-]dns|certbot.*--dns-|--dns-\w+-credentials/u;
 
 interface CertificateNode {
   readonly name: string;
@@ -73,7 +76,7 @@ export function planCertificateNode(
       vm_cpu: 1,
       vm_mem: '512MiB',
       vm_alias: [productionName, stagingName],
-      paddock_hidden: true,
+      vm_hidden: true,
     },
     steps: [
       { name: 'acme-server', hosts: name, script: certificateScript, args: 'server', sudo: true },
@@ -101,7 +104,10 @@ export function findCertificateNode(
 
 /** Writes notes on the first line that names an ACME client. Null without such a line, and outside a rehearsal. */
 function reporterOfClient(project: ProjectSurvey, report: Reporter): ((message: string) => void) | null {
-  for (const { text, at } of project.isRehearsal ? project.playLines : []) {
+  if (!project.isRehearsal) return null;
+  // A list of packages can be in group_vars. A variable that is named after a client may be for other servers.
+  const values = project.nodeLines.filter(({ at, text }) => isVariableFile(at.file) && listedPackage.test(text));
+  for (const { text, at } of [...project.playLines, ...values]) {
     const name = client.exec(text)?.[0].toLowerCase();
     if (name === undefined) continue;
     return (message) => {

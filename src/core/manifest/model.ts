@@ -50,6 +50,8 @@ export interface ResolvedNode {
   readonly hostKey: string;
   /** Unhashed: the host has `vm_address`, so steps ignore the logins of its real server. */
   readonly isStandIn?: true;
+  /** Unhashed: `vm_hidden`, which affects only the runs of Ansible. */
+  readonly isHidden?: true;
   /** Unhashed: `vm_protect` restricts commands and does not affect the guest. */
   readonly protect: boolean;
   /** True for an explicit `vm_protect: false`. Omitting the variable does not unprotect a disk. */

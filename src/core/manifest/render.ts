@@ -90,6 +90,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
       return inputs === undefined ? share : { ...share, inputs };
     }),
     ...(node.isStandIn && { vm_address: spec.address }),
+    ...(node.isHidden && { vm_hidden: true }),
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
     ...(bootTimeoutSeconds !== undefined && { vm_boot_timeout: bootTimeoutSeconds }),

@@ -143,6 +143,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     },
     hostKey,
     ...(vars.get('vm_address') && { isStandIn: true }),
+    ...(vars.get('vm_hidden')?.value === true && { isHidden: true }),
     protect: vars.get('vm_protect')?.value ?? variables.vm_protect.default,
     removesProtection: vars.get('vm_protect')?.value === false,
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,

@@ -100,6 +100,9 @@ const timeout = valueType(
 );
 const ports = valueType(readPorts, (s) => s.oneOrMany(s.forward));
 
+const ansibleChangeHelp =
+  'the next run of Ansible uses it; no step runs again, but cached playbook steps no longer match';
+
 /** The variables that Paddock reads. `plan` lists changes in this order, and the plan hash depends on it. */
 export const variables = {
   admin_ip: variable(address, {
@@ -509,7 +512,14 @@ export const variables = {
     example: ansibleExample,
     defaultHelp: 'all tasks run',
     change: 'none',
-    changeHelp: 'the next run of Ansible uses it; no step runs again, but cached playbook steps no longer match',
+    changeHelp: ansibleChangeHelp,
+  }),
+  vm_hidden: variable(boolean, {
+    help: "Keep the node out of Ansible's plays and groups, because it stands in for an outside service.",
+    example: 'true',
+    default: false,
+    change: 'none',
+    changeHelp: ansibleChangeHelp,
   }),
 };
 

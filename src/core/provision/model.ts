@@ -169,6 +169,8 @@ export interface AnsibleOptions {
 
 /** `vm_ansible` as a run needs it. `overrides` is absolute. */
 export interface AnsiblePolicy extends AnsibleOptions {
+  /** The inventory names of the nodes with `vm_hidden`. */
+  readonly hidden: readonly string[];
   readonly overridesAsWritten?: string;
   /** `vm_internet` by inventory name, which also decides the downloads of local tasks. */
   readonly internet: ReadonlyMap<string, boolean | readonly string[]>;

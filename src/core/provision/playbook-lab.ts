@@ -63,7 +63,7 @@ function renderLab(
   { hosts, policy, ...settings }: PluginSettings & HostPaths & { readonly onControlNode: boolean },
   variablesOf: (host: AnsibleHost) => object,
 ): Variables {
-  const { localTasks = null, skip = [], overrides = null } = policy ?? {};
+  const { localTasks = null, skip = [], overrides = null, hidden = [] } = policy ?? {};
   const { downloadRules, indexes } = describeDownloads(policy);
   const nodes = hosts.map((host) => ({
     key: host.hostKey,
@@ -73,7 +73,7 @@ function renderLab(
     variables: { ...variablesOf(host), paddock_route: host.address, paddock_root_login: host.rootLogin },
   }));
   return {
-    'lab.yml': renderYaml({ ...settings, localTasks, skip, overrides, downloadRules, nodes }),
+    'lab.yml': renderYaml({ ...settings, localTasks, skip, overrides, hidden, downloadRules, nodes }),
     // With this file, run-ansible.sh leaves the project's vault password to the plugin.
     ...(overrides !== null && { 'vault-password': 'deferred\n' }),
   };

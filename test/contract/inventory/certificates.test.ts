@@ -60,6 +60,16 @@ test.each([
   expect('letsencrypt' in rehearse(project(task)).hosts).toBe(isNeeded);
 });
 
+test.each([
+  ['packages: [nginx, certbot]', true],
+  ['packages:\n  - "python3-certbot-nginx"', true],
+  ['packages: caddy', true],
+  ['web_root: /var/www/certbot', false],
+])('%j in group_vars needs the node: %s', (variables, isNeeded) => {
+  const files = project('apt: name={{ packages }}', { 'group_vars/all.yml': variables });
+  expect('letsencrypt' in rehearse(files).hosts).toBe(isNeeded);
+});
+
 test('only the selected plays of a rehearsal count', () => {
   const files = project(undefined, { 'group_vars/all.yml': 'certbot_email: admin@example.com' });
   expect(rehearse(files, { limit: 'db' }).nodes).not.toContain('letsencrypt');
@@ -90,6 +100,9 @@ test.each([
   expect(rehearse(project(), { image }).hosts.letsencrypt.vm_image).toBe(chosen);
 });
 
-test('a DNS plugin gets a note of its own', () => {
-  expect(rehearse(project('apt: name=python3-certbot-dns-cloudflare')).notes).toContain('site.yml:3 DNS plugin');
-});
+test.each(['apt: name=python3-certbot-dns-cloudflare', 'command: certbot certonly --dns-route53'])(
+  'the DNS plugin of %j gets a note of its own',
+  (task) => {
+    expect(rehearse(project(task)).notes).toContain('site.yml:3 DNS plugin');
+  },
+);

@@ -94,6 +94,8 @@ withRealQemu(() => {
 
   test('a restore of a closed snapshot changes no kernel setting', async () => {
     const settings = () => lab.guest('box', 'grep . /proc/sys/net/ipv6/conf/*/disable_ipv6');
+    // expectClosed has added the IPv6 routes of an open node.
+    await lab.check('restart');
     const before = await settings();
     await lab.check('snapshot save closed');
     await lab.check('snapshot restore closed --yes');
