@@ -64,6 +64,6 @@ test('init prints the quoted finding if the announcement uses a secret store', a
   const { run } = await openReader({ directories: { project }, isolateNetwork: true });
   await run(`sed -i "s/chat_webhook/lookup('amazon.aws.aws_ssm', 'webhook')/" site.yml`);
   const { all } = await run('paddock init --from inventories/production --rehearsal || echo "status $?"');
-  expect(all).toContain(codeBlocks(page, ['text'])[0].text);
+  expect(all).toContain(codeBlocks('docs/converting.md', ['text'])[0].text);
   expect(all).toContain('status 5');
 });
