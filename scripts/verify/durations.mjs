@@ -1,21 +1,28 @@
-// The times of test files: the checked-in seconds that order the queue, and the totals of a run.
+// The times of test files: the checked-in seconds and last pass of each file, and the totals of a run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../lib/checkout.mjs';
 import { hasPassed } from './results.mjs';
 
-const checkedIn = join(import.meta.dirname, 'durations.json');
+export const durationsFile = 'scripts/verify/durations.json';
+const checkedIn = join(root, durationsFile);
 
 export const readDurations = (path = checkedIn) => JSON.parse(readFileSync(path, 'utf8'));
 
 /** Updates the files that have passed, and drops those that no longer exist. Returns the number of updated files. */
-export function saveDurations(files, results, path = checkedIn) {
+export function saveDurations(files, { results, commit }, path = checkedIn) {
   const durations = readDurations(path);
-  const passed = files.filter((file) => hasPassed(results.read(file)) && isTimed(results.read(file)));
+  const passed = files.filter((file) => isWholePass(results.read(file)) && isTimed(results.read(file)));
   if (passed.length === 0) return 0;
-  for (const file of passed) durations[file] = Math.ceil(elapsedSeconds([results.read(file)]));
+  for (const file of passed) {
+    const result = results.read(file);
+    durations[file] = { seconds: Math.ceil(elapsedSeconds([result])), passedAt: result.takenFrom ?? commit };
+  }
   const kept = Object.keys(durations).filter((file) => existsSync(join(root, file)));
-  writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
+  const lines = kept
+    .sort()
+    .map((file) => `  "${file}": ${JSON.stringify(durations[file], null, 1).replaceAll(/\s+/gu, ' ')}`);
+  writeFileSync(path, `{\n${lines.join(',\n')}\n}\n`);
   return passed.length;
 }
 
@@ -34,3 +41,6 @@ export const formatSeconds = (seconds) =>
   seconds < 600 ? `${seconds.toFixed(1)} s` : `${(seconds / 60).toFixed(1)} min`;
 
 const isTimed = (result) => result?.endedMs !== undefined;
+
+/** Root skips only optional tests, but an ordinary user can skip a whole file. */
+const isWholePass = (result) => hasPassed(result) && (process.getuid() === 0 || result.skipReasons.length === 0);

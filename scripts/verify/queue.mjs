@@ -7,13 +7,10 @@ const maxDebianGuests = 4;
  * order, because later the other cores would idle until the machine is empty. After an abort, no further task starts.
  */
 export async function runQueue(tasks, { cores, signal }, runTask) {
-  const waiting = [
-    ...tasks.filter((task) => task.cores >= cores),
-    ...tasks.filter((task) => task.cores < cores).sort((a, b) => b.seconds - a.seconds),
-  ];
+  const waiting = inStartOrder(tasks, cores);
   const running = new Map();
   while (waiting.length > 0 && !signal.aborted) {
-    const index = waiting.findIndex((task) => running.size === 0 || fitTogether([task, ...running.keys()], cores));
+    const index = findStartable(waiting, [...running.keys()], cores);
     if (index === -1) {
       await Promise.race(running.values());
       continue;
@@ -23,6 +20,34 @@ export async function runQueue(tasks, { cores, signal }, runTask) {
     running.set(task, ended);
   }
   await Promise.all(running.values());
+}
+
+/** The time that `runQueue` needs if every task takes its expected time. */
+export function estimateSeconds(tasks, cores) {
+  const waiting = inStartOrder(tasks, cores);
+  const running = [];
+  let nowSeconds = 0;
+  while (waiting.length + running.length > 0) {
+    const index = findStartable(waiting, running, cores);
+    if (index === -1) {
+      nowSeconds = running.sort((a, b) => a.endSeconds - b.endSeconds).shift().endSeconds;
+      continue;
+    }
+    const [task] = waiting.splice(index, 1);
+    running.push({ ...task, endSeconds: nowSeconds + task.seconds });
+  }
+  return nowSeconds;
+}
+
+function inStartOrder(tasks, cores) {
+  return [
+    ...tasks.filter((task) => task.cores >= cores),
+    ...tasks.filter((task) => task.cores < cores).sort((a, b) => b.seconds - a.seconds),
+  ];
+}
+
+function findStartable(waiting, running, cores) {
+  return waiting.findIndex((task) => running.length === 0 || fitTogether([task, ...running], cores));
 }
 
 function fitTogether(tasks, cores) {

@@ -3,8 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { durationsFile } from './durations.mjs';
 import { UsageError } from './options.mjs';
 import { revisionDirectory } from './results.mjs';
+
+const commitDigits = 12;
 
 /** The commit, followed by a hash of any uncommitted changes. */
 export function currentRevision(checkout) {
@@ -28,14 +31,26 @@ export function findEarlierRun(checkout, name) {
   return { revision, changed: changedFiles(checkout, revision) };
 }
 
-function resolveCommit(checkout, name) {
-  return git(checkout, 'rev-parse', '--verify', '--end-of-options', `${name}^{commit}`).slice(0, 12);
+/** The current commit and its ancestors, the newest first. */
+export function listCommits(checkout) {
+  return git(checkout, 'rev-list', 'HEAD')
+    .trim()
+    .split('\n')
+    .map((commit) => commit.slice(0, commitDigits));
 }
 
+function resolveCommit(checkout, name) {
+  return git(checkout, 'rev-parse', '--verify', '--end-of-options', `${name}^{commit}`).slice(0, commitDigits);
+}
+
+/** Recording a pass is no change to the tested code. */
 function changedFiles(checkout, commit) {
   const edited = git(checkout, 'diff', '--name-only', '--no-renames', '-z', commit, '--');
   const added = git(checkout, 'ls-files', '--others', '--exclude-standard', '-z');
-  return `${edited}${added}`.split('\0').filter(Boolean).sort();
+  return `${edited}${added}`
+    .split('\0')
+    .filter((file) => file !== '' && file !== durationsFile)
+    .sort();
 }
 
 function git(cwd, ...args) {
