@@ -3,7 +3,7 @@ import { cacheSuites } from './groups/cache.ts';
 import { changesSuites } from './groups/changes.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
-import { engineSuites } from './groups/engine.ts';
+import { memorySuites } from './groups/memory.ts';
 import { clientSuites } from './groups/clients.ts';
 import { networkSuites } from './groups/network.ts';
 import { provisionSuites } from './groups/provision.ts';
@@ -14,7 +14,7 @@ import { upSuites } from './groups/up.ts';
 import { type Options, parseOptions } from './options.ts';
 import type { Suite } from './runner.ts';
 
-const withoutGuests = [startupSuites, engineSuites];
+const withoutGuests = [startupSuites, memorySuites];
 const withGuests = [
   upSuites,
   provisionSuites,

@@ -3,11 +3,8 @@
  * is a minimum. Only the memory has a fixed limit, because times depend on the host.
  */
 export const targets = {
-  version: { goal: 1 },
   smallPlan: { goal: 2 },
   largePlan: { goal: 4 },
-  packagedPlan: { goal: 1 },
-  commit: { goal: 2 },
   memory: { goal: 100, limit: 150 },
   up: { goal: 1.1 },
   noopUp: { goal: 0.9 },
