@@ -9,7 +9,7 @@ import { root } from './lib/checkout.mjs';
 import { archive } from './package/archive.mjs';
 import { deb } from './package/deb.mjs';
 import { rpm } from './package/rpm.mjs';
-import { findRuntime } from './package/runtime.mjs';
+import { endOfLifeWarning, findRuntime } from './package/runtime.mjs';
 import { isInstalled, PackagingError } from './package/tools.mjs';
 import { stageTree } from './package/tree.mjs';
 
@@ -41,6 +41,8 @@ async function main() {
     const files = [];
     for (const format of selected) files.push(await format.build({ tree, work, metadata }));
     publish(files, output);
+    const warning = endOfLifeWarning(process.versions.node, new Date());
+    if (warning !== null) process.stderr.write(`warning: ${warning}\n`);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

@@ -22,6 +22,17 @@ const linkage = {
   darwin: { command: ['otool', '-L'], allowed: [/^\/usr\/lib\//u, /^\/System\/Library\/Frameworks\//u] },
 };
 
+/** From https://github.com/nodejs/Release, by major version. */
+const endOfLife = {
+  20: '2026-04-30',
+  21: '2024-06-01',
+  22: '2027-04-30',
+  23: '2025-06-01',
+  24: '2028-04-30',
+  25: '2026-06-01',
+  26: '2029-04-30',
+};
+
 const remedy = 'run this script with an official build of Node.js 24';
 
 /** Takes `process`, and returns the paths of its executable and its license. */
@@ -41,6 +52,13 @@ export function findRuntime({ execPath, platform, arch }) {
     throw new PackagingError(`the license of ${execPath} is not in ${join(prefix, 'LICENSE')}; ${remedy}`);
   }
   return { executable: execPath, license };
+}
+
+/** Null while this version of Node.js gets security fixes, or if its date is unknown. */
+export function endOfLifeWarning(version, today) {
+  const date = endOfLife[Number.parseInt(version, 10)];
+  if (date === undefined || today.toISOString().slice(0, 10) <= date) return null;
+  return `the packages include Node.js ${version}, whose security fixes ended on ${date}; build them with a supported version before you distribute them`;
 }
 
 function unportableLibraries(executable, { command, allowed }) {

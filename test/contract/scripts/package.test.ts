@@ -5,7 +5,7 @@ import { execa } from 'execa';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { debRelations } from '../../../scripts/package/deb.mjs';
 import { rpmRelations } from '../../../scripts/package/rpm.mjs';
-import { findRuntime } from '../../../scripts/package/runtime.mjs';
+import { endOfLifeWarning, findRuntime } from '../../../scripts/package/runtime.mjs';
 import { writeFile } from '../../../scripts/package/tools.mjs';
 import { writeLauncher } from '../../../scripts/package/tree.mjs';
 import { emulatorName, packageAdvice } from '../../../src/core/spec/host-tools.ts';
@@ -125,4 +125,14 @@ test.for([
   const { exitCode, stderr } = await execa(process.execPath, ['scripts/package.mjs', ...args], options);
   expect(stderr.split('\n')).toEqual([expect.stringContaining(error)]);
   expect(exitCode).toBe(1);
+});
+
+test.each([
+  ['20.19.0', '2026-04-30T23:00Z', null],
+  ['20.19.0', '2026-05-01', expect.stringContaining('2026-04-30')],
+  ['23.1.0', '2026-05-01', expect.stringContaining('2025-06-01')],
+  ['24.0.0', '2027-01-01', null],
+  ['99.0.0', '2027-01-01', null],
+])('the warning about the end of life of Node.js %s on %s', (version, today, warning) => {
+  expect(endOfLifeWarning(version, new Date(today))).toEqual(warning);
 });
