@@ -60,7 +60,9 @@ export function commandOverview(commands: readonly Command[]): string {
     commandHelpHint,
     '',
     'Exit status: 0 success, 1 failure, 2 usage, 3 capability, 4 conflict,',
-    '5 partial, 6 resource, 7 integrity, 130 cancelled.',
+    '5 partial, 6 resource, 7 integrity, 10 changes or problems with --exit-code,',
+    '130 cancelled. exec, ssh and the Ansible commands return the status of their',
+    'program, or 255 if Paddock cannot run it.',
   ].join('\n');
 }
 
@@ -68,9 +70,17 @@ export function topLevelName({ name }: Command): string {
   return name.split(' ')[0] ?? name;
 }
 
+const parentSummaries: Readonly<Record<string, string>> = {
+  snapshot: 'Save the state of nodes, and return to it later',
+  network: 'Partition, delay, capture or connect the network',
+  fault: 'Pause a node, stall its disks, and heal faults',
+  disk: 'List, export, restore and delete data disks',
+  image: 'Download, build, import and delete base images',
+};
+
 /** The summary of a command such as `disk`, which only contains subcommands. */
 export function parentSummary(name: string): string {
-  return name === 'network' ? 'Manage the private network' : `Manage ${name}s`;
+  return parentSummaries[name] ?? `Manage ${name}s`;
 }
 
 export function argumentSyntax({ name, required, variadic }: ArgumentSpec): string {

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { readRawCommandLine } from '../api/compose.ts';
+import { nearestName } from '../core/base/text.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
@@ -279,8 +280,14 @@ function unknownCommand(parts: readonly string[], commands: readonly Command[]):
   const equivalents = equivalentCommands(parts);
   const [first = '', second] = parts;
   const group = commands.filter((command) => command.name.startsWith(`${first} `)).map((command) => command.name);
-  if (group.length > 0)
-    return failure('unknown_command', { name: `${first} ${second ?? ''}`.trim(), suggested: equivalents ?? group });
+  if (group.length > 0) {
+    const nearest = nearestName(
+      second ?? '',
+      group.map((name) => name.slice(first.length + 1)),
+    );
+    const suggested = equivalents ?? (second === undefined || nearest === null ? group : [`${first} ${nearest}`]);
+    return failure('unknown_command', { name: `${first} ${second ?? ''}`.trim(), suggested });
+  }
   const names = commands.map((command) => command.name);
   return failure('unknown_command', {
     name: first,

@@ -88,3 +88,8 @@ test.each(['heal', 'partition a', 'delay a 1ms'])(
     expect(await run(`network ${args}`)).toMatchObject({ exit: 4, next: ['paddock up'] });
   },
 );
+
+test('a misspelled subcommand suggests only the nearest', () => {
+  expect(parse('snapshot restor').failures).toMatchObject([{ suggested: ['snapshot restore'] }]);
+  expect(parse('snapshot xyzzy').failures[0].suggested.length).toBeGreaterThan(1);
+});
