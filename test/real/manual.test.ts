@@ -24,7 +24,8 @@ test("the README's commands run the playbook of an existing inventory", async ()
   await run(`mkdir -p inventories/production
     printf '[web]\\nweb1.example.com ansible_host=203.0.113.5 tier=front\\n' >inventories/production/hosts
     echo '[{ hosts: web, gather_facts: false, tasks: [{ raw: "echo {{ tier }} >played" }, { local_action: raw touch local }] }]' >site.yml`);
-  await follow(rehearsal);
+  const output = await follow(rehearsal);
+  expect(output.get('paddock changes')).toMatch(/\+ \/home\/\w+\/played/u);
   expect((await run('paddock exec web1 -- cat played')).stdout).toBe('front');
   expect((await run('ls')).stdout.split('\n')).not.toContain('local');
 });
