@@ -1,26 +1,31 @@
 // Installs Paddock with npm in each documented way, and boots a node with the installed command.
 /** @module-tag root */
-import { beforeAll, expect, test } from 'vitest';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { codeBlocks, openReader } from '../lab/manual-reader.ts';
 import { commitWorkingTree } from '../lab/source-repository.ts';
 
 const source = temporaryDirectory('paddock-source-');
+const shipped = commitWorkingTree(source).filter((file) => /^(ansible|docs|examples|qemu|schemas)\//u.test(file));
+const { version } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
+const fromGit = 'npm install -g --allow-git=all "git+file://$HOME/source"';
 const instructions = codeBlocks('README.md').find(({ text }) => text.includes('npm install'));
 
 const installations = {
   'a checkout, as the README says': `cd ../source && ${instructions.text}`,
   'the tarball':
     'cd ../source && npm pack --pack-destination ~ && cd && npm install -g ./paddock-*.tgz && rm -r source',
-  'a Git URL': 'npm install -g --allow-git=all "git+file://$HOME/source" && rm -r ../source',
+  'a Git URL, over an earlier installation': `${fromGit} && ${fromGit} && rm -r ../source`,
 };
 
-beforeAll(() => {
-  commitWorkingTree(source);
-});
-
 test.each(Object.entries(installations))('an ordinary user can install from %s', async (_name, install) => {
-  const { run } = await openReader({ install, directories: { source }, images: { u24: 'local-mini' } });
+  const { lab, run } = await openReader({ install, directories: { source }, images: { u24: 'local-mini' } });
+  const installed = join(lab.folder, 'prefix', 'lib', 'node_modules', 'paddock');
+  expect(shipped.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
+  expect((await run('paddock --version')).stdout).toBe(version);
   await run('paddock init --image u24 --cpu 1 --mem 1GiB && paddock up');
   expect((await run('paddock exec meta -- hostname')).stdout).toBe('meta');
+  expect(JSON.parse((await run('paddock-inventory --list')).stdout).all.hosts).toHaveLength(1);
 });
