@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
@@ -8,8 +8,8 @@ import { checkout } from '../../lab/checkout.ts';
 import { until } from '../../lab/until.ts';
 import { paddock } from './built-library.ts';
 
-const open = (disposeOnExit) =>
-  `require(${JSON.stringify(checkout)}).openLab({ temporary: true, disposeOnExit: ${disposeOnExit} })`;
+const open = (disposeOnExit, env = {}) =>
+  `require(${JSON.stringify(checkout)}).openLab(${JSON.stringify({ temporary: true, disposeOnExit, env })})`;
 
 async function startOwner(script) {
   const cwd = temporaryDirectory('paddock-owner-');
@@ -34,12 +34,26 @@ test('an owner exits by itself, and only the lab with disposeOnExit is deleted',
 });
 
 test('the lab of a finished thread stays until the process group is killed', async () => {
-  const thread = `${open(true)}.then((lab) => require('worker_threads').parentPort.postMessage(lab.home))`;
-  const { owner, homes } = await startOwner(`
+  // The reaper has decided to wait when it asks for its parent a second time.
+  const spy = join(temporaryDirectory('paddock-spy-'), 'spy.cjs');
+  writeFileSync(
+    spy,
+    `const fs = require('fs');
+    let reads = 0;
+    if (process.argv.at(-1).includes('ownerPid')) Object.defineProperty(process, 'ppid', { get() {
+      if (++reads === 2) fs.writeFileSync(__filename + '.waits', '');
+      return Number(fs.readFileSync('/proc/self/status', 'utf8').match(/PPid:(.*)/)[1]);
+    } });`,
+  );
+  const env = { NODE_OPTIONS: `--require ${spy}` };
+  const thread = `${open(true, env)}.then((lab) => require('worker_threads').parentPort.postMessage(lab.home))`;
+  const { owner, homes } = await startOwner(
+    `
     const thread = new (require('worker_threads').Worker)(${JSON.stringify(thread)}, { eval: true });
     thread.on('message', (home) => thread.terminate().then(() => console.log(home)));
-    setTimeout(() => {}, 100_000);`);
-  await sleep(1500);
+    setTimeout(() => {}, 100_000);`,
+  );
+  await until('the decision of the reaper', () => existsSync(`${spy}.waits`) || !existsSync(homes[0]));
   expect(existsSync(homes[0])).toBe(true);
   process.kill(-owner.pid, 'SIGKILL');
   await until('the purge', () => !existsSync(homes[0]));

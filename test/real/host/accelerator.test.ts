@@ -24,16 +24,8 @@ function imageOf(arch: 'amd64' | 'arm64'): string {
   return file;
 }
 
-/** An inadequate probe that stays in real mode: `mov $0x2a,%al; out %al,$0xf4` at the reset vector. */
-function realModeImage(): string {
-  const image = Buffer.alloc(65_536);
-  image.write('b02ae6f4f4ebfd', 65_536 - 16, 'hex');
-  const file = join(folder, 'real-mode.bin');
-  writeFileSync(file, image);
-  return file;
-}
-
-const amd64 = { probe: acceleratorProbes.amd64, profile: machineProfiles.amd64, machine: 'q35' };
+const version = '7.2.0';
+const amd64 = { probe: acceleratorProbes.amd64, profile: machineProfiles.amd64, machine: 'q35', version };
 
 function kvmOpens(): boolean {
   try {
@@ -52,6 +44,13 @@ withRealQemu(() => {
     expect(describeProbeFailure(ending, run, 30_000)).toBeNull();
   });
 
+  // A KVM that runs only real-mode code must not pass.
+  test('the amd64 probe fails on a CPU without long mode', async () => {
+    const run = { ...amd64, accelerator: 'tcg', image: imageOf('amd64') } as const;
+    const argv = [...probeArgv(run), '-cpu', 'qemu32', '-no-reboot'];
+    expect(await runAcceleratorProbe('qemu-system-x86_64', argv, 30_000)).toMatchObject({ exitStatus: 0 });
+  });
+
   const where = { searchPath: process.env['PATH'] ?? '', platform: 'linux', arch: 'amd64' } as const;
   test(
     'the arm64 probe passes under TCG',
@@ -61,6 +60,7 @@ withRealQemu(() => {
         probe: acceleratorProbes.arm64,
         profile: machineProfiles.arm64,
         machine: 'virt',
+        version,
         accelerator: 'tcg',
         image: imageOf('arm64'),
       } as const;
@@ -69,7 +69,10 @@ withRealQemu(() => {
     },
   );
 
-  test('the KVM probe uses long mode', { tags: ['optional'], ...needs('access to /dev/kvm', kvmOpens()) }, async () => {
+  test('the KVM probe gives the same answer for auto, for kvm and from its cache', {
+    tags: ['optional'],
+    ...needs('access to /dev/kvm', kvmOpens()),
+  }, async () => {
     const bench = createBackendFixture();
     const features = must(await bench.hypervisor.features('amd64'));
     const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'auto', features }));
@@ -77,11 +80,6 @@ withRealQemu(() => {
     expect(asked.ok).toBe(auto.accelerator === 'kvm');
     const cached = await bench.hypervisor.cachedAccelerator('amd64');
     expect(cached).toEqual({ accelerator: auto.accelerator, reason: auto.reason });
-    const argv = probeArgv({ ...amd64, accelerator: 'kvm', image: realModeImage() });
-    const wrong = await runAcceleratorProbe('qemu-system-x86_64', argv, 3_000);
-    // A real-mode probe would accept a KVM that is broken only in protected mode.
-    process.stderr.write(`long mode: ${auto.accelerator}; real mode alone: status ${wrong.exitStatus}\n`);
-    if (auto.reason.includes('protected mode never finished')) expect(wrong.exitStatus).toBe(85);
     bench.cleanUp();
   });
 });

@@ -41,6 +41,11 @@ async function ping(node, target, count = 5) {
   return { received: Number(/(\d+) received/u.exec(output)[1]), minMs: Number(/= ([\d.]+)\//u.exec(output)?.[1]) };
 }
 
+/** Load can delay any reply, but a fault delays all of them. One faster reply therefore rules the fault out. */
+function expectReplyWithin(target, ms) {
+  return expect.poll(async () => (await ping('a', target)).minMs, { timeout: 120_000 }).toBeLessThan(ms);
+}
+
 test('an idle node receives no unicast traffic of others', async () => {
   const receivedBytes = async () => Number(await shell('c', 'cat /sys/class/net/$nic/statistics/rx_bytes'));
   const before = await receivedBytes();
@@ -81,12 +86,13 @@ test('partition, delay, loss and heal show in ping', async () => {
   await lab.check('network heal');
   await lab.check('network delay b 300ms');
   await expectReply('a', 'b');
-  expect((await ping('a', 'b')).minMs).toSatisfy((ms) => ms >= 300 && ms < 600);
-  expect((await ping('a', 'c')).minMs).toBeLessThan(300);
+  expect((await ping('a', 'b')).minMs).toBeGreaterThanOrEqual(300);
+  await expectReplyWithin('b', 600);
+  await expectReplyWithin('c', 300);
   await lab.check('network delay b 0ms --loss 50%');
   expect((await ping('a', 'b', 60)).received).toSatisfy((count) => count > 5 && count < 55);
   await lab.check('network heal');
-  expect((await ping('a', 'b')).minMs).toBeLessThan(300);
+  await expectReplyWithin('b', 300);
 });
 
 test('up replaces a switch that died in the middle of a frame, and keeps the VMs and the faults', async () => {

@@ -135,7 +135,7 @@ test('only the certificates of a file are read', async () => {
 });
 
 test('a secret file loses its byte order mark and last line break, and an empty variable is no secret', async () => {
-  const host = createStepHost(createPrograms(), { EMPTY: '' });
+  const host = createStepHost(createPrograms(), { EMPTY: '' }, null, root);
   expect(await host.readSecret({ fromFile: 'conf/secret' }, root)).toMatchObject({ value: 'pw' });
   expect(await host.readSecret({ fromEnv: 'EMPTY' }, root)).toHaveProperty('problem');
 });

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import type { Result } from '../../../../src/core/errors/result.ts';
 import { tryNewLogin } from '../../../../src/host/ssh/new-login.ts';
 import { checkAndRunScript, waitForGuest } from '../../../../src/host/ssh/readiness.ts';
 import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
-import { limitSeconds } from '../../../setup/growing-limit.ts';
+import { until } from '../../../lab/until.ts';
 import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
 import { needs } from '../../../setup/needs.ts';
 
@@ -42,6 +42,18 @@ function visit(script: string, options: VisitOptions = {}): Promise<Result<Ready
   const input = options.input ?? (() => Promise.resolve('input\n'));
   const work: OnReadyScript = { script: 'report', timeoutMs: scriptTimeoutMs, input };
   return checkAndRunScript(bench.world, fixtureTarget, { timeoutMs, signal, work });
+}
+
+/** Returns shell text that makes the timers of `timeoutMs` expire, and waits for that. No other event ends them. */
+function expiryOf(timeoutMs: number): string {
+  const [due, expired] = ['due', 'expired'].map((name) => join(bench.folder, name));
+  const { sleep } = bench.world.clock;
+  bench.world.clock.sleep = async (ms, signal) => {
+    if (ms !== timeoutMs) return sleep(ms, signal);
+    await until('the expiry', () => existsSync(due));
+    writeFileSync(expired, '');
+  };
+  return `touch ${due}; until [ -e ${expired} ]; do sleep 0.05; done`;
 }
 
 describe('a guest session', needs('Linux and flock', linux), () => {
@@ -92,18 +104,17 @@ describe('a guest session', needs('Linux and flock', linux), () => {
   });
 
   it.for([
-    ['waits longer for a login that the server has accepted', 'touch "$socket"; sleep $((2 * limit))', true],
-    ['gives up a login that the server has not accepted', 'exec sleep 600', false],
-  ])('%s', { retry: 2 }, async ([, accept, ok], { task }) => {
-    const seconds = limitSeconds(task);
+    ['waits longer for a login that the server has accepted', 'touch "$socket"', true],
+    ['gives up a login that the server has not accepted', ':', false],
+  ])('%s', async ([, accept, ok]) => {
     bench.program(
       'ssh',
       `for word; do case $word in -O) exit ;; ControlPath=\\"*) eval "socket=\${word#*=}" ;; esac; done
-limit=${seconds}; ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
+${accept}; ${expiryOf(1)}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
     );
     const world = { ...bench.world, socketPrefix: () => join(bench.folder, 'vm') };
     const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
-    const options = { timeoutMs: seconds * 1000, graceMs: 120_000, signal: new AbortController().signal, work };
+    const options = { timeoutMs: 1, graceMs: 120_000, signal: new AbortController().signal, work };
     expect(await checkAndRunScript(world, fixtureTarget, options)).toMatchObject({ ok });
   });
 
@@ -144,13 +155,12 @@ limit=${seconds}; ${accept}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: se
     });
   });
 
-  it('uses the script timeout even if the inspection timeout is shorter', { retry: 2 }, async ({ task }) => {
-    const seconds = limitSeconds(task);
+  it('uses the script timeout even if the inspection timeout is shorter', async () => {
     expect(await visit('sleep 600\n', { timeoutMs: 120_000, scriptTimeoutMs: 1000 })).toMatchObject({
       ok: true,
       value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },
     });
-    expect(await visit(`sleep ${seconds + 0.5}; echo done\n`, { timeoutMs: seconds * 1000 })).toMatchObject({
+    expect(await visit(`${expiryOf(1)}; echo done\n`, { timeoutMs: 1 })).toMatchObject({
       ok: true,
       value: { scriptResult: { ok: true, value: { stdout: 'done\n' } } },
     });

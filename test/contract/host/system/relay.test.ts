@@ -1,7 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { RelayRequest } from '../../../../src/ports/host.ts';
-import { limitSeconds } from '../../../setup/growing-limit.ts';
 
 const programs = createPrograms();
 
@@ -46,9 +45,11 @@ describe('relay', () => {
     expect(peakBuffered).toBeLessThan(80 * 2 ** 20);
   });
 
-  it('kills the program on timeout or abort and reports the cause', { retry: 2 }, async ({ task }) => {
-    const late = await relay('echo begun; sleep 600', { timeoutMs: limitSeconds(task) * 1000 });
-    expect(late.stdout).toBe('begun\n');
+  it('kills the program on timeout or abort and reports the cause', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const onOutput = vi.fn(async () => void (await vi.advanceTimersByTimeAsync(60_001)));
+    const late = await relay('echo begun; sleep 600', { onOutput }).finally(() => vi.useRealTimers());
+    expect(onOutput.mock.calls).toEqual([[{ from: 'stdout', text: 'begun\n' }]]);
     expect(late.result).toMatchObject({ failures: [{ reason: 'command_failed', command: { timedOut: true } }] });
     const stop = new AbortController();
     const aborted = await relay('echo begun; sleep 600', {

@@ -112,14 +112,14 @@ describe('withRunning', () => {
     const { store, session, events } = await open();
     const step = stepOf(session.state, 'create_data_disk');
     const result = await runStep(session, step, async (_, record) => {
-      await record({ outputs: { actualSizeBytes: 7 } });
+      await record({ outputs: { virtualSizeBytes: 7 } });
       return fail(failure('command_failed', { command: { ...qemuImg, stderr: `${'x\n'.repeat(50)}last` } }));
     });
     expect(result.ok).toBe(false);
     const resource = partOf(store.history.at(-1), 'data_disk');
     expect(resource).toMatchObject({
       state: 'error',
-      outputs: { actualSizeBytes: 7 },
+      outputs: { virtualSizeBytes: 7 },
       error: { reason: 'command_failed', command: { exitStatus: 1 } },
     });
     expect(resource?.error?.command?.stderr.split('\n')).toHaveLength(20);
