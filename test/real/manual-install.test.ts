@@ -8,7 +8,10 @@ import { codeBlocks, openReader } from '../lab/manual-reader.ts';
 import { commitWorkingTree } from '../lab/source-repository.ts';
 
 const source = temporaryDirectory('paddock-source-');
-const shipped = commitWorkingTree(source).filter((file) => /^(ansible|docs|examples|qemu|schemas)\//u.test(file));
+// npm cannot install a file with the name .gitignore.
+const shipped = commitWorkingTree(source).filter(
+  (file) => /^(ansible|docs|examples|qemu|schemas)\//u.test(file) && !file.endsWith('/.gitignore'),
+);
 const { version } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
 const fromGit = 'npm install -g --allow-git=all "git+file://$HOME/source"';
 const instructions = codeBlocks('README.md').find(({ text }) => text.includes('npm install'));
