@@ -1,6 +1,6 @@
 // Finds the addresses in a project's files that still belong to the real servers.
 import { ipv4Octets } from '../../core/spec/units.ts';
-import type { Location } from '../files.ts';
+import { isVariableFile, type Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { networkOf } from './addresses.ts';
@@ -66,7 +66,7 @@ export function checkRealAddresses(
   for (const { text, at } of lines) {
     if (/^\s*(?:;|\/\/)/u.test(text)) continue;
     const isNested = !at.file.endsWith('.json') && /^(?:[\s-]|\w+:\s*[[{])/u.test(text);
-    const isInventory = isInventoryFile(at.file) || (/\/(?:group|host)_vars\//u.test(at.file) && !isNested);
+    const isInventory = isInventoryFile(at.file) || (isVariableFile(at.file) && !isNested);
     const values = (isInventory ? withoutRenumbered(text, { hosts, nodes: renumbered }) : text)
       .replaceAll(connectionSetting, '')
       .replaceAll(prefixWord, (word) => (isSubnet(word) ? '' : word));
