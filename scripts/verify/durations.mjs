@@ -12,10 +12,11 @@ export const readDurations = (path = checkedIn) => JSON.parse(readFileSync(path,
 /** Updates the files that have passed, and drops those that no longer exist. Returns the number of updated files. */
 export function saveDurations(files, { results, commit }, path = checkedIn) {
   const durations = readDurations(path);
-  const passed = files.filter((file) => isWholePass(results.read(file)) && isTimed(results.read(file)));
+  const passed = files
+    .map((file) => ({ file, result: results.read(file) }))
+    .filter(({ result }) => isWholePass(result) && isTimed(result));
   if (passed.length === 0) return 0;
-  for (const file of passed) {
-    const result = results.read(file);
+  for (const { file, result } of passed) {
     durations[file] = { seconds: Math.ceil(elapsedSeconds([result])), passedAt: result.takenFrom ?? commit };
   }
   const kept = Object.keys(durations).filter((file) => existsSync(join(root, file)));

@@ -3,7 +3,7 @@ import { estimateSeconds } from './queue.mjs';
 import { weightOf } from './weights.mjs';
 
 /**
- * `history` lists the commits, starting with the current commit. A pass at any other commit counts as no pass. Of the files
+ * `history` lists the commits, starting with the current commit. A pass at an unlisted commit counts as no pass. Of the files
  * that have waited equally long, the shortest come first.
  */
 export function chooseOverdue(files, { durations, history, minutes, cores }) {
