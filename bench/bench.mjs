@@ -5,4 +5,4 @@ import { bundleProgram } from './bundle.mjs';
 // Node.js parses these certificates at startup. That slows `node -e 0` and Paddock alike, which flatters every ratio.
 delete process.env.NODE_EXTRA_CA_CERTS;
 
-await import(pathToFileURL(bundleProgram('main')).href);
+await import(pathToFileURL(bundleProgram()).href);

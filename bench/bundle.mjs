@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { root } from '../scripts/lib/checkout.mjs';
 
-/** Bundles bench/NAME.program.ts, and returns the path of the script. */
-export function bundleProgram(name) {
+/** Bundles bench/main.program.ts, and returns the path of the script. */
+export function bundleProgram() {
   // Must be this deep: the helpers in test/lab expect the checkout two directories up.
   const outfile = join(workDirectory(), 'program.mjs');
   buildSync({
     absWorkingDir: root,
-    entryPoints: [`bench/${name}.program.ts`],
+    entryPoints: ['bench/main.program.ts'],
     outfile,
     bundle: true,
     platform: 'node',
