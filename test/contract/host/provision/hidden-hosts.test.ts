@@ -8,9 +8,9 @@ const cases = versions.flatMap((version) => ['host', 'control'].map((place) => [
 
 test.each(cases)('a play on the %s does not see a hidden node (%s)', { timeout: 120_000 }, async (place, version) => {
   const root = temporaryDirectory('paddock-hidden-');
-  const step = { name: 'site', hosts: '!b', playbook: 'site.yml', args: ['-i', 'hosts'], run_on: place };
-  const hosts = { a: { vm_address: '10.10.10.10' }, b: { vm_address: '10.10.10.11' } };
-  const children = { services: { hosts: { b: null }, vars: { vm_hidden: true } } };
+  const step = { name: 'site', hosts: '!b:!c', playbook: 'site.yml', args: ['-i', 'hosts'], run_on: place };
+  const hosts = { a: { vm_address: '10.10.10.10' }, b: { vm_address: '10.10.10.11', vm_hidden: true } };
+  const children = { services: { hosts: { c: { vm_address: '10.10.10.12' } }, vars: { vm_hidden: true } } };
   const seen = say('{{ groups.all | join }} {{ groups.ungrouped | join }} {{ "b" in hostvars }}');
   writeProject(`${root}/project`, {
     'paddock.yml': { all: { vars: { vm_provision: [step] }, hosts, children } },
