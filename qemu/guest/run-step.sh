@@ -16,6 +16,7 @@
 # The file ID is the evidence. Its lock is held while the step runs, which continues if the connection drops. The file
 # KEY names the step's latest attempt, in case the host loses its state.
 # Global SUDO_UID: set by sudo, and only read.
+# Global KSH_VERSION: set by mksh, and only read.
 # Global FIXED_ADDRESSES: set by the host if address space randomization is off. Cleared if it can stay off.
 # Global PADDOCK_LAUNCH: set only in the environment of the step's first process.
 # Global PRINTER: the process that prints the step's output, if there is one.
@@ -162,13 +163,18 @@ require_space() {
 
 # Opens a pipe for writing as descriptor 4, and for reading as 5. It is anonymous, because SELinux keeps confined programs
 # from writing to a named pipe. Any user that the step becomes may reopen it for writing.
-# Most shells make a here-document a pipe, which needs no process. The others take the pipe of a pipeline.
+# Most shells make a here-document a pipe, which needs no process. mksh takes the pipe of a coprocess, and the others take
+# the pipe of a pipeline, which needs three processes.
 open_pipe() {
   local holder
-  { command exec 5<<END
+  if [ -n "${KSH_VERSION:-}" ]; then
+    eval 'echo - |& exec 5<&p'
+  else
+    { command exec 5<<END
 -
 END
-  } 2>/dev/null
+    } 2>/dev/null
+  fi
   if [ -p "/proc/$$/fd/5" ]; then
     read -r _ <&5
     exec 4>"/proc/$$/fd/5"
@@ -291,7 +297,7 @@ sync_disks() {
   local source path
   set -- /
   while read -r source path _; do
-    case $source in /dev/*) set -- "$@" "$path" ;; esac
+    case $source in /dev/*) [ "$path" = / ] || set -- "$@" "$path" ;; esac
   done </proc/mounts
   sync -f "$@" 2>/dev/null || sync
 }

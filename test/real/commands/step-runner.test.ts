@@ -45,6 +45,14 @@ test('only the runner holds the lock of an attempt, although mksh leaks a descri
   expect((await provision([{ name: 'holders', sudo: true, run }])).lines).toEqual(['1']);
 });
 
+test('a short step needs 12 guest processes', async () => {
+  const steps = Array.from({ length: 8 }, (_, index) => ({ name: `pid-${index}`, run: 'echo $$ >>pids' }));
+  await provision(steps);
+  const pids = (await lab.guest('a', 'cat pids')).trim().split('\n').map(Number);
+  // A step that is delayed by a busy host also starts its watchdog.
+  expect(Math.min(...pids.slice(1).map((pid, index) => pid - pids[index]))).toBeLessThanOrEqual(12);
+});
+
 test('a timeout ends the sudo commands of a step and of a script', async () => {
   const run = `sudo sh -c "trap '' TERM; echo began; sleep 987; touch /late"`;
   expect(await provision([{ name: 't', run, timeout: '5s' }], 1)).toMatchObject({
