@@ -22,14 +22,16 @@ export const allSuites = [
 const furtherCases = [
   // sequence/plans and unit/engine/recovery/suggestions
   'unit/cli/suggestion-order',
+  'sequence/advice',
   // sequence/random, which predicts the refusals under faults
   'unit/cli/vm-conditions',
   // compat/stored-data and unit/core/plan
   'compat/planner',
   // contract/backends/switch/filter
   'contract/backends/switch/filter-load',
-  // contract/vagrant: blocks and command
+  // contract/vagrant/command
   'contract/vagrant/ansible',
+  'contract/vagrant/blocks',
   'contract/vagrant/boxes',
   'contract/vagrant/common-labs',
   'contract/vagrant/finding-levels',
@@ -65,6 +67,7 @@ const furtherCases = [
   'contract/guest-scripts/setup-user-data',
   'contract/guest-scripts/step-options',
   // contract/host/provision: playbook-inputs, playbook-options and real-inventory
+  'contract/host/provision/hidden-hosts',
   'contract/host/provision/playbook',
   'contract/host/provision/tree',
   // contract/host/ssh: guest and session
@@ -94,6 +97,7 @@ const furtherCases = [
   'contract/backends/qemu/qmp/fake',
   'contract/engine/destroy-unresponsive',
   // sequence/random, sequence/ownership and unit/engine/commands/checkpoints
+  'contract/engine/cached-shares',
   'sequence/added-disks',
   'sequence/checkpoints',
   'sequence/faults',
@@ -128,27 +132,25 @@ const guestTests = [
   'real/commands/archive',
   'real/commands/cache',
   'real/commands/clone',
-  'real/commands/closed-nodes',
   'real/commands/allowed-destinations',
   'real/commands/ansible-commands',
   'real/commands/converted-inventory',
-  'real/commands/default-route',
   'real/commands/networks',
   'real/commands/non-destructive',
   'real/commands/playbook-routes',
   'real/commands/provision',
+  'real/commands/reload-disks',
   'real/commands/resize',
   'real/commands/vm-faults',
   'real/compat/copies',
-  'real/compressed-image',
   'real/guest/clock',
-  'real/guest/data-disks',
   'real/guest/login-fallback',
   'real/guest/shares',
   'real/library/clone',
   'real/manual',
   'real/package/archive',
   'real/recovery/crash-points',
+  'real/remote/changes',
   'real/remote/lab',
   'real/upgrade-0.7',
   'wide/debian/settings',

@@ -36,7 +36,7 @@ releaseTest('a missing or old Node.js gets its remedy, and nothing is installed'
   hosts.onServer('mv real-node .local/bin/node');
 });
 
-test('concurrent first commands install one build, despite a login shell that prints a banner', async () => {
+releaseTest('concurrent first commands install one build, despite a login shell that prints a banner', async () => {
   hosts.onServer(`printf '%s\\n' 'printf "Welcome \\377"' 'echo maintenance tonight >&2' >.bashrc`);
   expect((await shell('ssh server true')).stdout).toContain('Welcome');
   const plans = await Promise.all([1, 2, 3].map(() => check('plan --json --remote server')));
@@ -48,7 +48,7 @@ test('concurrent first commands install one build, despite a login shell that pr
   await until('the workers to exit', () => hosts.workers().length === 0);
 });
 
-test('plan names the server, suggests a command that reaches it, and records nothing', async () => {
+releaseTest('plan names the server, suggests a command that reaches it, and records nothing', async () => {
   const { stdout } = await check('plan --remote server');
   expect(stdout).toMatch(/^lab: default on server\n/u);
   expect(stdout).toContain('paddock --remote server up');
@@ -183,7 +183,7 @@ test("another machine's lab of the same name is used only after attach", async (
   expect(await json('forget my-project', { exit: 4 })).toMatchObject({ reason: 'lab_not_empty' });
 });
 
-test('a further lab of the project gets its server, unless --remote is none', async () => {
+releaseTest('a further lab of the project gets its server, unless --remote is none', async () => {
   expect(await json('plan --lab second')).toMatchObject({ server: 'inner' });
   expect(await json('plan --lab second --remote none')).not.toHaveProperty('server');
   expect(await json('status --remote none', { exit: 4 })).toMatchObject({ reason: 'lab_on_other_machine' });

@@ -40,7 +40,7 @@ test('stops a cooperative guest with the power button', async () => {
   expect(readFileSync(join(bench.folder, 'serial.log'), 'utf8')).toContain('powers down');
 });
 
-test('stops a guest that starts handling the power button late', async () => {
+releaseTest('stops a guest that starts handling the power button late', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   const stopping = stop(target, { force: false }, patient());
@@ -57,7 +57,7 @@ test('terminates a guest that ignores the power button after the timeout', async
   expect(must(await stop(target, { force: false }))).toEqual({ how: 'quit' });
 });
 
-test('leaves a slow guest running on request, and a later stop finds it gone', async () => {
+releaseTest('leaves a slow guest running on request, and a later stop finds it gone', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   const plain = runningStep({ kind: 'stop_vm', force: false });
@@ -74,7 +74,7 @@ test('ends a responsive guest without a shutdown on request', async () => {
   expect(must(await bench.hypervisor.stop(plain, target, { skipsShutdown: true }))).toEqual({ how: 'quit' });
 });
 
-test('stops waiting for a guest that pauses during shutdown', async () => {
+releaseTest('stops waiting for a guest that pauses during shutdown', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   const asked: number[] = [];
@@ -197,7 +197,7 @@ test('reports the status and last output of a QEMU that exits immediately', asyn
   });
 });
 
-test('handles a refused, late or missing reply to cont', async () => {
+releaseTest('handles a refused, late or missing reply to cont', async () => {
   const target = { ...bench.target, process: must(await bench.launch()) };
   const cont = () => bench.hypervisor.cont(runningStep({ kind: 'start_vm' }), target);
   fake.tell({ refuse: { cont: 'no medium' } });
@@ -208,7 +208,7 @@ test('handles a refused, late or missing reply to cont', async () => {
   expect(await cont()).toMatchObject({ failures: [{ reason: 'vm_outcome_unknown', command: 'cont' }] });
 });
 
-test('reports the phase in which a QMP exchange failed', async () => {
+releaseTest('reports the phase in which a QMP exchange failed', async () => {
   await running();
   const { monitor } = bench.target.sockets;
   expect(await openQmp('/nonexistent/socket', 500)).toMatchObject({

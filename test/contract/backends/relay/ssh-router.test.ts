@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scanHostKey } from '../../../../src/backends/relay/ssh-probes.ts';
 import { SshRouter } from '../../../../src/backends/relay/ssh-router.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 vi.mock('../../../../src/backends/relay/ssh-probes.ts', async (original) => ({
   ...(await original()),
@@ -111,19 +112,19 @@ describe('with a fallback', () => {
     expect(await logIn()).toBe('node 22');
   });
 
-  test('a server that starts during the search is reached through the management NIC', async () => {
+  releaseTest('a server that starts during the search is reached through the management NIC', async () => {
     const guest = { 22: 'closed', 'lab:22': 'node' };
     const logIn = await openRouter(guest, route, (port) => port === 'lab:22' && (guest[22] = 'node'));
     expect(await logIn()).toBe('node 22');
   });
 
-  test('a login survives a missed request for the link', async () => {
+  releaseTest('a login survives a missed request for the link', async () => {
     const failures = ['no link'];
     const logIn = await openRouter({ 22: 'dropped', 'lab:22': 'node' }, route, (port) => port !== 22 && failures.pop());
     expect(await logIn()).toBe('node lab:22');
   });
 
-  test('a dropped attempt that looks accepted does not hold up a login', async () => {
+  releaseTest('a dropped attempt that looks accepted does not hold up a login', async () => {
     const guest = { 22: 'closed', 'lab:22': 'node' };
     const logIn = await openRouter(guest, route);
     await logIn();

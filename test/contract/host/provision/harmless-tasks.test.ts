@@ -35,7 +35,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     expect([...changes(), ...reported('skipped'), ...reported('local')]).toEqual([]);
   });
 
-  test('a name that vm_internet lacks is reported with its entry', async () => {
+  releaseTest('a name that vm_internet lacks is reported with its entry', async () => {
     const { temporary, run, write } = openComputer(version);
     write([local({ get_url: { url: 'https://files.invalid.other.invalid/a', dest: `${temporary}/file` } })]);
     const { reported } = await run(guarded, { internet: ['files.invalid'] });
@@ -97,7 +97,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (
     expect([requests, existsSync(dest)]).toEqual([[], true]);
   });
 
-  test('wait_for asks the node, by any name of its server', async () => {
+  releaseTest('wait_for asks the node, by any name of its server', async () => {
     const { run, write } = openComputer(version);
     const wait = (options) => local({ wait_for: { timeout: 0, ...options } });
     write(
