@@ -28,7 +28,9 @@ test.each(Object.entries(installations))('an ordinary user can install from %s',
   const installed = join(lab.folder, 'prefix', 'lib', 'node_modules', 'paddock');
   expect(shipped.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
   expect((await run('paddock --version')).stdout).toBe(version);
-  await run('paddock init --image u24 --cpu 1 --mem 1GiB && paddock up');
+  await run('paddock init --image u24 --cpu 1 --mem 1GiB');
+  expect(JSON.parse((await run('paddock plan --json')).stdout).nodes).toMatchObject([{ outcome: 'create' }]);
+  await run('paddock up');
   expect((await run('paddock exec meta -- hostname')).stdout).toBe('meta');
   expect(JSON.parse((await run('paddock-inventory --list')).stdout).all.hosts).toHaveLength(1);
 });
