@@ -1,7 +1,7 @@
 /** @module-tag root */
 // One lab serves all cases, because a boot on an emulated host takes minutes. Each case writes its own data.
 import { randomUUID } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Arch, nativeArch } from './emulated-host.ts';
 import {
   expectKvm,
@@ -57,6 +57,11 @@ describe('a lab under KVM', () => {
     const { digest } = JSON.parse(await shell(host, `cat ${images}/local-mini.${arch}.json`));
     await lab.check(`image import ${images}/${digest.replace(':', '-')}.qcow2 --name uefi --boot uefi`);
     template = (await lab.json('up --cache')).cache.saved;
+  });
+  // A failure takes an hour to repeat, and the host's files are deleted with it.
+  afterEach(async ({ task }) => {
+    if (task.result?.state !== 'fail') return;
+    process.stdout.write(`${await shell(host, 'cat /proc/loadavg; tail -n 40 .paddock/nodes/*/*.log')}\n`);
   });
   afterAll(() => host?.close());
 
