@@ -11,12 +11,11 @@ import { targets } from '../targets.mjs';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from '../vagrant/peer.ts';
 
 const common = { groups: ['vagrant'], skipReason: vagrantSkipReason };
-const bootRow = { series: 'firstUp', baseline: 'vagrant.firstUp', target: targets.upAgainstVagrant };
 const paddockTrue = ['exec', 'meta', '--', 'true'];
 const vagrantSsh = (command: string) => ['ssh', '--no-tty', '-c', command];
 
 export function vagrantMeasurements({ guestRounds }: Options): Measurement[] {
-  return [singleBoot(), shortCommands(guestRounds), restores(guestRounds)];
+  return [shortCommands(guestRounds), restores(guestRounds)];
 }
 
 export function repeatedBoots({ guestRounds }: Options): Measurement {
@@ -24,21 +23,19 @@ export function repeatedBoots({ guestRounds }: Options): Measurement {
     ...common,
     groups: ['vagrant-up'],
     rounds: guestRounds,
-    rows: [{ name: 'Vagrant: First up, repeated', ...bootRow }],
+    rows: [
+      {
+        name: 'Vagrant: First up of a tuned Debian node',
+        series: 'firstUp',
+        baseline: 'vagrant.firstUp',
+        target: targets.upAgainstVagrant,
+      },
+    ],
     open: (subject) => async () => {
       const lab = await bootedNode(subject);
       if (subject.build.isCurrent) await (await bootVagrant(subject, lab)).close();
       await lab.close();
     },
-  };
-}
-
-function singleBoot(): Measurement {
-  return {
-    ...common,
-    rounds: 1,
-    rows: [{ name: 'Vagrant: First up of a tuned Debian node', ...bootRow }],
-    open: (subject) => () => subject.once(bothTools),
   };
 }
 

@@ -35,7 +35,7 @@ test('BENCH_GUEST_ROUNDS=0 leaves only the measurements without guests', () => {
 
 test.each([
   [[], 'recreate --cache of one of two Debian nodes'],
-  [['default', 'vagrant'], 'Vagrant: First up of a tuned Debian node'],
+  [['default', 'vagrant'], 'Vagrant: up of a running node'],
 ])('with the groups %j, the clone shares the guests of "%s"', (groups, name) => {
   const suite = suitesOf(groups).find((names) => names.includes('clone of a Debian node'));
   expect(suite).toEqual(expect.arrayContaining(['First up of a Debian node', name]));
