@@ -1,6 +1,7 @@
 """Installs every patch, and then prepares the run."""
 from __future__ import annotations
 
+import gc
 import os
 import sys
 import time
@@ -109,6 +110,8 @@ def start(original: Original, manager: VariableManager, loader: DataLoader, inve
     os.environ['PATH'] = os.path.join(WORK, 'commands') + ':' + os.environ['PATH']
     original(manager, loader, inventory, **options)
     variables.check_extra_variables(manager._extra_vars)
+    # The modules and the inventory live until the end. Without this, each full collection and the exit would scan them again.
+    gc.freeze()
     wait_for_guests()
 
 
