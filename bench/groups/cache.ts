@@ -134,10 +134,7 @@ function molecule({ guestRounds }: Options): Measurement {
     groups: ['molecule'],
     rounds: guestRounds,
     skipReason: () => (spawnSync('micromamba', ['--version']).status === 0 ? null : 'it needs micromamba'),
-    rows: [
-      { name: 'molecule create after destroy', series: 'cached', baseline, target: targets.moleculeCreate },
-      { name: 'The same up without Molecule', series: 'paddockAlone' },
-    ],
+    rows: [{ name: 'molecule create after destroy', series: 'cached', baseline, target: targets.moleculeCreate }],
     async open(subject) {
       const example = openMoleculeExample();
       subject.defer(example.close);
@@ -146,18 +143,15 @@ function molecule({ guestRounds }: Options): Measurement {
         rmSync(link);
         symlinkSync(join(subject.build.root, 'dist', `${name}.cjs`), link);
       }
-      const timeCreation = async (series: string, create: string, destroy: string) => {
+      const timeCreation = async (series: string) => {
         warmMemory(debianWarmMiB);
-        await subject.time(series, () => example.run(create.split(' ')));
-        await example.run(destroy.split(' '));
+        await subject.time(series, () => example.run(['molecule', 'create']));
+        await example.run(['molecule', 'destroy']);
       };
       // Python compiles its modules on their first use, which would inflate the baseline.
       await example.run(['molecule', 'destroy']);
-      await timeCreation(baseline, 'molecule create', 'molecule destroy');
-      return async () => {
-        await timeCreation('cached', 'molecule create', 'molecule destroy');
-        await timeCreation('paddockAlone', 'paddock up -f molecule/default/paddock.yml', 'paddock purge --yes');
-      };
+      await timeCreation(baseline);
+      return () => timeCreation('cached');
     },
   };
 }

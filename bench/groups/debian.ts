@@ -32,7 +32,7 @@ const baseline = 'firstUp';
 export function debianSuites(options: Options): Suite[] {
   const { groups, guestRounds: rounds } = options;
   const onSingleNode = (openNode: OpenNode) =>
-    [shortCommands, restore, restoreWithoutWait, resume, clone, largeClone].map((define) => define(rounds, openNode));
+    [shortCommands, restore, restoreWithoutWait, clone, largeClone].map((define) => define(rounds, openNode));
   const boots = [repeatedBoots(options)];
   if (rebuildGroups.some((group) => groups.includes(group)) && !groups.includes('vagrant')) {
     return [[sharedFirstUp(), rebuild(rounds), ...onSingleNode(remainingNode)], boots];
@@ -42,7 +42,7 @@ export function debianSuites(options: Options): Suite[] {
 
 function firstUp(): Measurement {
   return {
-    groups: ['default', 'restore', 'resume', 'clone'],
+    groups: ['default', 'restore', 'clone'],
     rounds: 1,
     rows: [{ name: 'First up of a Debian node', series: baseline }],
     open: (subject) => () => subject.once(bootedNode),
@@ -107,7 +107,7 @@ function restore(rounds: number, openNode: OpenNode): Measurement {
     groups: ['default', 'restore'],
     rounds,
     rows: [
-      { name: 'snapshot restore of a Debian node', series: 'restore', baseline, target: targets.restoreOrResume },
+      { name: 'snapshot restore of a Debian node', series: 'restore', baseline, target: targets.restore },
       ...copyRows('restore'),
       firstExecRow('restore'),
     ],
@@ -137,23 +137,6 @@ function restoreWithoutWait(rounds: number, openNode: OpenNode): Measurement {
       const args = ['snapshot', 'restore', 'no-wait', '--yes', '--no-wait'];
       return async () => {
         await measureCopy(subject, 'noWait', { lab, args, node: 'meta' });
-        await lab.guest('meta', deleteMarker);
-      };
-    },
-  };
-}
-
-function resume(rounds: number, openNode: OpenNode): Measurement {
-  return {
-    groups: ['resume'],
-    rounds,
-    rows: [{ name: 'resume of a Debian node', series: 'resume', baseline, target: targets.restoreOrResume }],
-    async open(subject) {
-      const lab = await subject.once(openNode);
-      return async () => {
-        await lab.guest('meta', createMarker);
-        await run(lab, ['suspend']);
-        await measureCopy(subject, 'resume', { lab, args: ['resume'], node: 'meta' });
         await lab.guest('meta', deleteMarker);
       };
     },

@@ -8,7 +8,7 @@ import { targets } from '../targets.mjs';
 
 export function upSuites(options: Options): Suite[] {
   const several = options.guests > 1 ? [newNodes(options, options.guests, ['up'])] : [];
-  return [[newNodes(options, 1, ['default', 'up'])], several, [runningNodes(options)]];
+  return [[newNodes(options, 1, ['default', 'up'])], several];
 }
 
 function newNodes({ guestRounds }: Options, count: number, groups: string[]): Measurement {
@@ -29,23 +29,6 @@ function newNodes({ guestRounds }: Options, count: number, groups: string[]): Me
         await subject.time('byHand', () => Promise.all(nodes.map((node) => node.boot().then(node.login))));
       }
       await lab.close();
-    },
-  };
-}
-
-function runningNodes({ guests, guestRounds }: Options): Measurement {
-  return {
-    groups: ['noop-up'],
-    rounds: 5 * guestRounds,
-    rows: [{ name: `up of ${guests} running mini nodes`, series: 'up', baseline: 'logins', target: targets.noopUp }],
-    async open(subject) {
-      const lab = await openMiniLab(subject, { manifest: miniManifest(guests) });
-      await run(lab, ['up']);
-      const nodes = lab.vms().map((vm) => baselineVm(lab, vm));
-      return async () => {
-        await subject.time('up', () => run(lab, ['up']));
-        await subject.time('logins', () => Promise.all(nodes.map((node) => node.login())));
-      };
     },
   };
 }
