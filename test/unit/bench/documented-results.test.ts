@@ -13,6 +13,8 @@ const plain = (cell) => cell.replaceAll('`', '');
 const page = read('docs/performance.md');
 const documented = tableRows(page).filter((row) => 'Goal' in row);
 const defined = rowsOf(['--all']);
+/** The comparison with Vagrant times the same commands, and the page gives each figure once. */
+const timedAgainstVagrant = ['up with nothing to do', 'Repeated exec', 'snapshot restore of a Debian node'];
 /** The name under which the benchmark prints a row of the page. */
 const nameOf = (row) => `${'Vagrant' in row ? 'Vagrant: ' : ''}${plain(row.Measurement)}`;
 
@@ -39,13 +41,15 @@ test('the page has every goal once, every group and the memory limit', () => {
 test('a ratio is bold exactly if it misses its goal', () => {
   for (const row of documented.filter((each) => 'Ratio' in each)) {
     const definition = defined.find(({ name }) => name === nameOf(row));
-    expect(row.Paddock, nameOf(row)).toMatch(definition.unit === 'MiB/s' ? /^[\d.]+ MiB\/s$/u : /^[\d.]+ m?s$/u);
+    const figure = definition.unit === 'MiB/s' ? /^[\d.]+ MiB\/s$/u : /^[\d.]+ m?s$/u;
+    expect(row.Paddock, nameOf(row)).toMatch(timedAgainstVagrant.includes(nameOf(row)) ? /^See above$/u : figure);
     const ratio = /[\d.]+/u.exec(row.Ratio)?.[0];
     expect(row.Ratio, nameOf(row)).toBe(meetsGoal(definition, Number(ratio)) ? `${ratio}×` : `**${ratio}×**`);
   }
 });
 
 test('the page has all figures of this version', () => {
+  expect(documented.filter((row) => !(row.Paddock ?? row.Memory)).map(nameOf)).toEqual([]);
   const [major, minor] = JSON.parse(read('package.json')).version.split('.');
   expect(page.match(/\bTBD\b/u)?.[0]).toBeUndefined();
   expect(page.match(/version \d+\.\d+/gu)).toEqual([`version ${major}.${minor}`]);
