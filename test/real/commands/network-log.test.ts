@@ -34,6 +34,8 @@ withRealQemu(() => {
     expect(stdout + stderr).toContain('192.168.77.50');
     const { refused } = await lab.json('logs --source network');
     expect(refused).toMatchObject([{ destination: '192.168.77.50', inSubnet: true }]);
+    // The guest's ARP requests outlast the failed step by two seconds, and would count as refusals of the next run.
+    await expect.poll(() => lab.guest('box', 'ip neigh')).not.toMatch(/192\.168\.77\.50 .*INCOMPLETE/u);
     await lab.guest('box', /sudo ip route \w+ \S+ via [\d.]+\d/u.exec(stdout + stderr)[0]);
     expect((await lab.json('up')).provisioning.refused).toBeUndefined();
     expect(internet.lines).toContain('download /file');
