@@ -34,9 +34,10 @@ function fileCopies({ guestRounds }: Options): Measurement {
       };
       // Nothing is deleted between rounds, because ext4 is slow to reuse recently deleted inodes.
       return async (round) => {
+        const step = { name: `copy-${round}`, copy: 'tree/', to: `step-${round}` };
         for (const phase of ['new', 'again']) {
-          const step = { name: `${phase}-${round}`, copy: 'tree/', to: `step-${round}` };
-          await measure(`step.${phase}`, ['provision'], [step]);
+          // Without --step, a finished step would not run again.
+          await measure(`step.${phase}`, ['provision', '--step', step.name], [step]);
           await measure(`cp.${phase}`, ['cp', '-r', 'tree/.', `n0:cp-${round}`]);
         }
       };
