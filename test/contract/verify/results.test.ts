@@ -132,7 +132,9 @@ test('each finished test restarts the time limit', async () => {
   const timers = vi.spyOn(globalThis, 'setTimeout');
   onTestFinished(() => timers.mockRestore());
   const gated = "test('waits', () => vi.waitUntil(() => fs.existsSync('go'), 600_000), 600_000);";
-  const { checkout, resume } = project({ slow: passes + gated });
+  // Vitest can hold a result back until the next one, if it comes within 100 ms of an earlier update.
+  const pause = 'await new Promise((resolve) => setTimeout(resolve, 120));';
+  const { checkout, resume } = project({ slow: `test('works', async () => { ${pause.repeat(2)} }); ${gated}` });
   const running = resume({ stallMs });
   const limit = timers.mock.results[timers.mock.calls.findIndex(([, ms]) => ms === stallMs)].value;
   const refresh = vi.spyOn(limit, 'refresh');
