@@ -99,7 +99,7 @@ export async function executeOperation(
   });
   plan.onEnd?.(runs);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
-  warnAboutLostSnapshots(ports, before, session.state);
+  if (header.command !== 'purge') warnAboutLostSnapshots(ports, before, session.state);
   return finished;
 }
 

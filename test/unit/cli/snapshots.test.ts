@@ -243,6 +243,12 @@ it.each([
   expect([await reasonOf(cli, line), cli.host.effects]).toEqual([reason, []]);
 });
 
+it('purge does not warn about the snapshots that it deletes', async () => {
+  const cli = await savedLab();
+  await succeed(cli, 'purge --yes');
+  expect(cli.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([]);
+});
+
 it.each(['destroy node-1', 'recreate meta'])('%s names the snapshots that it makes unusable', async (line) => {
   const cli = await savedLab();
   expect(await promptOf(cli, line)).toContainEqual(expect.stringContaining('snapshot base'));
