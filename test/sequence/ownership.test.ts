@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { readDynamicInventory } from '../../src/api/dynamic-inventory.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -256,7 +257,19 @@ describe('a copy of a project with steps', () => {
   test('takes the empty default lab with its own steps', async () => {
     await check('one', 'destroy --yes');
     await writeSteps('two', extra);
+    expect((await projects.run('two', 'up --remote lab.invalid')).stderr).toContain('--lab two --remote lab.invalid');
     await check('two', 'up');
+  });
+
+  releaseTest("may not run its own steps in the owner's empty named lab", async () => {
+    for (const line of ['up --lab named', 'attach named']) await check('one', line);
+    await writeSteps('one/tree', extra);
+    for (const line of ['destroy --yes', 'purge --yes']) {
+      await check('one', line);
+      await expectRefusal('one/tree', 'up');
+    }
+    await writeSteps('one/tree', init);
+    await check('one/tree', 'up');
   });
 
   test('may not run a playbook whose role differs', async () => {

@@ -105,7 +105,7 @@ export interface UserFunctions {
   confirm(question: Confirmation): Promise<Answer>;
   /** The client knows which project selected the lab. */
   guardDiscard(state: LabState | null, discarded: readonly Uuid[]): Promise<Result<void>>;
-  guardWrite(state: LabState, write: GuestWrite): Promise<Result<void>>;
+  guardWrite(state: LabState | null, write: GuestWrite): Promise<Result<void>>;
   output(output: NodeOutput): Promise<void>;
   log(addition: LogAddition): Promise<void>;
   capture(bytes: Uint8Array): Promise<boolean>;

@@ -111,7 +111,13 @@ async function chooseForUp(
     if (accepted) return chooseLab({ ...request, lab: conflict.suggestedName, file: lab.manifest });
   }
   const located = await locate();
-  if (!located.ok) return located;
+  if (!located.ok) {
+    // The error alone would suggest using the other project's lab without the server.
+    const server = request.remote === null ? [] : ['--remote', request.remote];
+    if (conflict !== null && lab.selectedBy === 'directory')
+      await warnOfConflict({ ...conflict, separateLab: [...conflict.separateLab, ...server] }, request);
+    return located;
+  }
   // Projects compete for the default lab, so the engine records that claim under the lock, after every check.
   const isContested =
     lab.name === defaultLabName &&
@@ -160,7 +166,11 @@ async function completeChoice(selected: SelectedLab, query: LabQuery, request: L
   const conflict = needsCheck ? await findProjectConflict(lab, query) : null;
   if (request.labInferred === true && conflict?.isForeign !== true) return choice;
   if (needsCheck && command !== 'plan') await warnOutsideProject(lab, request);
-  if (conflict === null || lab.manifest === null) return { ...choice, conflict };
+  if (conflict !== null && lab.manifest !== null) await warnOfConflict(conflict, request);
+  return { ...choice, conflict };
+}
+
+async function warnOfConflict(conflict: ProjectConflict, request: LabRequest): Promise<void> {
   await suggestAttach(conflict, request);
   const { name, owner, separateLab } = conflict;
   await request.notify({
@@ -168,7 +178,6 @@ async function completeChoice(selected: SelectedLab, query: LabQuery, request: L
     node: null,
     warning: warning('lab_of_other_project', { lab: name, owner, separateLab }),
   });
-  return { ...choice, conflict };
 }
 
 /** Outside every project, a command falls back to the default lab, which the user may have forgotten. */

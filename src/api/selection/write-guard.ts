@@ -5,6 +5,7 @@ import { labData } from '../../core/plan/discarded-data.ts';
 import type { Provisioning, ProvisionStep } from '../../core/provision/model.ts';
 import { type GuestWrite, hasSameStep } from '../../core/provision/writes.ts';
 import type { LabState } from '../../core/state/model.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
 import type { LabLocation, ReadOnlyPorts } from '../environment.ts';
 import { loadManifest } from '../manifest.ts';
 import { ansibleFiles, readProvisioning } from '../provisioning.ts';
@@ -22,10 +23,12 @@ interface Projects {
 export async function requireOwnWrite(
   ports: Ports,
   location: LabLocation,
-  { state, write }: { readonly state: LabState; readonly write: GuestWrite },
+  { state, write }: { readonly state: LabState | null; readonly write: GuestWrite },
 ): Promise<Result<void>> {
-  const data = labData(state);
-  if (data.length === 0) return ok(undefined);
+  const data = state === null ? [] : labData(state);
+  // Only the local default lab passes to the project that fills it. Any other empty lab stays with its owner.
+  const { name, remote } = location.selected ?? {};
+  if (data.length === 0 && name === defaultLabName && remote === undefined) return ok(undefined);
   const foreign = await findForeignCaller(ports, location, { state, data });
   if (!foreign.ok) return foreign;
   if (foreign.value === null) return ok(undefined);
@@ -36,7 +39,7 @@ export async function requireOwnWrite(
   const projects = { original: ownerDirectory, copy: refusal.directory };
   const own = await readOwnSteps(ports, location, projects);
   const other = write.steps.filter((step) => own === null || !hasSameStep(own, step));
-  return other.length === 0 ? ok(undefined) : fail({ ...refusal, steps: [...new Set(other.map(({ name }) => name))] });
+  return other.length === 0 ? ok(undefined) : fail({ ...refusal, steps: [...new Set(other.map((step) => step.name))] });
 }
 
 /** Returns the owner's steps, without the playbooks whose files differ in the copy. Null if they cannot be read. */

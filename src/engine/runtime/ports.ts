@@ -52,7 +52,7 @@ export interface EnginePorts {
   /** Fails if the caller may not discard or change these instances and disks, because it is another project's. */
   readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
   /** Fails if the caller is another project, and the work could overwrite the data of the lab's project. */
-  readonly writeGuard?: (state: LabState, write: GuestWrite) => Promise<Result<void>>;
+  readonly writeGuard?: (state: LabState | null, write: GuestWrite) => Promise<Result<void>>;
   /** Gives a lab that holds no data to the manifest's project. Called under the lock, before nodes are created. */
   readonly claimLab?: (source: PlanSource) => Promise<Result<unknown>>;
 }

@@ -27,4 +27,11 @@ test("a copy of a project runs only the original's steps in a remote lab", async
   hosts.write(join(cwd, 'paddock.yml'), manifest('original'));
   await check('provision', { cwd });
   expect((await check('exec meta cat db')).stdout).toBe('original\noriginal\n');
+
+  await check('purge --yes');
+  hosts.write(join(cwd, 'paddock.yml'), manifest('copy'));
+  expect(await json('up', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+  expect(hosts.vms()).toEqual([]);
+  await check('up');
+  expect((await check('exec meta cat db')).stdout).toBe('original\n');
 });

@@ -72,7 +72,7 @@ async function requireOwnSteps(
     const step = provisioning.steps.find((each) => each.name === name && each.action.kind !== 'settings');
     if (step !== undefined) steps.push({ name, node, signature: stepSignature(step, node, addedArguments) });
   }
-  if (writeGuard === undefined || state === null || steps.length === 0) return ok(undefined);
+  if (writeGuard === undefined || steps.length === 0) return ok(undefined);
   return writeGuard(state, { kind: 'steps', steps });
 }
 
