@@ -85,9 +85,8 @@ test.each([
 });
 
 test('a build with hard links is packed for a server', async () => {
-  sh(
-    `mkdir -p build/qemu out; echo {} >build/package.json; cp -p conf/sub/run build/qemu; ${hardLinks('build/dist', 'f')}`,
-  );
+  sh('mkdir -p build/qemu build/ansible out; echo {} >build/package.json; echo pass >build/ansible/plugin.py');
+  sh(`cp -p conf/sub/run build/qemu; ${hardLinks('build/dist', 'f')}`);
   const archive = await readBuild(join(cwd, 'build')).pack();
   expect(sh('tar -xzf - -C out; diff -r build out; stat -c %a out/qemu/run', archive)).toBe('750\n');
 });
