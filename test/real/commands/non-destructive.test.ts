@@ -167,6 +167,8 @@ withRealQemu(() => {
     ['hosts install --dry-run'],
     ['hosts uninstall --dry-run'],
     ['status meta --check'],
+    ['changes --save before meta'],
+    ['changes --patch meta'],
     ['groups'],
     ['logs meta'],
     ['logs meta --source qemu'],
