@@ -19,23 +19,19 @@ test.each([
   ['snapshot restore base --yes --disk-only', ['up', 'snapshot save base']],
   ['destroy --yes --delete-persistent', ['up']],
   ['purge --yes', ['up']],
-])(
-  'after Ctrl-C in %s, the next lines run and leave the nodes as the command would',
-  async (line, before) => {
-    const [begun, whole] = [modelCli(), modelCli()];
-    for (const cli of [begun, whole]) {
-      cli.manifests.set('paddock.yml', twoNodes);
-      for (const each of before) expect(await cli.run(each)).toMatchObject({ exit: 0 });
-    }
-    await whole.run(line);
-    for await (const { cli, result, point } of cancelledClis(begun, line, { stride: 37 })) {
-      for (const next of result.answer.next ?? [])
-        expect(await cli.run(`${next} --yes`), `${point}: ${next}`).toMatchObject({ exit: 0 });
-      expect(await powers(cli), `${point}: ${result.stderr}`).toEqual(await powers(whole));
-    }
-  },
-  300_000,
-);
+])('after Ctrl-C in %s, the next lines run and leave the nodes as the command would', async (line, before) => {
+  const [begun, whole] = [modelCli(), modelCli()];
+  for (const cli of [begun, whole]) {
+    cli.manifests.set('paddock.yml', twoNodes);
+    for (const each of before) expect(await cli.run(each)).toMatchObject({ exit: 0 });
+  }
+  await whole.run(line);
+  for await (const { cli, result, point } of cancelledClis(begun, line, { stride: 37 })) {
+    for (const next of result.answer.next ?? [])
+      expect(await cli.run(`${next} --yes`), `${point}: ${next}`).toMatchObject({ exit: 0 });
+    expect(await powers(cli), `${point}: ${result.stderr}`).toEqual(await powers(whole));
+  }
+});
 
 test('the check of suggestions finds an unknown option', () => {
   const output = { operations: [{ steps: [{ next: 'paddock up a --delete-persistent' }] }] };

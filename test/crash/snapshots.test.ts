@@ -22,24 +22,20 @@ test('a killed restore never lets different moments run together', async () => {
 test.each([
   ['snapshot save base', runningLab, 'saved'],
   ['snapshot delete base --yes', savedLab, 'later'],
-])(
-  'a killed "%s" leaves a whole snapshot or none',
-  async (line, open, label) => {
-    for await (const { cli, point } of killedClis(await open(), line, kills)) {
-      const { snapshots, incomplete } = await succeed(cli, 'snapshot list');
-      const { answer } = await cli.run('snapshot restore base --yes');
-      if (snapshots.length > 0) {
-        expect([answer.status, contents(cli)], point).toEqual(['complete', restored]);
-        continue;
-      }
-      expect(answer.reason, point).toBe('snapshot_not_found');
-      if (incomplete.length > 0) await succeed(cli, 'snapshot delete base --yes');
-      expect([vmStates(cli), savedData(cli)], point).toEqual([['running', 'running'], []]);
-      expect(contents(cli), point).toEqual({ disks: [label], memory: [label, label] });
+])('a killed "%s" leaves a whole snapshot or none', async (line, open, label) => {
+  for await (const { cli, point } of killedClis(await open(), line, kills)) {
+    const { snapshots, incomplete } = await succeed(cli, 'snapshot list');
+    const { answer } = await cli.run('snapshot restore base --yes');
+    if (snapshots.length > 0) {
+      expect([answer.status, contents(cli)], point).toEqual(['complete', restored]);
+      continue;
     }
-  },
-  120_000,
-);
+    expect(answer.reason, point).toBe('snapshot_not_found');
+    if (incomplete.length > 0) await succeed(cli, 'snapshot delete base --yes');
+    expect([vmStates(cli), savedData(cli)], point).toEqual([['running', 'running'], []]);
+    expect(contents(cli), point).toEqual({ disks: [label], memory: [label, label] });
+  }
+});
 
 test('a killed save that is repeated for fewer nodes releases the others', async () => {
   const cli = await runningLab();

@@ -33,28 +33,24 @@ async function createLab() {
   return { world, follow };
 }
 
-test.each(seeds)(
-  'the commands of every plan keep its promises with PADDOCK_TEST_SEED=%i',
-  async (sequenceSeed) => {
-    const draws = fc.sample(fc.noBias(fc.nat()), { seed: sequenceSeed, numRuns: 1000 });
-    const pick: Pick = (values) => values[draws.pop() % values.length];
-    const { world, follow } = await createLab();
-    let applied = initialManifest();
-    for (let round = 1; round <= rounds; round += 1) {
-      world.log.length = 0;
-      for (const { nodename, vm_shares } of applied.nodes) {
-        const command = pick([null, null, null, 'stop', vm_shares === undefined ? 'suspend' : 'stop']);
-        if (command !== null) await world.paddock(lab, `${command} ${nodename}`);
-      }
-      const edited = structuredClone(applied);
-      for (let count = pick([1, 2, 3, 5]); count > 0; count -= 1)
-        world.log.push(`# round ${round}: ${applyEdit(edited, pick(editNames), pick)}`);
-      if (await follow(edited)) applied = edited;
-      else expect(await follow(applied), 'the plan is blocked although the edits were undone').toBe(true);
+test.each(seeds)('the commands of every plan keep its promises with PADDOCK_TEST_SEED=%i', async (sequenceSeed) => {
+  const draws = fc.sample(fc.noBias(fc.nat()), { seed: sequenceSeed, numRuns: 1000 });
+  const pick: Pick = (values) => values[draws.pop() % values.length];
+  const { world, follow } = await createLab();
+  let applied = initialManifest();
+  for (let round = 1; round <= rounds; round += 1) {
+    world.log.length = 0;
+    for (const { nodename, vm_shares } of applied.nodes) {
+      const command = pick([null, null, null, 'stop', vm_shares === undefined ? 'suspend' : 'stop']);
+      if (command !== null) await world.paddock(lab, `${command} ${nodename}`);
     }
-  },
-  180_000,
-);
+    const edited = structuredClone(applied);
+    for (let count = pick([1, 2, 3, 5]); count > 0; count -= 1)
+      world.log.push(`# round ${round}: ${applyEdit(edited, pick(editNames), pick)}`);
+    if (await follow(edited)) applied = edited;
+    else expect(await follow(applied), 'the plan is blocked although the edits were undone').toBe(true);
+  }
+});
 
 // Without these cases, a plan could pass by declaring itself blocked.
 test.each(sampleRows(20, [...new Set(editNames)]))('the edit %s is blocked only if it has to be', async (name) => {

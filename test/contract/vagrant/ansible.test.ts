@@ -29,23 +29,19 @@ test.each(
     ['limit: "all,localhost", raw_arguments: %w[-vl a]', '', ['--limit=all,localhost', '-vl', 'a']],
     ['raw_arguments: "--limit=all,localhost"', '', ['--limit=b', '--limit=all,localhost']],
   ]),
-)(
-  'with %s and the further host %j, the step has the hosts that Ansible lists',
-  async (options, host, args) => {
-    const files = { ...plays, hosts: `a\nb\n${host}\n` };
-    const { steps, differences, root, home } = await convert(lastOfTwo(`inventory_path: "hosts", ${options}`), files);
-    const listing = execFileSync('ansible-playbook', ['--list-hosts', '-i', 'hosts', ...args, 'site.yml'], {
-      cwd: root,
-      env: environment(home),
-      stdio: ['ignore', 'pipe', 'pipe'],
-      encoding: 'utf8',
-    });
-    const listed = listing.replace('      127.0.0.1', '      localhost').match(/(?<=^ {6})\w+$/gmu);
-    const [{ hosts = ['a', 'b'], localhost = true }] = steps;
-    expect([[hosts, localhost ? 'localhost' : []].flat(), differences]).toEqual([listed.sort(), []]);
-  },
-  60_000,
-);
+)('with %s and the further host %j, the step has the hosts that Ansible lists', async (options, host, args) => {
+  const files = { ...plays, hosts: `a\nb\n${host}\n` };
+  const { steps, differences, root, home } = await convert(lastOfTwo(`inventory_path: "hosts", ${options}`), files);
+  const listing = execFileSync('ansible-playbook', ['--list-hosts', '-i', 'hosts', ...args, 'site.yml'], {
+    cwd: root,
+    env: environment(home),
+    stdio: ['ignore', 'pipe', 'pipe'],
+    encoding: 'utf8',
+  });
+  const listed = listing.replace('      127.0.0.1', '      localhost').match(/(?<=^ {6})\w+$/gmu);
+  const [{ hosts = ['a', 'b'], localhost = true }] = steps;
+  expect([[hosts, localhost ? 'localhost' : []].flat(), differences]).toEqual([listed.sort(), []]);
+});
 
 test('a limit in raw_arguments becomes hosts, and the other arguments stay', async () => {
   const { steps, differences } = await convert(lastOfTwo('raw_arguments: %w[--diff -vl a -f 2]'), plays);

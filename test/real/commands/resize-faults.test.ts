@@ -17,7 +17,7 @@ withRealQemu(() => {
     lab = openLab({ manifest: oneNode }).with({ timeoutMs: 280_000 });
     await lab.check('up');
     monitor = await openMonitorProxy(lab);
-  }, 280_000);
+  });
 
   afterAll(() => lab.close());
 

@@ -43,7 +43,7 @@ beforeAll(async () => {
     'echo root >/var/sentinel; grep -q " /data " /proc/mounts || { mkfs.ext4 -q /dev/vdc; mkdir -p /data; mount /dev/vdc /data; }',
   );
   await inGuest('echo data >/data/sentinel; sync');
-}, 280_000);
+});
 
 afterAll(() => lab.close());
 

@@ -10,7 +10,7 @@ const withPorts = (...ports) =>
   twoNodes.replace('nodename: node-1', `nodename: node-1, vm_mem: 512MiB, vm_ports: ${JSON.stringify(ports)}`);
 
 withRealQemu(() => {
-  test('the host reaches services on lab addresses and regains freed memory', { timeout: 300_000 }, async () => {
+  test('the host reaches services on lab addresses and regains freed memory', async () => {
     const lab = openLab({ manifest: withPorts('8080:10.10.10.11:80', '8081:80'), isolateNetwork: true });
     onTestFinished(() => lab.close());
     const inGuest = (script) => lab.guest('node-1', script, { sudo: true, errexit: true });

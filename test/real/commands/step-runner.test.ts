@@ -23,7 +23,7 @@ const asRoot = (script) => lab.guest('a', script, { sudo: true, errexit: true })
 beforeAll(async () => {
   lab = openLab({ manifest: manifest([]), isolateNetwork: true });
   await lab.check('up');
-}, 300_000);
+});
 afterAll(() => lab.close());
 
 test('the mini image has /dev/fd and /dev/stdout', async () => {
@@ -157,7 +157,7 @@ test.each([
   expect(await asRoot(`cat /run/${name}`)).toBe(`${name}\n`);
 });
 
-test('each line is shown and logged once when a step cuts the network', { timeout: 400_000 }, async () => {
+test('each line is shown and logged once when a step cuts the network', async () => {
   const run = 'echo before; sleep 4; ip link set mgmt0 down; sleep 90; ip link set mgmt0 up; echo the reason; exit 1';
   const { lines } = await provision([{ name: 'net', sudo: true, run }], 1);
   expect(lines).toEqual(['before', expect.stringContaining('connection'), 'the reason']);

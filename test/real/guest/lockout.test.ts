@@ -33,7 +33,7 @@ withRealQemu(() => {
     beforeEach(async () => {
       setSteps();
       await lab.check('snapshot restore healthy --yes');
-    }, 300_000);
+    });
     afterAll(() => lab.close(() => rmSync(cache, { recursive: true })));
 
     const setSteps = (...commands) => writeFileSync(join(lab.folder, 'paddock.yml'), manifest(...commands));

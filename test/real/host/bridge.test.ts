@@ -33,7 +33,7 @@ function openBridgeLab(manifest) {
 withRealQemu(() => {
   if (lacksRoot('create a bridge and switch users')) return;
 
-  test('the installation needs consent and a free subnet', { timeout: 300_000 }, async () => {
+  test('the installation needs consent and a free subnet', async () => {
     const { lab, user, sudo, ip, snapshot } = openBridgeLab(bridged(oneNode));
     const before = snapshot();
     expect(await user('up -f paddock.yml')).toMatchObject({

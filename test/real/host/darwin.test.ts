@@ -99,5 +99,5 @@ withRealQemu(() => {
     const share = await lab.run(['up', '--json']);
     expect(JSON.parse(share.stdout)).toMatchObject({ reason: 'share_no_way', next: [] });
     expect(readFileSync(accessLog, 'utf8')).toBe('');
-  }, 120_000);
+  });
 });

@@ -30,7 +30,7 @@ withRealQemu(() => {
     await lab.check(['image', 'import', join(lab.folder, 'halt.raw'), '--name', 'halt', '--boot', 'bios']);
     await lab.check('up --no-wait');
     monitor = await openMonitorProxy(lab);
-  }, 280_000);
+  });
 
   afterAll(async () => {
     await monitor?.close();

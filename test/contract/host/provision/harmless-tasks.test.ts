@@ -9,7 +9,7 @@ import { openComputer, openListeners, say, versionsAndMitogen } from './rehearsa
 
 const guarded = { localTasks: [] };
 
-describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 120_000 }, (version) => {
+describe.each(versionsAndMitogen)('with the %s Ansible', (version) => {
   test('an installer downloads, unpacks and sends its program, without become', async () => {
     const { root, project, home, temporary, run, write } = openComputer(version);
     writeProject(root, { 'tool/program': 'version 1' });

@@ -6,7 +6,7 @@ import { say, versions } from './rehearsal.ts';
 
 const cases = versions.flatMap((version) => ['host', 'control'].map((place) => [place, version]));
 
-test.each(cases)('a play on the %s does not see a hidden node (%s)', { timeout: 120_000 }, async (place, version) => {
+test.each(cases)('a play on the %s does not see a hidden node (%s)', async (place, version) => {
   const root = temporaryDirectory('paddock-hidden-');
   const step = { name: 'site', hosts: '!b:!c', playbook: 'site.yml', args: ['-i', 'hosts'], run_on: place };
   const hosts = { a: { vm_address: '10.10.10.10' }, b: { vm_address: '10.10.10.11', vm_hidden: true } };

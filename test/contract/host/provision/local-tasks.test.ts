@@ -24,7 +24,7 @@ async function openTable(version) {
   return { rows, effects, run, project: computer.project };
 }
 
-describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 300_000 }, (version) => {
+describe.each(versionsAndMitogen)('with the %s Ansible', (version) => {
   test('no row has an effect, and each is reported with its place', async () => {
     const { rows, effects, run, project } = await openTable(version);
     const { reported } = await run([]);
@@ -58,7 +58,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', { timeout: 300_000 }, (
   });
 });
 
-fullTest('the suggested entries let the tasks run', { timeout: 300_000 }, async () => {
+fullTest('the suggested entries let the tasks run', async () => {
   const { run } = await openTable('installed');
   const listable = ({ reported }) => reported('skipped').filter(({ reason }) => ['local', 'fetch'].includes(reason));
   const entries = listable(await run([])).map(({ allow }) => allow);

@@ -23,7 +23,7 @@ const vault = encrypt('token: the-real-token');
 const config =
   '[defaults]\nvault_password_file = .vault-password\nvault_identity_list = live@missing\nask_vault_pass = true';
 
-describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) => {
+describe.each(versions)('with the %s Ansible', (version) => {
   test('a project runs without its password, also where it lacks a file, and stays unchanged', async () => {
     const { root, project, run, write } = openComputer(version);
     const replaced = {

@@ -104,41 +104,37 @@ describe.each(
     );
   });
 
-  fullTest(
-    'cached facts pass to the next step, are gathered again for a copy, and end with the node',
-    async () => {
-      writeProject(join(root, 'project'), {
-        'ansible.cfg':
-          '[defaults]\nfact_caching = yaml\nfact_caching_connection = facts\ngathering = smart\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n',
-        'modules/setup': `#!/bin/sh\necho gathered >>${root}/result; echo '{"ansible_facts": {}}'`,
+  fullTest('cached facts pass to the next step, are gathered again for a copy, and end with the node', async () => {
+    writeProject(join(root, 'project'), {
+      'ansible.cfg':
+        '[defaults]\nfact_caching = yaml\nfact_caching_connection = facts\ngathering = smart\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n',
+      'modules/setup': `#!/bin/sh\necho gathered >>${root}/result; echo '{"ansible_facts": {}}'`,
+    });
+    const tasks = [
+      { raw: `echo {{ color | default('none') }} >>${root}/result` },
+      { set_fact: { color: 'red', cacheable: true } },
+    ];
+    const play = async () => {
+      writeFileSync(join(root, 'result'), '');
+      const { status, output } = await runStep(runOn, '', {
+        hosts: 'a',
+        gather_facts: undefined,
+        vars: { ansible_remote_tmp: root },
+        tasks,
       });
-      const tasks = [
-        { raw: `echo {{ color | default('none') }} >>${root}/result` },
-        { set_fact: { color: 'red', cacheable: true } },
-      ];
-      const play = async () => {
-        writeFileSync(join(root, 'result'), '');
-        const { status, output } = await runStep(runOn, '', {
-          hosts: 'a',
-          gather_facts: undefined,
-          vars: { ansible_remote_tmp: root },
-          tasks,
-        });
-        expect(status, output).toBe(0);
-        results = [{ step: 'site', digest: 'digest', status: 'done', at: new Date().toISOString() }];
-        return result();
-      };
-      expect(await play()).toBe('gathered\nnone\n');
-      expect(await play()).toBe('red\n');
-      generation += 1;
-      expect(await play()).toBe('gathered\nred\n');
-      generation += 1;
-      results = [];
-      expect(await play()).toBe('gathered\nnone\n');
-      expect(readdirSync(join(root, runOn === 'host' ? 'project' : 'paddock-project'))).not.toContain('facts');
-    },
-    300_000,
-  );
+      expect(status, output).toBe(0);
+      results = [{ step: 'site', digest: 'digest', status: 'done', at: new Date().toISOString() }];
+      return result();
+    };
+    expect(await play()).toBe('gathered\nnone\n');
+    expect(await play()).toBe('red\n');
+    generation += 1;
+    expect(await play()).toBe('gathered\nred\n');
+    generation += 1;
+    results = [];
+    expect(await play()).toBe('gathered\nnone\n');
+    expect(readdirSync(join(root, runOn === 'host' ? 'project' : 'paddock-project'))).not.toContain('facts');
+  });
 
   releaseTest('extra_vars have the types that Ansible gives them, and leave no file', async () => {
     write('vars.yml', 'shared: from-file');
@@ -165,17 +161,13 @@ describe.each(
   });
 
   for (const localhost of [true, false])
-    fullTest(
-      `with localhost: ${localhost}, the playbook gets the facts of a peer`,
-      async () => {
-        const tasks = [{ raw: `echo {{ hostvars.b.ansible_system }} >>${root}/result` }];
-        const options = `hosts: all\n        localhost: ${localhost}`;
-        const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'all', tasks });
-        expect(status, output).toBe(0);
-        expect(result()).toBe(localhost ? 'local\nLinux\n' : 'Linux\n');
-      },
-      120_000,
-    );
+    fullTest(`with localhost: ${localhost}, the playbook gets the facts of a peer`, async () => {
+      const tasks = [{ raw: `echo {{ hostvars.b.ansible_system }} >>${root}/result` }];
+      const options = `hosts: all\n        localhost: ${localhost}`;
+      const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'all', tasks });
+      expect(status, output).toBe(0);
+      expect(result()).toBe(localhost ? 'local\nLinux\n' : 'Linux\n');
+    });
 
   fullTest('the playbook does not run after ansible-galaxy has failed', async () => {
     const { status, output } = await runStep(runOn, 'galaxy: install -r gone.yml', localPlay());

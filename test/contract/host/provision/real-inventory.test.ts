@@ -126,6 +126,5 @@ describe.each(
           `created ${toA}`,
         ]);
       },
-      180_000,
     );
 });

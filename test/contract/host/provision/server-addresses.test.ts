@@ -11,7 +11,7 @@ import { openComputer, say, versions } from './rehearsal.ts';
 const serverAddresses = ['127.0.0.2', '2001:db8::11'];
 const inNode = { raw: 'test "$ROUTE" = 10.10.10.10' };
 
-describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) => {
+describe.each(versions)('with the %s Ansible', (version) => {
   test.each(
     firstRows(1, [
       [{ ansible_host: '127.0.0.2' }, '127.0.0.2 -'],

@@ -7,7 +7,7 @@ import { openComputer, say, versions } from './rehearsal.ts';
 const inNode = { raw: 'test -n "$ROUTE"' };
 const here = (name) => local({ name, raw: 'test -z "$ROUTE"' });
 
-describe.each(versions)('with the %s Ansible', { timeout: 120_000 }, (version) => {
+describe.each(versions)('with the %s Ansible', (version) => {
   test('skip takes the names of tasks, blocks, handlers and roles', async () => {
     const { run, write } = openComputer(version);
     const tasks = [

@@ -41,21 +41,17 @@ async function runWithSuggestions(cli: ModelCli, line: string): Promise<string> 
 test.each([
   ['up and stop', ['up', 'stop'], 1],
   ['recreate', ['up', 'recreate --yes'], 3],
-])(
-  'after %s and any state rollback, stop and destroy lose no disk and leave no VM',
-  async (_, lines, step) => {
-    const { length } = (await labAfter(lines)).store.history;
-    for (let kept = 1; kept < length; kept += isFull ? step : 3 * step) {
-      const whole = await labAfter(lines);
-      const cli = rollBackState(whole, whole.store.history.slice(0, kept));
-      const disks = disksOf(whole);
-      for (const line of ['stop', 'destroy --yes'])
-        expect([kept, line, await runWithSuggestions(cli, line)]).toEqual([kept, line, 'done']);
-      expect([kept, disksOf(cli), [...cli.host.vms.keys()]]).toEqual([kept, disks, []]);
-    }
-  },
-  120_000,
-);
+])('after %s and any state rollback, stop and destroy lose no disk and leave no VM', async (_, lines, step) => {
+  const { length } = (await labAfter(lines)).store.history;
+  for (let kept = 1; kept < length; kept += isFull ? step : 3 * step) {
+    const whole = await labAfter(lines);
+    const cli = rollBackState(whole, whole.store.history.slice(0, kept));
+    const disks = disksOf(whole);
+    for (const line of ['stop', 'destroy --yes'])
+      expect([kept, line, await runWithSuggestions(cli, line)]).toEqual([kept, line, 'done']);
+    expect([kept, disksOf(cli), [...cli.host.vms.keys()]]).toEqual([kept, disks, []]);
+  }
+});
 
 /** Kills a recreate just after its new VM starts, then rolls the state back to before that VM. */
 async function cutWithin(
