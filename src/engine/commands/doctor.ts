@@ -56,7 +56,7 @@ const hostChecks: readonly HostCheck[] = [
     required: false,
     run: checkShares,
   },
-  { name: 'DNS', needs: 'a first IPv4 name server that answers', required: false, run: checkNameServer },
+  { name: 'DNS', needs: 'a first IPv4 name server that answers if any does', required: false, run: checkNameServer },
   { name: 'ping', needs: 'ping sockets, for pings from guests to outside addresses', required: false, run: checkPing },
   { name: 'memory', needs: 'at least 256MiB per node', required: false, run: checkMemory },
   { name: 'disk space', needs: '1GiB free, plus space for guest data', required: true, run: checkDiskSpace },
