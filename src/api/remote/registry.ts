@@ -44,18 +44,22 @@ export async function attachServer(
   return fail(failure('usage_error', { problem }));
 }
 
-/** Deletes the record of a remote lab that is gone or, with `detach`, of any. Does nothing for a local lab. */
+/**
+ * Deletes the record of a remote lab that is gone or, with `detach`, of any. Does nothing for a local lab. Returns the
+ * record if the lab stays on its server.
+ */
 export async function forgetServer(
   environment: Environment,
   { name, home, detach }: RegisteredLab & { readonly detach: boolean },
-): Promise<Result<void>> {
+): Promise<Result<RemoteRecord | null>> {
   const record = await labRegistry.readRemote(home);
-  if (!record.ok) return record;
-  if (record.value === null) return ok(undefined);
+  if (!record.ok || record.value === null) return record;
   const found = record.value.inUse && !detach ? await findOnServer(environment, record.value) : ok(null);
   if (!found.ok) return found;
   const isGone = found.value === null || isReplaced(record.value, found.value.labId);
-  return isGone ? labRegistry.removeRemote(home) : fail(failure('lab_not_empty', { name, isRemote: true }));
+  if (!isGone) return fail(failure('lab_not_empty', { name, isRemote: true }));
+  const removed = await labRegistry.removeRemote(home);
+  return removed.ok ? ok(record.value.inUse && detach ? record.value : null) : removed;
 }
 
 /** Returns null if the server has no lab of that name. */

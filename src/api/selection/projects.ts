@@ -2,6 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { RemoteRecord } from '../../core/remote/record.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { composeState, directories, labRegistry } from '../compose.ts';
@@ -169,12 +170,17 @@ function movedLabs(
 }
 
 /** Releases the name and the project directory of an empty lab. */
-export async function forgetLab(location: Environment, name: string, { detach = false } = {}): Promise<Result<void>> {
+export async function forgetLab(
+  location: Environment,
+  name: string,
+  { detach = false } = {},
+): Promise<Result<RemoteRecord | null>> {
   const labs = await labRegistry.read(location.env);
   const lab = labs.ok ? selectByName(labs.value, name, location) : labs;
   if (!lab.ok) return lab;
   const released = await forgetServer(location, { ...lab.value, detach });
   if (!released.ok) return released;
   if ((await labRegistry.contents(lab.value.home)) !== 'nothing') return fail(failure('lab_not_empty', { name }));
-  return labRegistry.remove(location.env, name);
+  const removed = await labRegistry.remove(location.env, name);
+  return removed.ok ? released : removed;
 }

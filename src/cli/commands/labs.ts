@@ -1,6 +1,9 @@
 // Commands that manage the set of labs: `list`, `attach` and `forget`.
 import type { LabSummary } from '../../api/list-labs.ts';
+import { noServer } from '../../api/remote/locate.ts';
 import { displaySize } from '../../core/base/text.ts';
+import { plainCommand } from '../../core/errors/catalog.ts';
+import { remoteLabsDirectory } from '../../core/remote/record.ts';
 import { formatTable } from '../../ui/format.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type ArgumentSpec, type Command } from '../command.ts';
@@ -15,10 +18,16 @@ const listCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock list', 'paddock list --json'],
-  async run({ environment }) {
+  async run({ environment, global: { remote = noServer } }) {
     const { listLabs } = await import('../../api/list-labs.ts');
     const labs = await listLabs(environment);
-    return labs.ok ? success({ json: { labs: labs.value }, text: listText(labs.value) }) : labs;
+    if (!labs.ok) return labs;
+    const lines = [listText(labs.value)];
+    if (remote !== noServer)
+      lines.push(
+        `note: this list has only the labs that this machine knows. Those of ${remote} are the directories in its ~/${remoteLabsDirectory}`,
+      );
+    return success({ json: { labs: labs.value }, text: lines.join('\n') });
   },
 };
 
@@ -63,14 +72,20 @@ const forgetCommand: Command = {
     const [name = ''] = invocation.arguments;
     const { forgetLab } = await import('../../api/selection/projects.ts');
     const forgotten = await forgetLab(invocation.environment, name, { detach: flag(invocation, 'detach') });
-    return forgotten.ok ? success({ json: { lab: name }, text: `removed lab ${name} from the list` }) : forgotten;
+    if (!forgotten.ok) return forgotten;
+    const lines = [`removed lab ${name} from the list`];
+    if (forgotten.value !== null) {
+      const attach = plainCommand(['attach', forgotten.value.name, '--remote', forgotten.value.server]);
+      lines.push(`It stays on its server. To use it again, run: ${attach}`);
+    }
+    return success({ json: { lab: name }, text: lines.join('\n') });
   },
 };
 
 export const labCommands: readonly Command[] = [listCommand, attachCommand, forgetCommand];
 
 function listText(labs: readonly LabSummary[]): string {
-  if (labs.length === 0) return 'no labs; run paddock init and paddock up to create one';
+  if (labs.length === 0) return 'this machine knows no labs; run paddock init and paddock up to create one';
   const hasServers = labs.some(({ server }) => server !== undefined);
   const rows = labs.map((lab) => [
     `${lab.selected ? '*' : ' '} ${lab.name ?? lab.home}`,

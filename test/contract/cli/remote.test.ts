@@ -202,9 +202,10 @@ test('two projects of the same name never share a lab on the server', async () =
   await check('attach default --remote server', first);
   await check('forget shop');
   expect((await json('attach shop --remote inner', { ...second, exit: 2 })).message).toContain('lab default');
-  await check('forget default --detach');
+  expect((await check('forget default --detach')).stdout).toContain('paddock attach shop --remote server');
   expect(hosts.onServer('ls .paddock-remote/shop')).toBe('nodes\n');
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
+  expect((await check('list --remote server')).stdout).toContain('only the labs that this machine knows');
 });
 
 releaseTest(
