@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { changesReportSchema } from '../../src/core/changes/report.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';
 
@@ -57,6 +58,28 @@ test('the options select the records, and only unchanged nodes give exit status 
   expect((await refusal('changes --since tow')).message).toContain('it has two, one');
   for (const line of ['--save ../x', '--save x --until one'])
     expect(await refusal(`changes ${line}`)).toMatchObject({ reason: 'usage_error' });
+});
+
+releaseTest('two records are compared after the lab is destroyed', async () => {
+  await statuses('changes --save one');
+  edit('a', 'new');
+  await statuses('changes --save two');
+  await world.paddock(null, 'destroy --yes');
+  expect(await statuses('changes --since one --until two')).toEqual(['changed', 'unchanged']);
+  expect(await statuses('changes b --until two')).toEqual(['unchanged']);
+  expect(await refusal('changes c --until two')).toMatchObject({ reason: 'unknown_node' });
+  expect(await refusal('changes --until tow')).toMatchObject({ reason: 'record_unavailable' });
+  expect(await refusal('changes')).toMatchObject({ reason: 'no_deployment' });
+});
+
+releaseTest('large records take turns, also after a failure', async () => {
+  const files = Object.fromEntries(Array.from({ length: 34 }, (_, n) => [`/etc/${n}`, `${n}`.padEnd(230_000, 'x')]));
+  for (const node of ['a', 'b']) world.host.surveys.set(node, { files, mounts: 'x'.repeat(2 ** 20) });
+  await statuses('changes --save one');
+  expect(statSync(pathOf('one@a')).size).toBeGreaterThan(8 * 2 ** 20);
+  expect(await statuses('changes')).toEqual(['unchanged', 'unchanged']);
+  world.host.surveys.set('a', null);
+  expect(await refusal('changes')).toMatchObject({ reason: 'guest_script_cut_off' });
 });
 
 test('a failed save keeps the earlier record, and a save replaces a damaged record', async () => {

@@ -8,7 +8,7 @@ import { compareFirewall, compareKernel, compareMounts, comparePorts, findUnread
 import { noiseFilter } from './noise.ts';
 import { comparePackages } from './packages.ts';
 import { type PatchOptions, withLines } from './patch.ts';
-import type { SystemRecord } from './record.ts';
+import { type SystemRecord, unreadSections } from './record.ts';
 import { type ReportedChange, type Difference, type NodeChanges, type Section, sections } from './report.ts';
 import { compareServices, unitEnabledBy } from './services.ts';
 
@@ -38,13 +38,16 @@ export function compareRecords(
 ): Omit<NodeChanges, 'name' | 'since'> {
   const isNewBoot = before.sections.get('boot') !== after.sections.get('boot');
   const unread = findUnread(before, after);
+  // Without both file lists, every unit file would seem to have come or gone.
+  const hasFiles = !unread.some(({ section }) => section === 'files');
+  const [old, current] = hasFiles ? [before, after] : [withoutFiles(before), withoutFiles(after)];
   const found = new Map<Section, readonly Difference[]>();
   const changes: ReportedChange[] = [];
   let hidden = 0;
   for (const section of sections) {
     if (unread.some((each) => each.section === section)) continue;
     const differences =
-      section === 'files' ? findFiles(before, after, found) : [...comparisons[section](before, after, isNewBoot)];
+      section === 'files' ? findFiles(old, current, found) : [...comparisons[section](old, current, isNewBoot)];
     found.set(section, differences);
     const { lines, noiseCount } = selectLines(section, differences, options);
     hidden += noiseCount;
@@ -67,10 +70,16 @@ export function compareRecords(
   };
 }
 
+function withoutFiles(record: SystemRecord): SystemRecord {
+  return { ...record, files: new Map() };
+}
+
 /** A section is unsupported only if both sides lack it. */
 function findUnread(before: SystemRecord, after: SystemRecord): NodeChanges['unread'] {
   return sections.flatMap((section) => {
-    const [old, current] = [before, after].map(({ unread }) => unread.find((each) => each.section === section));
+    const [old, current] = [before, after].map((record) =>
+      unreadSections(record).find((each) => each.section === section),
+    );
     const problem = current?.problem ?? (old && `in the earlier record, ${old.problem}`);
     return problem === undefined
       ? []
@@ -87,7 +96,7 @@ function findFiles(
   const namesIn = (section: Section): ReadonlySet<string> => new Set(found.get(section)?.map(({ name }) => name));
   const [units, accounts] = [namesIn('services'), namesIn('accounts')];
   return Array.from(compareFiles(before, after, namesIn('packages')), (file) => {
-    const isAccountTable = accounts.size > 0 && accountFiles.includes(file.name) && file.details.length === 0;
+    const isAccountTable = accounts.size > 0 && accountFiles.includes(file.name) && file.hasNewAttributes !== true;
     return isAccountTable || units.has(unitEnabledBy(file.name) ?? '') ? { ...file, isImplied: true } : file;
   });
 }

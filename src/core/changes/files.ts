@@ -13,8 +13,18 @@ interface File extends FileEntry {
 export interface FileDifference extends Difference {
   /** It is a regular file whose contents may differ. */
   readonly hasNewContents?: boolean;
+  /** Its type, link target, mode or owner differs, or is unusual for a new file. */
+  readonly hasNewAttributes?: boolean;
 }
 
+interface AttributeChange {
+  readonly attribute: keyof typeof attributeLabels;
+  /** Undefined for a new file. */
+  readonly from: string | undefined;
+  readonly to: string | undefined;
+}
+
+const attributeLabels = { type: '', target: 'link to ', mode: 'mode ', owner: 'owner ' };
 const typeNames: Record<string, string> = { '-': 'file', d: 'directory', l: 'link', s: 'socket', p: 'pipe' };
 const ordinaryAccess = /^(?:-rw-r--r--|[-d]rwxr-xr-x|lrwxrwxrwx) root:root$/u;
 
@@ -38,8 +48,10 @@ export function* compareFiles(
     const file = current ?? old;
     if (file === undefined) continue;
     const hasNewContents = file.mode.startsWith('-') && !(old && current && hasSameContents(old, current));
-    const details = current === undefined ? [] : describe(old, current);
-    if (old && current && !hasNewContents && details.length === 0) continue;
+    const attributes = current === undefined ? [] : compareAttributes(old, current);
+    const hasNewAttributes = attributes.length > 0;
+    if (old && current && !hasNewContents && !hasNewAttributes) continue;
+    const details = attributes.map(({ attribute, from, to }) => attributeLabels[attribute] + transition(from, to));
     const name = file.mode.startsWith('d') && path !== '/' ? `${path}/` : path;
     const origin = file.packaged?.package ?? '';
     const isFromPackage = packages.has(origin);
@@ -50,8 +62,16 @@ export function* compareFiles(
     const isImplied =
       (isFromPackage && isAsListed && (!old || isAsPackaged(old))) ||
       (!(old && current) && isByProduct(path, file, before, after));
-    const condition = before.instance !== after.instance && details.length === 0 ? 'recreated' : undefined;
-    yield { kind: kindOf(old, current), name, details, hasNewContents, isImplied, condition };
+    yield {
+      kind: kindOf(old, current),
+      name,
+      details,
+      hasNewContents,
+      hasNewAttributes,
+      hasNotablePermissions: attributes.some((change) => isNotable(change, file)),
+      isImplied,
+      condition: before.instance !== after.instance && !hasNewAttributes ? 'recreated' : undefined,
+    };
   }
   yield* findDeletedOnArrival(before, after, packages);
 }
@@ -130,16 +150,25 @@ function hasUsualAccess(file: File, old: File | undefined): boolean {
   return file.packaged?.access === undefined ? ordinaryAccess.test(access) : access === file.packaged.access;
 }
 
-function describe(before: File | undefined, file: File): string[] {
+function compareAttributes(before: File | undefined, file: File): readonly AttributeChange[] {
   const [oldType, type] = [before, file].map((each) => each && (typeNames[each.mode.charAt(0)] ?? 'device'));
   const old = oldType === type ? before : undefined;
-  const details = old !== before || (!old && !/^[-dl]/u.test(file.mode)) ? [transition(oldType, type)] : [];
-  if (type === 'link' && old?.target !== file.target) details.push(`link to ${transition(old?.target, file.target)}`);
+  const changes: AttributeChange[] = [];
+  if (old !== before || (!old && !/^[-dl]/u.test(file.mode)))
+    changes.push({ attribute: 'type', from: oldType, to: type });
+  if (file.mode.startsWith('l') && old?.target !== file.target)
+    changes.push({ attribute: 'target', from: old?.target, to: file.target });
   if (old === undefined ? !/^(?:-rw-r--r--|drwxr-xr-x|l)/u.test(file.mode) : old.mode !== file.mode)
-    details.push(`mode ${transition(old && octal(old.mode), octal(file.mode))}`);
+    changes.push({ attribute: 'mode', from: old && octal(old.mode), to: octal(file.mode) });
   if (old?.ids !== file.ids && (old?.owner ?? 'root:root') !== file.owner)
-    details.push(`owner ${transition(old?.owner, file.owner)}`);
-  return details;
+    changes.push({ attribute: 'owner', from: old?.owner, to: file.owner });
+  return changes;
+}
+
+function isNotable({ attribute, from }: AttributeChange, { mode }: File): boolean {
+  if (attribute === 'owner') return from !== undefined;
+  const [isSetuid, isWritableForAll] = [/[sS]/u.test(mode.charAt(3)), mode.charAt(8) === 'w'];
+  return attribute === 'mode' && (from !== undefined || isSetuid || isWritableForAll);
 }
 
 function octal(mode: string): string {

@@ -15,8 +15,6 @@ const maxAlternatives = 6;
 /** These hold unrelated things, so they fold only if they would flood the report. */
 const generalDirectory = /^\/(?:etc|home|opt|srv|usr(?:\/(?:local|lib|share))?|var(?:\/lib)?)\/$/u;
 const maxGeneralLines = 400;
-/** Another mode or owner, a setuid file or a file that everyone can write. */
-const notableDetail = /^(?:(?:mode|owner) .* → |mode [4-7]|mode ...[2367])/u;
 
 export function foldGroups(section: Section, differences: readonly Difference[]): readonly Line[] {
   const groups = new Map<string | Difference, Difference[]>();
@@ -47,7 +45,7 @@ export function foldDirectory<T extends Difference>(files: readonly T[], directo
   }
   if (lines.length > lineLimit(directory)) {
     const line = summarize(directory, own ? files.slice(1) : files);
-    const { length } = files.filter((file) => file !== own && file.details.some((each) => notableDetail.test(each)));
+    const { length } = files.filter((file) => file !== own && file.hasNotablePermissions === true);
     const notable = length > 0 ? [`${length} with changed or special permissions`] : [];
     return [
       { ...line, kind: own?.kind ?? 'modified', details: [...line.details, ...notable, ...(own?.details ?? [])] },

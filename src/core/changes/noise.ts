@@ -37,6 +37,9 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   // Timers, clocks and leases.
   ['files', '/var/lib/systemd/timers /var/lib/systemd/timesync /var/lib/chrony /var/lib/logrotate /var/spool/anacron'],
   ['files', '/var/lib/dhcp/dhclient* /var/lib/dhcpcd /var/lib/NetworkManager /var/lib/rsyslog/imjournal.state'],
+  // The state of Ubuntu's login messages and background services.
+  ['files', '/var/lib/landscape /var/lib/update-notifier /var/lib/ubuntu-release-upgrader /var/lib/ubuntu-advantage'],
+  ['files', '/var/lib/snapd/state.json /var/lib/command-not-found /var/lib/fwupd'],
   // An idle PostgreSQL writes its log, its maps and its statistics, whose catalogs have these numbers.
   [
     'files',
@@ -51,7 +54,7 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
     'user@* user-runtime-dir@* ssh*@* *getty@* packagekit.* polkit.* fwupd.* NetworkManager-dispatcher.*',
     'activity',
   ],
-  ['services', 'systemd-hostnamed.* systemd-timedated.* systemd-localed.* systemd-fsckd.*', 'activity'],
+  ['services', 'systemd-hostnamed.* systemd-timedated.* systemd-localed.* systemd-fsckd.* snapd.service', 'activity'],
   // Only some boots run these.
   ['services', 'systemd-* paddock-* cloud-* ldconfig.* ssh*keygen* user-runtime-dir@*', 'one_shot'],
   // The ports of clients, including those of DHCP, and local ports that change with each start.
@@ -76,14 +79,14 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
 /** A matcher remembers each name that it has seen. */
 const maxCachedNames = 10_000;
 
-/** `patterns` are the user's, and apply to all sections. Only they can hide a failure or a changed mode. */
+/** `patterns` are the user's, and apply to all sections. Only they can hide a failure or notable permissions. */
 export function noiseFilter(section: Section, patterns: readonly string[]): (difference: Difference) => boolean {
   const matchers = new Map<string, Ignore>();
   let lookups = 0;
-  return ({ name, kind, details, condition }) => {
+  return ({ name, kind, hasNotablePermissions, condition }) => {
     lookups += 1;
     if (lookups % maxCachedNames === 0) matchers.clear();
-    const isSerious = kind === 'failed' || details.some((each) => /^mode .* → /u.test(each));
+    const isSerious = kind === 'failed' || hasNotablePermissions === true;
     const key = isSerious ? 'serious' : (condition ?? '');
     if (!matchers.has(key)) {
       const rows = noise.filter(([each, , needed = key]) => each === section && needed === key && !isSerious);

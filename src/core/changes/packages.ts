@@ -9,6 +9,16 @@ export interface PackagedFile {
   readonly access?: string | undefined;
 }
 
+interface Package {
+  readonly name: string;
+  readonly version: string | undefined;
+  readonly isHeld: boolean;
+  /** As dpkg names it. */
+  readonly status: string;
+}
+
+const brokenStatuses = new Set(['half-installed', 'half-configured', 'unpacked']);
+
 /** The lines of dpkg's file lists, checksums and configuration files, and those of rpm. */
 const listingLines = [
   /^\/(?<path>.*)/u,
@@ -18,8 +28,9 @@ const listingLines = [
 ];
 
 export function* comparePackages(before: SystemRecord, after: SystemRecord): Generator<Difference> {
+  const broken = new Set(readPackages(after).flatMap(({ name, status }) => (brokenStatuses.has(status) ? name : [])));
   for (const [name, old, current] of differingEntries(packageVersions(before), packageVersions(after))) {
-    const kind = /\((?:half-|unpacked)/u.test(current ?? '') ? 'failed' : kindOf(old, current);
+    const kind = broken.has(name) ? 'failed' : kindOf(old, current);
     yield { kind, name, details: [transition(old, current)], group: kind };
   }
 }
@@ -27,18 +38,21 @@ export function* comparePackages(before: SystemRecord, after: SystemRecord): Gen
 /** rpm can have several versions of a package. */
 export function packageVersions(record: SystemRecord): ReadonlyMap<string, string> {
   const versions = new Map<string, string>();
-  for (const line of linesOf(record, 'packages').toSorted()) {
-    const [name = '', version, selection, status = 'installed'] = line.split(' ');
-    if (status === 'not-installed' || status === 'config-files') continue;
-    const words = [
-      versions.get(name),
-      version,
-      selection === 'hold' && '(held)',
-      status !== 'installed' && `(${status})`,
-    ];
+  for (const { name, version, isHeld, status } of readPackages(record)) {
+    const words = [versions.get(name), version, isHeld && '(held)', status !== 'installed' && `(${status})`];
     versions.set(name, words.filter(Boolean).join(' '));
   }
   return versions;
+}
+
+function readPackages(record: SystemRecord): readonly Package[] {
+  const packages: Package[] = [];
+  for (const line of linesOf(record, 'packages').toSorted()) {
+    const [name = '', version, selection, status = 'installed'] = line.split(' ');
+    if (status !== 'not-installed' && status !== 'config-files')
+      packages.push({ name, version, isHeld: selection === 'hold', status });
+  }
+  return packages;
 }
 
 /** Returns the wanted files of all packages, by `packagePath`. */

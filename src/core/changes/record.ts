@@ -58,6 +58,15 @@ export function isUnpacked({ modified }: FileEntry): boolean {
   return !/\.0*[1-9]/u.test(modified);
 }
 
+/** A search that cannot start `stat` reports the same error as for a deleted file, so only its empty result shows the failure. */
+export function unreadSections({ unread, files }: SystemRecord): SystemRecord['unread'] {
+  if (files.size > 0 || unread.some(({ section }) => section === 'files')) return unread;
+  return [
+    ...unread,
+    { section: 'files', problem: 'the guest listed no files. It needs find and stat', unsupported: false },
+  ];
+}
+
 export function linesOf({ sections }: SystemRecord, section: string): readonly string[] {
   return sections.get(section)?.match(/[^\n]+/gu) ?? [];
 }

@@ -54,6 +54,8 @@ export type ChangesReport = Infer<typeof changesReportSchema>;
 export interface Difference extends Pick<ReportedChange, 'kind' | 'name' | 'details'> {
   /** Another line of the report accounts for it. */
   readonly isImplied?: boolean;
+  /** A file has another mode or owner, or is new and setuid or writable for everyone. */
+  readonly hasNotablePermissions?: boolean;
   /** A large number of differences in one group becomes one line. */
   readonly group?: string;
   /** Makes a conditional row of the noise table apply. */

@@ -4,28 +4,34 @@ import { type SystemRecord, linesOf, parseEntry } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
 
 interface Unit {
+  /** `running`, `finished`, `stopped`, a state of `FailedUnit`, or another active state of systemd. */
   state: string;
+  isFailed: boolean;
+  /** It has a unit file or a template. A mask, or the link of a deleted unit, does not count. */
+  hasFile: boolean;
   enablement: 'enabled' | 'not enabled' | 'masked';
   /** Changes with each start. */
   invocation?: string;
 }
 
 const reportedUnit = /[^@]\.(?:service|socket|timer|path)$/u;
-const unitFile = /^\/(?:etc|(?:usr\/(?:local\/)?)?lib)\/systemd\/system\/([^/]+)$/u;
+const unitDirectories = ['/etc', '/usr/local/lib', '/usr/lib', '/lib'].map((root) => `${root}/systemd/system`);
+const unitFile = new RegExp(`^(?:${unitDirectories.join('|')})/([^/]+)$`, 'u');
 const enablingLink =
   /^\/etc\/(?:systemd\/system\/[^/]+\.(?:wants|requires|upholds)\/([^/]+)|rc[2-5S]\.d\/S\d\d([^/]+))$/u;
 export const failureWords = { failed: 'failed', restarting: 'keeps failing' };
 
 export function* compareServices(before: SystemRecord, after: SystemRecord, isNewBoot: boolean): Generator<Difference> {
-  for (const [name, old, current] of differingEntries(readUnits(before), readUnits(after))) {
+  for (const [name, earlier, later] of differingEntries(readUnits(before), readUnits(after))) {
+    const [old, current] = [unlessLeftover(earlier, later), unlessLeftover(later, earlier)];
     const unit = current ?? old;
     if (unit === undefined) continue;
     const { state, enablement, invocation } = unit;
-    const isFailed = current !== undefined && Object.values(failureWords).includes(state);
+    const isFailed = current?.isFailed === true;
     const isBoth = old !== undefined && current !== undefined;
     const isRestarted = isBoth && old.state === state && old.invocation !== invocation && !isFailed && !isNewBoot;
     const details = isRestarted ? ['restarted'] : [];
-    if (old?.state !== state) details.push(isFailed ? state : transition(old?.state, state));
+    if (old?.state !== state) details.push(transition(isFailed ? undefined : old && stateWord(old), stateWord(unit)));
     const hasNewEnablement = old?.enablement !== enablement;
     // The lack of enablement is the usual reason why a service is gone after a reboot.
     const isLost = isNewBoot && old?.state === 'running' && state === 'stopped';
@@ -50,6 +56,15 @@ export function unitEnabledBy(path: string): string | undefined {
   return script === undefined ? unit : `${script}.service`;
 }
 
+/** The links of a unit, its mask and its init script can outlast its file. They do not make it a stopped unit. */
+function unlessLeftover(unit: Unit | undefined, otherSide: Unit | undefined): Unit | undefined {
+  return unit?.state === 'stopped' && !unit.hasFile && otherSide?.hasFile === true ? undefined : unit;
+}
+
+function stateWord({ state }: Unit): string {
+  return state === 'restarting' ? failureWords.restarting : state;
+}
+
 function readUnits(record: SystemRecord): ReadonlyMap<string, Unit> {
   const units = readUnitFiles(record);
   for (const line of linesOf(record, 'services')) {
@@ -58,15 +73,28 @@ function readUnits(record: SystemRecord): ReadonlyMap<string, Unit> {
     if (generated?.enablement === 'not enabled') generated.enablement = 'enabled';
     const started = name.startsWith('invocation:') ? units.get(name.slice('invocation:'.length)) : undefined;
     if (started !== undefined && started.state !== 'stopped') started.invocation = second;
-    if (active === undefined || active === 'inactive' || !reportedUnit.test(name)) continue;
+    if (active === undefined || active === 'inactive' || active === 'failed' || !reportedUnit.test(name)) continue;
     // The job of a timer comes and goes.
     if (active !== 'active' && units.has(name.replace(/service$/u, 'timer'))) continue;
     const serviceState = sub === 'exited' ? 'finished' : 'running';
     unitOf(units, name).state = active === 'active' && name.endsWith('.service') ? serviceState : active;
   }
   for (const { unit, state } of parseFailedUnits(record.sections.get('services') ?? ''))
-    unitOf(units, unit).state = failureWords[state];
+    Object.assign(unitOf(units, unit), { state, isFailed: true });
+  for (const [name, unit] of units) unit.hasFile = hasUnitFile(record, name);
   return units;
+}
+
+function hasUnitFile({ files }: SystemRecord, name: string): boolean {
+  const names = [name, name.replace(/@.*(?=\.)/u, '@')];
+  for (const path of unitDirectories.flatMap((directory) => names.map((each) => `${directory}/${each}`))) {
+    if (!files.has(path)) continue;
+    const { target } = parseEntry(files.get(path) ?? '');
+    // Any other target may be in a directory that was not read.
+    const isDangling = unitFile.test(target) && !files.has(target) && !files.has(`/usr${target}`);
+    if (target !== '/dev/null' && !isDangling) return true;
+  }
+  return false;
 }
 
 function readUnitFiles({ files }: SystemRecord): Map<string, Unit> {
@@ -88,7 +116,7 @@ function readUnitFiles({ files }: SystemRecord): Map<string, Unit> {
 }
 
 function unitOf(units: Map<string, Unit>, name: string): Unit {
-  const unit = units.get(name) ?? { state: 'stopped', enablement: 'not enabled' };
+  const unit = units.get(name) ?? { state: 'stopped', isFailed: false, hasFile: false, enablement: 'not enabled' };
   units.set(name, unit);
   return unit;
 }

@@ -11,12 +11,21 @@ export interface FailedUnitOnNode extends FailedUnit {
 }
 
 const failedLine =
-  /^([\w:.@\\-]+\.[a-z]+) +(?:(\S+ +failed +failed\b|bad-setting )|\S+ +activating +auto-restart\b|restarting$)/gmu;
+  /^([\w:.@\\-]+\.[a-z]+) +(?:(\S+ +failed +failed\b|bad-setting )|\S+ +activating +auto-restart\b|(restarting)$)/gmu;
+
+/** systemd terminates journald when it leaves the initramfs, and counts that as a restart. */
+const journald = 'systemd-journald.service';
+const repeatedJournaldRestart = /^restarts:systemd-journald\.service (?!1$)\d+$/mu;
+/** It fails without internet access, and a VM has no firmware to update. Only new nodes have its timer disabled. */
+const firmwareRefresh = 'fwupd-refresh.service';
 
 export function parseFailedUnits(output: string): readonly FailedUnit[] {
   const units = new Map<string, FailedUnit>();
-  for (const [, unit = '', failed] of output.matchAll(failedLine))
-    if (!units.has(unit)) units.set(unit, { unit, state: failed === undefined ? 'restarting' : 'failed' });
+  for (const [, unit = '', failed, restarted] of output.matchAll(failedLine)) {
+    const isBootRestart = unit === journald && restarted !== undefined && !repeatedJournaldRestart.test(output);
+    if (isBootRestart || unit === firmwareRefresh || units.has(unit)) continue;
+    units.set(unit, { unit, state: failed === undefined ? 'restarting' : 'failed' });
+  }
   return [...units.values()].sort((a, b) => compareText(a.unit, b.unit));
 }
 

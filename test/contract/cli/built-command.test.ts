@@ -1,10 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { emptyRecord, encodeRecord } from '../../../src/core/changes/record.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
-import { sampleRows } from '../../setup/tiers.ts';
+import { changeLines } from '../../lab/changes.ts';
+import { releaseTest, sampleRows } from '../../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const program = join(root, 'dist', 'paddock.cjs');
@@ -89,6 +91,22 @@ describe('the built command', () => {
       stdout: '',
       stderr: `error: ${join(directory, 'file')}: is not a directory, so it cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME\n`,
     });
+  });
+
+  releaseTest('reports changed permissions of a noisy file and in a folded directory', () => {
+    const records = join(directory, 'recorded', 'paddock-changes');
+    mkdirSync(records, { recursive: true, mode: 0o700 });
+    const paths = ['/etc/shadow-', ...Array.from({ length: 13 }, (_, index) => `/opt/a/${index}`)];
+    for (const [name, mode] of Object.entries({ a: '-rw-------', b: '-rw-rw-rw-' })) {
+      const files = new Map(paths.map((path) => [path, `0f|${mode} 0:0 4|1.5|1.5|`]));
+      writeFileSync(join(records, `${name}@meta`), [...encodeRecord({ ...emptyRecord('id'), files })].join(''));
+    }
+    const { status, stdout } = shell('node $P --home recorded changes --since a --until b --exit-code --json');
+    expect(status).toBe(10);
+    expect(changeLines(JSON.parse(stdout).nodes[0])).toEqual([
+      'files modified /etc/shadow-: mode 0600 → 0666',
+      'files modified /opt/a/: 13 modified, 13 with changed or special permissions',
+    ]);
   });
 
   it('plans without loading child_process, dgram, readline or tls', () => {

@@ -34,6 +34,23 @@ const running = (id, rest = {}) => ({
   services: `a.service loaded active running A\ninvocation:a.service ${id}`,
   ...rest,
 });
+const unitLink = { '/etc/systemd/system/multi-user.target.wants/a.service': link('/lib/systemd/system/a.service') };
+const unitFiles = { ...unitLink, '/usr/lib/systemd/system/a.service': '' };
+const journald = (...lines) => ({
+  services: ['systemd-journald.service loaded active running J', ...lines].join('\n'),
+});
+const ubuntuState = (text) =>
+  Object.fromEntries(
+    [
+      'landscape/landscape-sysinfo.cache',
+      'snapd/state.json',
+      'update-notifier/updates-available',
+      'ubuntu-release-upgrader/release-upgrade-available',
+      'ubuntu-advantage/status.json',
+      'command-not-found/commands.db',
+      'fwupd/pending.db',
+    ].map((name) => [`/var/lib/${name}`, text]),
+  );
 const socket = (table, address, inode = 9) => ({
   ports: `${table}:  1: ${address} 0:0000 07 0:0 0:0 0 0 0 ${inode} 2`,
 });
@@ -89,6 +106,26 @@ test.each([
     ['files modified /etc/shadow-: mode 0600 → 0644'],
   ],
   [
+    'an owner of a noisy file',
+    file('', '/etc/shadow-'),
+    file({ ids: '7:0' }, '/etc/shadow-'),
+    ['files modified /etc/shadow-: owner root:root → 7:root'],
+  ],
+  [
+    'a new noisy file that everyone can write',
+    {},
+    file({ mode: '-rw-rw-rw-' }, '/etc/shadow-'),
+    ['files added /etc/shadow-: mode 0666'],
+  ],
+  ['a new private noisy file', {}, file({ mode: '-rw-r-----', ids: '0:42' }, '/etc/shadow-'), []],
+  [
+    'an idle Ubuntu node',
+    { files: ubuntuState('a'), services: 'snapd.service loaded active running S' },
+    { files: ubuntuState('b') },
+    [],
+  ],
+  ['a new snap', {}, file('', '/var/lib/snapd/snaps/a_1.snap'), ['files added /var/lib/snapd/snaps/a_1.snap']],
+  [
     'new alternatives',
     {},
     {
@@ -121,6 +158,63 @@ test.each([
   ['a restart', running(1), running(2), ['services modified a.service: restarted']],
   ['a reboot', running(1), running(2, { boot: '2' }), []],
   ['a crash loop', running(1), running('2\na.service restarting'), ['services failed a.service: keeps failing']],
+  [
+    "journald's first restart",
+    journald(),
+    { ...journald('systemd-journald.service restarting', 'restarts:systemd-journald.service 1'), boot: '2' },
+    [],
+  ],
+  [
+    "journald's second restart",
+    journald(),
+    journald('systemd-journald.service restarting', 'restarts:systemd-journald.service 2'),
+    ['services failed systemd-journald.service: keeps failing'],
+  ],
+  ["journald's restart in a record without counts", journald('systemd-journald.service restarting'), journald(), []],
+  ['a failed download of firmware metadata', {}, { services: 'fwupd-refresh.service loaded failed failed F' }, []],
+  [
+    'a stopped service',
+    running(1, { files: unitFiles }),
+    { files: unitFiles },
+    ['services modified a.service: running → stopped'],
+  ],
+  [
+    'a deleted unit whose link remains',
+    running(1, { files: unitFiles }),
+    { files: unitLink },
+    ['services removed a.service', 'files removed /usr/lib/systemd/system/a.service'],
+  ],
+  [
+    'a deleted unit whose mask and init script remain',
+    running(1, { files: { ...unitFiles, '/etc/rc2.d/S01a': link('../init.d/a') } }),
+    { files: { '/etc/rc2.d/S01a': link('../init.d/a'), '/etc/systemd/system/a.service': link('/dev/null') } },
+    [
+      'services removed a.service',
+      'files added /etc/systemd/system/a.service: link to /dev/null',
+      'files removed /usr/lib/systemd/system/a.service',
+    ],
+  ],
+  [
+    'a deleted template',
+    {
+      services: 'a@1.service loaded active running A',
+      files: { '/etc/systemd/system/a@.service': '', '/etc/systemd/system/b.target.wants/a@1.service': link('x') },
+    },
+    file(link('x'), '/etc/systemd/system/b.target.wants/a@1.service'),
+    ['services removed a@1.service', 'files removed /etc/systemd/system/a@.service'],
+  ],
+  [
+    'a deleted unit that still runs',
+    running(1, { files: unitFiles }),
+    running(1, { files: unitLink }),
+    ['files removed /usr/lib/systemd/system/a.service'],
+  ],
+  [
+    'a unit that returns to its link',
+    { files: unitLink },
+    running(1, { files: unitFiles }),
+    ['services added a.service: running', 'files added /usr/lib/systemd/system/a.service'],
+  ],
   ['a session', {}, { services: 'user@1.service loaded active running U' }, []],
   [
     'a failed session',
@@ -160,6 +254,23 @@ test('an unchanged guest reads no file, and its record is complete', () => {
 test.each(['firewall', 'files'])('an unread section %s on either side is not unchanged', (section) => {
   for (const result of [compare({ failing: section }, {}), compare({}, { failing: section })])
     expect(result).toMatchObject({ status: 'unknown', unread: [{ section, unsupported: false }] });
+});
+
+test('a search that could not start stat has not read the files', () => {
+  const reader = new Survey('id', '0123456789ab', undefined, () => undefined);
+  const parts = ['section\n', 'end\nfiles 1\nfind: stat: No such file or directory', 'done\n', ''];
+  reader.read(parts.map((part) => `@0123456789ab${part}`).join(''));
+  expect(compareRecords(reader.record, reader.record, {})).toMatchObject({
+    status: 'unknown',
+    unread: [{ section: 'files', unsupported: false }],
+  });
+});
+
+test('a record without files says nothing about files and enablement', () => {
+  const { record } = survey(running(1, { files: unitFiles }));
+  const empty = { ...record, files: new Map() };
+  for (const result of [compareRecords(record, empty, {}), compareRecords(empty, record, {})])
+    expect(result).toMatchObject({ status: 'unknown', changes: [], unread: [{ section: 'files' }] });
 });
 
 test('the mounts whose files are not read are named', () => {

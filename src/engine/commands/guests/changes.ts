@@ -1,8 +1,9 @@
 // `paddock changes`: records guests, and compares them with their records.
-import pLimit, { type LimitFunction } from 'p-limit';
+import pLimit from 'p-limit';
+import { nearestName } from '../../../core/base/text.ts';
 import { type CompareOptions, compareRecords } from '../../../core/changes/compare.ts';
 import { unreadDirectories } from '../../../core/changes/noise.ts';
-import type { SystemRecord } from '../../../core/changes/record.ts';
+import { type SystemRecord, unreadSections } from '../../../core/changes/record.ts';
 import type { ChangesReport, NodeChanges } from '../../../core/changes/report.ts';
 import { all, fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -34,7 +35,13 @@ interface Request extends ChangesOptions {
 interface Run extends Request {
   readonly ports: EnginePorts & { readonly guestRecords: GuestRecords };
   readonly draft: RecordDraft | undefined;
-  readonly largeRecords: LimitFunction;
+  readonly largeRecords: Lock;
+}
+
+type Release = () => void;
+
+interface Lock {
+  acquire(): Promise<Release>;
 }
 
 interface Sides {
@@ -50,7 +57,7 @@ export async function findChanges(ports: Run['ports'], request: Request): Promis
   const sides = await findSides(ports, request, stored.value);
   if (!sides.ok) return sides;
   const draft = save === undefined ? undefined : ports.guestRecords.draft(save);
-  const run = { ...request, ports, draft, largeRecords: pLimit(1) };
+  const run = { ...request, ports, draft, largeRecords: createLock() };
   try {
     const nodes = all(await pLimit(maxParallelNodes).map(sides.value, (each) => withMemory(run, each)));
     if (!nodes.ok) return nodes;
@@ -71,11 +78,9 @@ async function findSides(
   stored: readonly StoredRecord[],
 ): Promise<Result<readonly Sides[]>> {
   const { scope, since, until, compares, signal } = request;
-  // Two records can also describe a node that no longer exists.
-  const mustExist =
-    until === undefined ? scope : (scope?.filter((name) => !stored.some(({ node }) => node === name)) ?? []);
-  const lab = await findNodes(ports, { scope: mustExist?.length === 0 ? null : mustExist, command });
-  if (!lab.ok) return lab;
+  // Two records need no lab, and can describe nodes that no longer exist.
+  const lab = until !== undefined && stored.length > 0 ? undefined : await findNodes(ports, { scope, command });
+  if (lab?.ok === false) return lab;
   const known = [...new Set(stored.map(({ name }) => name))];
   const unknown = [since, until].find((name) => name !== undefined && !known.includes(name));
   const older = stored.slice(stored.findLastIndex(({ name }) => name === until) + 1);
@@ -86,7 +91,10 @@ async function findSides(
   const later = new Map<string, Sides['later']>(
     stored.filter(({ name }) => name === until).map((each) => [each.node, each]),
   );
-  if (until === undefined) {
+  if (lab === undefined) {
+    const named = await requireKnownNodes(ports, scope ?? [], stored);
+    if (!named.ok) return named;
+  } else {
     const targets = await findGuests(ports, { scope, command, signal });
     if (!targets.ok) return targets;
     const faults = lab.value.records.flatMap((record) => vmRefusals({ record }, 'script'));
@@ -102,20 +110,47 @@ async function findSides(
   );
 }
 
+/** A node that no record has must be in the lab. */
+async function requireKnownNodes(
+  ports: EnginePorts,
+  names: readonly string[],
+  stored: readonly StoredRecord[],
+): Promise<Result<unknown>> {
+  const recorded = stored.map(({ node }) => node);
+  const scope = names.filter((name) => !recorded.includes(name));
+  if (scope.length === 0) return ok(undefined);
+  const lab = await findNodes(ports, { scope, command });
+  if (lab.ok || lab.failures.every(({ reason }) => reason !== 'no_deployment')) return lab;
+  return fail(...scope.map((name) => failure('unknown_node', { name, nearest: nearestName(name, recorded) })));
+}
+
 /** Lets a node wait for its turn as soon as its record proves large. */
 async function withMemory(run: Run, sides: Sides): Promise<Result<NodeChanges>> {
-  let turn: Promise<void> | undefined;
-  const compared: Promise<Result<NodeChanges>> = compareNode(run, sides, async (bytes) => {
-    if (bytes < largeRecordBytes) return;
-    turn ??= new Promise((start) => {
-      void run.largeRecords(() => {
-        start();
-        return Promise.allSettled([compared]);
-      });
+  let turn: Promise<Release> | undefined;
+  try {
+    return await compareNode(run, sides, async (bytes) => {
+      if (bytes < largeRecordBytes) return;
+      turn ??= run.largeRecords.acquire();
+      await turn;
     });
-    await turn;
-  });
-  return compared;
+  } finally {
+    const release = await turn;
+    release?.();
+  }
+}
+
+/** Each caller waits until the previous caller has released the lock. */
+function createLock(): Lock {
+  let released = Promise.resolve();
+  return {
+    async acquire() {
+      const previous = released;
+      let release: Release = () => undefined;
+      released = new Promise((resolve) => (release = resolve));
+      await previous;
+      return release;
+    },
+  };
 }
 
 async function compareNode(
@@ -154,7 +189,7 @@ async function compareNode(
   // A copy, because each of its strings would keep a part of the guest's output in memory.
   if (before !== undefined && compares)
     return ok({ ...uncompared, ...structuredClone(compareRecords(before, after.value, run)) });
-  for (const { section, problem, unsupported } of after.value.unread)
+  for (const { section, problem, unsupported } of unreadSections(after.value))
     if (!unsupported) ports.events.emit({ kind: 'note', text: `${name}: the record lacks the ${section}: ${problem}` });
   return ok(uncompared);
 }
