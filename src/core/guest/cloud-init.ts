@@ -236,7 +236,7 @@ ${entryPoint} '${part.lines.map((line) => `${line}\n`).join('')}'
 `;
 }
 
-/** Shell patterns for the systemd units that upgrade packages, or take the package manager's lock, on a schedule. */
+/** Shell patterns for the systemd units that upgrade packages or firmware, or take the package manager's lock, on a schedule. */
 const upgradeUnits = [
   'apt-daily*.timer',
   'dnf*-automatic*.timer',
@@ -244,6 +244,7 @@ const upgradeUnits = [
   'yum-cron.service',
   'os-update.timer',
   'transactional-update.timer',
+  'fwupd-refresh.timer',
 ];
 
 /**

@@ -31,7 +31,7 @@ const routineServices = [
   },
   {
     shown: { destination: '(Ubuntu services)', protocol: 'dns' },
-    pattern: /^dns (?:contracts\.canonical|motd\.ubuntu|entropy\.ubuntu)\.com(?:\.|$)/u,
+    pattern: /^dns (?:(?:contracts\.canonical|motd\.ubuntu|entropy\.ubuntu)\.com|cdn\.fwupd\.org)(?:\.|$)/u,
   },
 ] as const;
 

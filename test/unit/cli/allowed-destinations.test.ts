@@ -80,10 +80,11 @@ async function refusing(names) {
 }
 
 test("the guest's own services are combined in the log, and raise no warning", async () => {
-  const cli = await refusing(['contracts.canonical.com', 'motd.ubuntu.com', '0.pool.ntp.org', 'ntp.ubuntu.com']);
+  const ubuntu = ['contracts.canonical.com', 'motd.ubuntu.com', 'cdn.fwupd.org'];
+  const cli = await refusing([...ubuntu, '0.pool.ntp.org', 'ntp.ubuntu.com']);
   expect((await succeed(cli, 'up')).provisioning.refused).toBeUndefined();
   expect((await succeed(cli, 'logs --source network')).refused).toMatchObject([
-    { destination: '(Ubuntu services)', protocol: 'dns', count: 2 },
+    { destination: '(Ubuntu services)', protocol: 'dns', count: 3 },
     { destination: '(time services)', protocol: 'udp', count: 2 },
   ]);
 });

@@ -21,7 +21,7 @@ const manifest = `all:
     10.10.10.10: { nodename: meta }
 `;
 
-const unwanted = 'apt-daily.timer apt-daily-upgrade.timer dnf-automatic.timer';
+const unwanted = 'apt-daily.timer apt-daily-upgrade.timer dnf-automatic.timer fwupd-refresh.timer';
 const wanted = 'dnf-automatic-install.timer';
 
 /** Runs before Paddock's hook, and gives the guest the enabled timers of a stock image. Each only leaves a file. */
@@ -88,10 +88,10 @@ withRealQemu(() => {
 
   test('only the upgrade timer that user data enabled fires after a step of the clock', { timeout }, async () => {
     expect(await guest(`systemctl is-enabled ${unwanted} ${wanted}`)).toEqual([
-      ...Array(3).fill('disabled'),
+      ...Array(4).fill('disabled'),
       'enabled',
     ]);
-    expect(await guest(`systemctl is-active ${unwanted} ${wanted}`)).toEqual([...Array(3).fill('inactive'), 'active']);
+    expect(await guest(`systemctl is-active ${unwanted} ${wanted}`)).toEqual([...Array(4).fill('inactive'), 'active']);
     await guest(`date -s '+2 days' && until [ -e /run/fired/${wanted} ]; do sleep 1; done`);
     expect(await guest('ls /run/fired')).toEqual([wanted]);
   });
