@@ -64,6 +64,7 @@ const furtherCases = [
   'contract/guest-scripts/mount-options',
   'contract/guest-scripts/provision-guest',
   'contract/guest-scripts/setup-names',
+  'contract/guest-scripts/units',
   'contract/guest-scripts/setup-user-data',
   'contract/guest-scripts/step-options',
   // contract/host/provision: playbook-inputs, playbook-options and real-inventory
@@ -131,6 +132,7 @@ const furtherCases = [
 const guestTests = [
   'real/commands/archive',
   'real/commands/cache',
+  'real/commands/changes',
   'real/commands/clone',
   'real/commands/allowed-destinations',
   'real/commands/ansible-commands',
