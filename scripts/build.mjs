@@ -173,8 +173,9 @@ async function build() {
       entryPoints: ['src/program.ts'],
       outfile: 'dist/program.cjs',
       define,
-      // load-program.ts loads this file itself, so the file must include the CommonJS wrapper.
-      banner: { js: `(function(exports,require,module,__filename,__dirname,importBeside){${moduleUrl}` },
+      // load-program.ts loads this file itself, so the file must include the CommonJS wrapper. The source is in strict
+      // mode, and the directive counts only as the first statement.
+      banner: { js: `(function(exports,require,module,__filename,__dirname,importBeside){"use strict";${moduleUrl}` },
       footer: { js: '})' },
       charset: 'ascii',
       plugins: [lazyChunks, lazyBuiltins, noSubprograms],

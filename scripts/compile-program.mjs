@@ -1,11 +1,23 @@
 // Writes dist/program.cache, V8's code cache, after running the commands whose startup time matters most.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+// Fails for a bundle that the loader would misread.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const [loader, dist] = process.argv.slice(2);
 const { loadProgram } = createRequire(import.meta.url)(loader);
+
+// esbuild escapes strings, but leaves regular expressions and tagged templates as they are.
+const source = readFileSync(join(dist, 'program.cjs'), 'utf8');
+const offset = source.search(/\P{ASCII}/u);
+if (offset >= 0) {
+  const excerpt = source.slice(Math.max(0, offset - 40), offset + 40);
+  process.stderr.write(
+    `error: program.cjs is loaded as ASCII, so write the other character as a \\u escape in: ${excerpt}\n`,
+  );
+  process.exit(1);
+}
 
 const hosts = [10, 11, 12].map((last) => `    10.10.10.${last}: { nodename: node-${last}, vm_mem: 256MiB }`);
 const manifest = `all:

@@ -41,7 +41,7 @@ export function loadProgram(directory: string): LoadedProgram {
   const filename = join(directory, 'program.cjs');
   const bytes = readFileSync(filename);
   const cachedData = readCache(join(directory, 'program.cache'), bytes);
-  // The bundle is ASCII, and latin1 is the fastest decoder.
+  // scripts/compile-program.mjs ensures that the bundle is ASCII, and latin1 is the fastest decoder.
   const script = new Script(bytes.toString('latin1'), {
     filename,
     ...(cachedData === null ? {} : { cachedData }),

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -58,6 +58,23 @@ function flipped(at: number): Buffer {
   bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
   return bytes;
 }
+
+describe('the bundle', () => {
+  it('fails the build if it has a character that the loader would misread', () => {
+    writeFileSync(program, readFileSync(program, 'utf8').replace('Manifest, or -', 'Manifest → or -'));
+    rmSync(cache);
+    const loader = join(root, '.cache/build/load-program.cjs');
+    const { status, stderr } = node(join(root, 'scripts/compile-program.mjs'), loader, dist);
+    expect([status, stderr]).toEqual([1, expect.stringContaining('Manifest → or -')]);
+    expect(existsSync(cache)).toBe(false);
+  });
+
+  it('runs in strict mode, like the modules of the source', () => {
+    const probe = ";console.log('strict', (function () { return this === undefined; })());})";
+    writeFileSync(program, readFileSync(program, 'utf8').replace(/\}\)\s*$/u, probe));
+    expect(help().stdout).toMatch(/^strict true$/mu);
+  });
+});
 
 describe('the code cache', () => {
   it('is used after a build and after regeneration', () => {

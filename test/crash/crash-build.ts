@@ -60,7 +60,7 @@ export async function buildCrashCli(composer = 'mortal-compose.program.ts'): Pro
 
 async function buildInto(folder: string, composer: string): Promise<void> {
   const file = (name: string): string => join(folder, name);
-  const wrapper = `(function(exports,require,module,__filename,__dirname){${moduleUrl}`;
+  const wrapper = `(function(exports,require,module,__filename,__dirname){"use strict";${moduleUrl}`;
   const program = { banner: { js: wrapper }, footer: { js: '})' }, plugins: [composing(composer)] };
   await Promise.all([
     build({ ...common, entryPoints: ['src/main.ts'], outfile: file('paddock.cjs') }),
