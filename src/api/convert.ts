@@ -123,9 +123,10 @@ async function record({ env, signal }: Caller, request: RecorderRequest): Promis
   return fail(
     failure('vagrantfile_failed', {
       ...error.at,
-      problem: error.message.includes(home)
-        ? `${error.message.replaceAll(home, '~')}. The file sees an empty home directory`
-        : error.message,
+      problem:
+        home !== '' && error.message.includes(home)
+          ? `${error.message.replaceAll(home, '~')}. The file sees an empty home directory`
+          : error.message,
       variables: variables.map(({ name }) => name).filter((name) => !Object.hasOwn(request.env, name)),
       skipped: effects.filter(({ kind }) => /^(?:command|query|write)$/u.test(kind)).map(({ subject }) => subject),
     }),

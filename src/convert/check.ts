@@ -1,6 +1,6 @@
 // The manifest's own rules find whatever a translation has passed through unchecked.
 import { posix } from 'node:path';
-import { describeFailure } from '../core/errors/catalog.ts';
+import { messageWithoutPosition } from '../core/errors/catalog.ts';
 import { type Manifest, parseManifest } from '../core/manifest/inventory.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
 import { type VarsFile, varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
@@ -15,9 +15,7 @@ export function describeManifestErrors(project: ProjectFiles, path: string, text
   const resolved = merged.ok ? resolveManifest(merged.value) : merged;
   if (resolved.ok) return [];
   // The header will shift the lines of the manifest.
-  return resolved.failures.map(
-    (error) => `needs an edit: ${describeFailure(error).message.replace(/^manifest:\d+:\d+: /u, '')}`,
-  );
+  return resolved.failures.map((error) => `needs an edit: ${messageWithoutPosition(error)}`);
 }
 
 function* varsFilesOf(project: ProjectFiles, base: string, manifest: Manifest): Generator<VarsFile> {

@@ -187,6 +187,8 @@ function operationRow({ name, action, state, ready, address, ssh }: NodeReport):
   ];
 }
 
+type NodeResult = NodeReport['action'] | 'error' | 'pending';
+
 function operationSummary(command: string, report: OperationReport): string {
   const hasRepairs = report.nodes.some(({ repairs }) => repairs.length > 0);
   const marked = report.provisioning?.markedDone;
@@ -194,16 +196,18 @@ function operationSummary(command: string, report: OperationReport): string {
   const stepCount = countStepsRun(report.provisioning);
   if (report.operationId === null && report.status === 'complete' && !hasRepairs && stepCount === 0)
     return `${command}: nothing to do`;
-  const counts = new Map<string, number>();
-  for (const node of report.nodes) {
-    const label = node.state === 'error' || node.state === 'pending' ? node.state : actionLabel(node.action);
-    counts.set(label, (counts.get(label) ?? 0) + 1);
+  const counts = new Map<NodeResult, number>();
+  for (const { state, action } of report.nodes) {
+    const result = state === 'error' || state === 'pending' ? state : action;
+    counts.set(result, (counts.get(result) ?? 0) + 1);
   }
   const hosts = report.provisioning?.steps.flatMap(({ playbook }) => playbook?.hosts ?? []) ?? [];
   // The word describes the VM, but after a playbook it would read as a passed idempotence check.
-  if (hosts.length > 0 || (command === 'provision' && stepCount > 0)) counts.delete('unchanged');
-  const parts = [...counts].map(([label, count]) =>
-    label === 'snapshot deleted' && count > 1 ? `${label} on ${count} nodes` : `${count} ${label}`,
+  if (hosts.length > 0 || (command === 'provision' && stepCount > 0)) counts.delete('none');
+  const parts = [...counts].map(([result, count]) =>
+    result === 'snapshot_deleted' && count > 1
+      ? `${actionLabel(result)} on ${count} nodes`
+      : `${count} ${actionLabel(result)}`,
   );
   if (stepCount > 0) parts.push(`${stepCount} ${stepCount === 1 ? 'step' : 'steps'} run`);
   const changed = hosts.reduce((sum, host) => sum + host.changed, 0);
@@ -211,7 +215,7 @@ function operationSummary(command: string, report: OperationReport): string {
   return [`${command} ${report.status}`, parts.join(', ')].filter((part) => part !== '').join(': ');
 }
 
-function actionLabel(action: NodeReport['action']): string {
+function actionLabel(action: NodeResult): string {
   return action === 'none' ? 'unchanged' : action.replace('_', ' ');
 }
 

@@ -1,5 +1,5 @@
 // Reads an inventory or a variables file in YAML or JSON.
-import { describeFailure } from '../../core/errors/catalog.ts';
+import { messageWithoutPosition } from '../../core/errors/catalog.ts';
 import { failure } from '../../core/errors/result.ts';
 import { readYamlTree } from '../../core/manifest/yaml.ts';
 import {
@@ -30,7 +30,7 @@ export class YamlSource {
       : tree.failures;
     const [error] = errors;
     const line = error !== undefined && 'at' in error && typeof error.at === 'object' ? error.at.line : 0;
-    const cause = error && describeFailure(error).message.replace(/^.*?:\d+:\d+: /u, '');
+    const cause = error && messageWithoutPosition(error);
     this.root = tree.ok ? tree.value.root : null;
     this.syntaxError = cause === undefined ? null : { file, line, problem: `invalid YAML: ${cause}` };
     this.#locate = tree.ok ? tree.value.locate : () => ({ file, line, column: 0 });

@@ -1,6 +1,6 @@
 // Checks an untrusted frozen lab. Its schema fixes only the types, but its text reaches command lines and guest scripts.
 import type { FrozenLab, FrozenNode } from '../copy/model.ts';
-import { describeFailure } from '../errors/catalog.ts';
+import { messageWithoutPosition } from '../errors/catalog.ts';
 import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { parseImageSelector } from '../image/selector.ts';
@@ -93,8 +93,8 @@ function findSpecProblem(lab: FrozenLab): string | null {
   const manifest = parseManifest(renderSavedManifest(written), 'manifest');
   const read = manifest.ok ? resolveManifest(manifest.value) : manifest;
   if (!read.ok) {
-    const [message = ''] = read.failures.map((each) => describeFailure(each).message);
-    return message.replace(/^manifest:\d+:\d+: /u, '');
+    const [message = ''] = read.failures.map(messageWithoutPosition);
+    return message;
   }
   const setting = findDifferentKey(written.envelope, read.value.envelope);
   if (setting !== undefined) return `the lab's ${setting} does not match its nodes`;

@@ -1,4 +1,5 @@
 // Converts a failure into its message and suggested commands.
+import { formatPosition } from '../base/primitives.ts';
 import { oneLine, shellQuote } from '../base/text.ts';
 import type { FailureClass, FailureText, RemainingChanges, NextCommand, CommandFormatter } from './classes.ts';
 import { lockoutCommand } from './lockout.ts';
@@ -46,6 +47,13 @@ export function describeFailure(failure: Failure, format: CommandFormatter = com
         : [...overrides.map(({ next }) => next), ...repair, ...(text.next?.(failure) ?? []), ...start],
     left: failure.left ?? text.left,
   };
+}
+
+/** The message of a failure without its `FILE:LINE:COLUMN`, for a caller that names the place in its own way. */
+export function messageWithoutPosition(failure: Failure): string {
+  const { message } = describeFailure(failure);
+  if (!('at' in failure) || typeof failure.at !== 'object') return message;
+  return message.replace(`${oneLine(formatPosition(failure.at))}: `, '');
 }
 
 /** Formats a command without options that select a lab. */

@@ -1,6 +1,6 @@
 // Tells an inventory of real servers, which `init --from` converts, from a manifest with a mistake.
-import { formatPosition, type Position } from '../base/primitives.ts';
-import { describeFailure } from '../errors/catalog.ts';
+import type { Position } from '../base/primitives.ts';
+import { messageWithoutPosition } from '../errors/catalog.ts';
 import type { Failed, Failure, Reason } from '../errors/result.ts';
 import type { Notice } from './diagnostics.ts';
 import type { Manifest } from './inventory.ts';
@@ -43,7 +43,7 @@ export function standsInForServers(manifest: Manifest): boolean {
 
 /** The warning that replaces an error in the vars files of real servers. */
 export function ignoredValue(error: Failure & { readonly at: Position }): Notice {
-  const problem = describeFailure(error).message.replace(`${formatPosition(error.at)}: `, '');
+  const problem = messageWithoutPosition(error);
   return { level: 'warning', reason: 'ignored_value', at: error.at, message: `ignored for the lab: ${problem}` };
 }
 

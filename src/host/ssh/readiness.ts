@@ -70,6 +70,7 @@ export async function waitForGuest(
   const { clock } = deps;
   const start = clock.monotonicMs();
   let lastError = 'no login was attempted';
+  let isPortRefused = false;
   let lockout: Lockout | undefined;
   let firstRefusalMs: number | undefined;
   // Without a probe, the first login includes the wait for the banner.
@@ -84,6 +85,7 @@ export async function waitForGuest(
         return fail(failure('interrupted', { command: 'waiting for the guest', leaves: 'machines' }));
       if (banner !== 'greeted' && !(banner === 'closed' && until === 'answer')) {
         lastError = probeFailureMessages[banner];
+        isPortRefused = banner === 'refused';
         break;
       }
     }
@@ -110,7 +112,7 @@ export async function waitForGuest(
       node: target.name,
       waitedMs: Math.round(clock.monotonicMs() - start),
       lastError,
-      ...(lastError !== probeFailureMessages.refused && { bootTimedOut: true, lockout }),
+      ...(!isPortRefused && { bootTimedOut: true, lockout }),
     }),
   );
 }
