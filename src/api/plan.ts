@@ -5,7 +5,7 @@ import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
-import { closedNodeWarnings, defaultRouteWarnings } from '../core/network/internet.ts';
+import { defaultRouteWarnings, wayOutWarnings } from '../core/network/internet.ts';
 import { unusedDiskWarnings } from '../core/plan/effects.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
@@ -98,7 +98,7 @@ export async function planLab(
 
   const checked = await checkHost(ports, plan.value, labState, manifest.value);
   const warnings = [
-    ...closedNodeWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
+    ...wayOutWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
     ...defaultRouteWarnings(plan.value),
     ...unusedDiskWarnings(labState, plan.value.nodes),
   ];

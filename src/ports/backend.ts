@@ -236,6 +236,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
     readonly sshPort: number;
     readonly sshRoute?: SshRoute | undefined;
     readonly forwards: readonly PortForward[];
+    /** The NIC carries no IPv6, which would bypass the switch on its way to a real server. */
+    readonly blocksIpv6?: boolean;
   };
   /** The NICs on the lab's networks, in device order. The first has the inventory address. */
   readonly nics: readonly [VmNic, ...VmNic[]];

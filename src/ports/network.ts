@@ -52,14 +52,16 @@ export interface SwitchConfig {
   readonly hostSubnet: string | null;
   /** For the DNS queries of the nodes with a `vm_internet` list. */
   readonly hosts?: HostRecords;
+  /** The gateway carries no traffic to these addresses. */
+  readonly serverAddresses?: readonly string[];
 }
 
 /** The IPv4 and IPv6 addresses of each full name and alias in the lab. */
 export type HostRecords = Readonly<Record<string, readonly string[]>>;
 
 export interface SwitchObservation extends SwitchStatus {
-  /** The switch answers with other `hosts` than the configuration has. */
-  readonly hasStaleHosts?: true;
+  /** The switch has other `hosts` or `serverAddresses` than the configuration, if the configuration has them. */
+  readonly isStale?: true;
 }
 
 /** Null matches all. With a node, a capture has the frames that the node sends and receives. */

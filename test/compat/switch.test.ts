@@ -75,6 +75,7 @@ test.each([
   [{ cutFrom: ['db'] }, 4],
   [{ cutOneWayFrom: ['db'] }, 4],
   [{ gateway: 'refused', filter: { destinations: [], log: '/log' } }, 6],
+  [{ gateway: 'self', blocked: ['203.0.113.11'] }, 7],
 ])('a port with %j needs a switch of level %i', (fields, level) => {
   expect(requiredLevel([{ socket: '/plain' }, { socket: '/port', ...fields }])).toBe(level);
 });

@@ -8,7 +8,7 @@ import { startServer } from './company-network.ts';
 export const servers = { web: ['203.0.113.11', '2001:db8::11'], db: ['198.51.100.21', '2001:db8:1::21'] };
 export const movedDb = ['198.51.100.22', '2001:db8:1::22'];
 /** Belongs to no node. */
-const outside = '192.0.2.9';
+export const outside = '192.0.2.9';
 
 export const addressedManifest = (db = servers.db) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -28,6 +28,11 @@ export async function openProduction(enterNetwork: readonly string[]) {
   const { lines, stop } = await startServer({ enterNetwork }, program, addresses);
   return {
     stop,
+    /** The address of each TCP connection that the listeners have accepted. */
+    connections: () => lines.flatMap((line) => /^tcp (\S+) connection$/u.exec(line)?.[1] ?? []),
+    forget() {
+      lines.length = 1;
+    },
     /** Dials the listeners' port at each target. A last connection shows that the node is open and the log is complete. */
     async expectUnseen(lab: Guests, node: string, targets: readonly string[]) {
       await lab.guest(node, `${dial(targets, 8080)}; ${dial([outside], 8080)}`);

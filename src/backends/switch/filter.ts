@@ -8,9 +8,8 @@ import {
   datagramReply,
   isArp,
   type Packet,
+  prohibitionOf,
   readPacket,
-  refusalOf,
-  resetOf,
   withPrefix,
 } from './gateway-frames.ts';
 import { encodeAnswer, type NameTable, type NameQuery, readQuery, type Resolution } from './names.ts';
@@ -80,12 +79,13 @@ export class Filter {
     return true;
   }
 
-  #refuse(frame: Buffer, { address, protocol, port, isPlain, isFollowUp }: Packet): void {
+  #refuse(frame: Buffer, packet: Packet): void {
+    const { address, protocol, port, isFollowUp } = packet;
     // The log has the entry that would allow the destination, and a name allows only TCP.
     const names = protocol === 'tcp' && port !== null ? this.#names.of(address) : [];
     const host = names.find((name) => !this.#list.allowsName(name, port ?? 0)) ?? address;
     if (!isFollowUp) this.log.add(protocol, port === null ? host : `${host}:${port}`);
-    const answer = protocol === 'tcp' && isPlain && isFollowUp ? resetOf(frame) : refusalOf(frame, 'prohibited');
+    const answer = prohibitionOf(frame, packet);
     if (answer !== null) this.#link.reply(answer);
   }
 

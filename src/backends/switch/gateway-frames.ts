@@ -57,6 +57,18 @@ export function refusalOf(frame: Buffer, cause: keyof typeof unreachableCodes = 
   return ipv4Reply(frame, gatewayIp, icmp.protocol, message);
 }
 
+/** The destination of an IPv4 packet or fragment. Null for any other frame. */
+export function readDestination(frame: Buffer): string | null {
+  const isIpv4 = frame.length >= ipv4.end && frame.readUInt16BE(ethernet.type) === etherTypes.ipv4;
+  return isIpv4 ? destinationOf(frame).join('.') : null;
+}
+
+/** Makes the connection of a forbidden packet fail at once. Null if the frame gets no answer. */
+export function prohibitionOf(frame: Buffer, packet: Packet | null = readPacket(frame)): Buffer | null {
+  const isEstablished = packet?.protocol === 'tcp' && packet.isPlain && packet.isFollowUp;
+  return isEstablished ? resetOf(frame) : refusalOf(frame, 'prohibited');
+}
+
 export interface Packet {
   /** An IPv6 address is in brackets. */
   readonly address: string;
@@ -138,7 +150,7 @@ export function datagramReply(frame: Buffer, data: Buffer): Buffer {
 }
 
 /** Ends the connection of a plain TCP packet, which ignores ICMP errors once it is established. Null for a reset. */
-export function resetOf(frame: Buffer): Buffer | null {
+function resetOf(frame: Buffer): Buffer | null {
   if ((frame.readUInt8(ipv4.end + tcp.flags) & tcpFlags.reset) !== 0) return null;
   const segment = replyHeader(frame, tcp.end);
   segment.writeUInt32BE(frame.readUInt32BE(ipv4.end + tcp.acknowledgment), 4);

@@ -4,7 +4,15 @@ import { LRUCache } from 'lru-cache';
 import type { Capture } from './capture.ts';
 import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
 import { Filter } from './filter.ts';
-import { isAnnouncement, isArp, isForGateway, readArp, refusalOf } from './gateway-frames.ts';
+import {
+  isAnnouncement,
+  isArp,
+  isForGateway,
+  prohibitionOf,
+  readArp,
+  readDestination,
+  refusalOf,
+} from './gateway-frames.ts';
 import { LoginLink } from './login-link.ts';
 import { NameTable } from './names.ts';
 import { Port, prefixBytes } from './port.ts';
@@ -23,6 +31,7 @@ export class LearningSwitch {
   /** The ports that may use the gateway. No other port can receive its frames, or divert them with a forged address. */
   readonly #gatewayClients = new Segment([]);
   #gateway: Port | undefined;
+  #blocked = new Set<string | null>();
   readonly #filters = new Map<Port, Filter>();
   readonly #loginLinks = new Map<Port, LoginLink>();
   /** The addresses that have been in use on the inventory network, including floating addresses. */
@@ -53,6 +62,7 @@ export class LearningSwitch {
     for (const port of previous.values()) port.close();
     for (const [network, segment] of this.#segments) segment.setPorts(this.#portsOn(network));
     this.#gateway = this.ports.find(({ config }) => config.gateway === 'self');
+    this.#blocked = new Set(this.#gateway?.config.blocked);
     this.#gatewayClients.setPorts(this.ports.filter(({ config }) => usesGateway(config)));
     this.#configureFilters();
     // The sessions end instead of hanging, so that their clients try the management NIC again.
@@ -145,14 +155,20 @@ export class LearningSwitch {
 
   #routeToGateway(from: Port, frame: Buffer): Route {
     if (this.#loginLinks.get(from)?.isAnswer(frame) === true) return 'drop';
+    // This precedes the filter, whose log would advise adding the address to the list.
+    if (this.#blocked.size > 0 && this.#blocked.has(readDestination(frame)))
+      return this.#refuse(from, prohibitionOf(frame));
     const filter = this.#filters.get(from);
     if (filter?.passes(frame) === false) return 'drop';
     if (usesGateway(from.config)) {
       this.#gatewayClients.learn(0, frame.readUIntBE(macBytes, macBytes), from);
       return this.#gateway ?? 'drop';
     }
-    const refusal = refusalOf(frame);
-    if (refusal !== null) this.#send(from, refusal);
+    return this.#refuse(from, refusalOf(frame));
+  }
+
+  #refuse(from: Port, answer: Buffer | null): Route {
+    if (answer !== null) this.#send(from, answer);
     return 'drop';
   }
 

@@ -14,10 +14,10 @@ export function controlSocket(directory: string): string {
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
  * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
- * Level 6 adds login links and the lab's own names, and changes the filter's DNS answers and log. A switch has its own
- * copy of `packageHosts`, so an edit of those also needs a new level.
+ * Level 6 adds login links and the lab's own names, and changes the filter's DNS answers and log. Level 7 adds the
+ * blocked addresses. A switch has its own copy of `packageHosts`, so an edit of those also needs a new level.
  */
-export const featureLevel = 6;
+export const featureLevel = 7;
 export const captureLevel = 2;
 export const loginLevel = 6;
 /** A switch of a lower level can end only the uplinks of its own release, which have the human monitor. */
@@ -36,6 +36,8 @@ export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   readonly gateway?: 'self' | 'allowed' | 'refused';
   /** The exceptions of a `refused` NIC. A switch of a lower level keeps refusing everything. */
   readonly filter?: OutboundFilter;
+  /** On the gateway's own port: the IPv4 addresses that no node may reach through it. */
+  readonly blocked?: readonly string[];
   /** The NIC's actual carrier, absent if it is up. A switch of any level only stores this and reports it back. */
   readonly carrier?: 'down' | 'unknown';
 }
@@ -71,6 +73,7 @@ export interface Message {
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
+  if (ports.some(({ blocked }) => blocked !== undefined)) return 7;
   if (ports.some(({ filter }) => filter !== undefined)) return 6;
   if (ports.some(({ cutFrom, cutOneWayFrom }) => cutFrom !== undefined || cutOneWayFrom !== undefined)) return 4;
   if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
@@ -124,6 +127,7 @@ function isPortConfig(value: unknown): value is PortConfig {
     hostMonitor = '',
     cutFrom = [],
     cutOneWayFrom = [],
+    blocked = [],
     partition,
     delayMs,
     lossPercent,
@@ -133,7 +137,7 @@ function isPortConfig(value: unknown): value is PortConfig {
     typeof socket === 'string' &&
     socket.startsWith('/') &&
     [network, hostMonitor].every((each) => typeof each === 'string') &&
-    [cutFrom, cutOneWayFrom].every((each) => Array.isArray(each)) &&
+    [cutFrom, cutOneWayFrom, blocked].every((each) => Array.isArray(each)) &&
     (filter === undefined || isOutboundFilter(filter)) &&
     [partition, delayMs, lossPercent].every(Number.isFinite)
   );

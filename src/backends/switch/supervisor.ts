@@ -10,6 +10,7 @@ import type { TapState } from '../../core/network/bridge.ts';
 import { gatewayNetdev } from '../../core/network/gateway.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { SwitchStatus } from '../../core/report/reports.ts';
+import { isIpv6 } from '../../core/spec/addresses.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
@@ -134,11 +135,23 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
     return {
       state: reply === null ? 'unresponsive' : 'running',
       pid: identity.pid,
-      ...(reply?.hosts && config.hosts && !isDeepStrictEqual(reply.hosts, config.hosts) && { hasStaleHosts: true }),
+      ...(reply !== null && isStale(reply, config) && { isStale: true }),
       ...(await linksIn(reply, directory)),
     };
   }
   return { state: 'not_running', pid: null, ...(await linksIn(null, host.directory)) };
+}
+
+function isStale({ hosts, ports }: Message, config: SwitchConfig): boolean {
+  if (hosts && config.hosts && !isDeepStrictEqual(hosts, config.hosts)) return true;
+  const gateway = ports?.find((port) => port.gateway === 'self');
+  if (gateway === undefined || config.serverAddresses === undefined) return false;
+  return !isDeepStrictEqual(gateway.blocked ?? [], blockedAddresses(config));
+}
+
+/** The gateway has no IPv6. */
+function blockedAddresses({ serverAddresses = [] }: SwitchConfig): readonly string[] {
+  return serverAddresses.filter((address) => !isIpv6(address));
 }
 
 function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
@@ -190,7 +203,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   let links = planCarriers(wanted, current, purpose);
   const ports = (): readonly PortConfig[] => [
     ...links.map(({ port, vm }) => ({ ...port, node: vm.name })),
-    ...uplinks.map(uplinkPort),
+    ...uplinks.map((uplink) => uplinkPort(uplink, blockedAddresses(config))),
   ];
   const configure = (): Promise<Message | null> =>
     request(directory, { ports: ports(), ...(config.hosts && { hosts: config.hosts }) });

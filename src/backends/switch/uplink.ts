@@ -26,10 +26,10 @@ export function tapNetdev(device: string): object {
 }
 
 /** Uplinks are on the inventory network. The host is in the partition of the nodes that no fault names. */
-export function uplinkPort(uplink: Uplink): PortConfig {
+export function uplinkPort(uplink: Uplink, blocked: readonly string[] = []): PortConfig {
   const { socket, monitor } = uplinkFiles(uplink);
   const port = { socket, hostMonitor: monitor, partition: 0, delayMs: 0, lossPercent: 0 };
-  return uplink.kind === 'gateway' ? { ...port, gateway: 'self' } : port;
+  return uplink.kind === 'gateway' ? { ...port, gateway: 'self', ...(blocked.length > 0 && { blocked }) } : port;
 }
 
 export function uplinkFiles({

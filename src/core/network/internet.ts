@@ -5,6 +5,7 @@ import { compareAccess, hasInternet } from '../spec/nics.ts';
 import { hasWritableShare } from '../spec/share-access.ts';
 import type { NodeSpec, PortForward } from '../spec/spec.ts';
 import type { LabState } from '../state/model.ts';
+import { labServerAddresses, nodesBypassingGateway } from '../state/server-addresses.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 
 interface ConnectedNode {
@@ -18,8 +19,21 @@ interface Selection {
   readonly plan?: Plan;
 }
 
-/** Warns about each remaining way out of the selected closed nodes, and about forwards that work only inwards. */
-export function closedNodeWarnings(state: LabState | null, { selected, plan }: Selection): readonly Warning[] {
+/** Warns about the ways out of the lab that the selected nodes are not meant to have. */
+export function wayOutWarnings(state: LabState | null, selection: Selection): readonly Warning[] {
+  return [...closedNodeWarnings(state, selection), ...serverAddressWarnings(state, selection)];
+}
+
+function serverAddressWarnings(state: LabState | null, { selected, plan }: Selection): readonly Warning[] {
+  const addresses = plan === undefined ? labServerAddresses(state) : (plan.serverAddresses ?? []);
+  if (addresses.length === 0) return [];
+  const specs = connectedNodes(state, plan).map(({ spec }) => spec);
+  const nodes = nodesBypassingGateway(specs).filter((node) => selected.some(({ name }) => name === node));
+  return nodes.length > 0 ? [warning('way_out_server', { nodes })] : [];
+}
+
+/** Also warns about forwards that work only inwards. */
+function closedNodeWarnings(state: LabState | null, { selected, plan }: Selection): readonly Warning[] {
   const nodes = connectedNodes(state, plan);
   const closed = nodes.filter(({ spec }) => !hasInternet(spec) && selected.some(({ name }) => name === spec.name));
   if (closed.length === 0) return [];

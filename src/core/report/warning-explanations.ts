@@ -222,6 +222,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'During this run, a node tried to reach destinations that its vm_internet list lacks. paddock logs --source network names them.',
   way_out_peer:
     'A closed node can get out through a peer that has internet access. Set the same vm_internet on that peer.',
+  way_out_server:
+    'The switch cannot block the server addresses for an open node whose default route uses the management NIC. Set vm_default_route: inventory.',
   way_out_share:
     'A closed node can change files on the host through a writable share. To prevent that, make the share read-only.',
   way_out_bridge:

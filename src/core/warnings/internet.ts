@@ -12,6 +12,8 @@ export const internetWarningTexts = {
     `vm_default_route: inventory has no effect with vm_network: bridge. The default route of ${f.nodes.join(', ')} stays on the management NIC`,
   way_out_peer: (f: OnNodes) =>
     `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set the same vm_internet there`,
+  way_out_server: (f: OnNodes, run: CommandFormatter) =>
+    `${f.nodes.join(', ')} can reach the real servers of vm_server_addresses while the guest lacks its routes, as after a restore. Set vm_default_route: inventory there, and run ${run(['reload', ...f.nodes])}`,
   way_out_share: (f: OnNodes) =>
     `${f.nodes.join(', ')} can change files on the host through a writable share, despite vm_internet`,
   way_out_bridge: () => "closed nodes reach the host, and any network that it routes to, through the lab's bridge",

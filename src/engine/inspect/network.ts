@@ -10,6 +10,7 @@ import { activeFaults, linkConditions } from '../../core/state/network-faults.ts
 import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { labServerAddresses } from '../../core/state/server-addresses.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
 import type { HostRecords, SwitchConfig, SwitchMember } from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
@@ -19,7 +20,7 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export async function inspectNetwork(ports: EnginePorts, state: LabState | null): Promise<NetworkReport | null> {
   const lab = state?.lab ?? null;
   if (state === null || lab === null) return null;
-  const { hosts: _, ...config } = switchConfig(ports, state);
+  const { hosts: _, serverAddresses: __, ...config } = switchConfig(ports, state);
   const observed = await ports.labSwitch.inspect(config);
   // Added NICs use the switch whatever the transport of the inventory network is.
   const hasAddedNics = allInstances(state).some(({ spec }) => spec.nics !== undefined);
@@ -84,6 +85,7 @@ export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: Lab
     members,
     hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
     ...(lab !== null && nodesWithList(state).length > 0 && { hosts: hostRecords(state) }),
+    serverAddresses: labServerAddresses(state),
   };
 }
 

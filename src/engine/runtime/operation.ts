@@ -19,6 +19,7 @@ import type { Transition, StateSession } from './state-session.ts';
 import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
+import { blockNewAddresses, warnAboutBypass } from './server-addresses.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -82,6 +83,7 @@ export async function executeOperation(
     command: header.command,
     nodes: header.scope,
   });
+  await blockNewAddresses(ports, session, before);
   if (savedManifest !== null) {
     const saved = await ports.store.saveManifest(operation, { manifestText: savedManifest, owner: session.token });
     if (!saved.ok && !isFenced(saved))
@@ -100,6 +102,7 @@ export async function executeOperation(
   plan.onEnd?.(runs);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   if (header.command !== 'purge') warnAboutLostSnapshots(ports, before, session.state);
+  warnAboutBypass(ports, before, session.state);
   return finished;
 }
 

@@ -1,6 +1,7 @@
 // Builds the VM configuration that the backend launches.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
+import { isIpv6 } from '../../core/spec/addresses.ts';
 import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { hasRawDisk } from '../../core/spec/disks.ts';
 import { compareAccess, withoutAccess } from '../../core/spec/nics.ts';
@@ -9,6 +10,7 @@ import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
+import { labServerAddresses } from '../../core/state/server-addresses.ts';
 import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
@@ -54,6 +56,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
       // The relay needs the human monitor. Without it, a node can still run on port 22 of the management NIC.
       sshRoute: features.humanMonitor || guestSshPorts(record).length > 0 ? wantedSshRoute(context, record) : undefined,
       forwards: context.forwards,
+      ...(labServerAddresses(context.session.state).some(isIpv6) && { blocksIpv6: true }),
     },
     nics: buildNics(context, record, context.host.transport),
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),

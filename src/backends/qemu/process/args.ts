@@ -284,7 +284,9 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   const hostfwd = [ssh, ...udp].map((forward) => ({ str: forwardRule(forward) }));
   const search = searchDomains.length === 0 ? {} : { dnssearch: searchDomains.map((str) => ({ str })) };
   // A restricted network still advertises an IPv6 router, through which connections would hang instead of failing.
-  const access = hasInternet(config) ? search : { restrict: true, ipv6: false };
+  const access = hasInternet(config)
+    ? { ...search, ...(management.blocksIpv6 === true && { ipv6: false }) }
+    : { restrict: true, ipv6: false };
   return [
     ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...access }),
     ...nicArgv('management', management.mac),

@@ -183,7 +183,7 @@ export async function repairSwitch(ports: EnginePorts, request: LockRequest): Pr
   const before = await inspectSwitch(ports);
   const broken = before?.pending ?? [];
   const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];
-  if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false && !before?.hasStaleHosts)
+  if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false && !before?.isStale)
     return ok({ broken, hadNoGateway, remaining: [], lacksHost: false });
   const connected = await withLock(ports, request, (session) =>
     ports.labSwitch.connect(session, switchConfig(ports, session.state), 'gateway'),

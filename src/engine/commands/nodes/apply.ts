@@ -27,6 +27,7 @@ import { recordedPower } from '../../../core/state/power.ts';
 import { allInstances } from '../../../core/state/queries.ts';
 import { commitResize } from '../../../core/state/resize.ts';
 import { allDisks } from '../../../core/state/resources.ts';
+import { acceptServerAddresses } from '../../../core/state/server-addresses.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../../ports/host.ts';
 import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from '../../assess/assessment.ts';
@@ -380,10 +381,13 @@ function diskFiles(state: LabState): readonly string[] {
   return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
 }
 
-/** Records the control node, the name of its key, pending resizes, SSH ports and boot timeouts before any guest is changed. */
+/**
+ * Records the control node, the name of its key, pending resizes, SSH ports, boot timeouts and server addresses before
+ * any guest is changed.
+ */
 function initialUpdate(
   ports: EnginePorts,
-  { desired }: PlannedRequest,
+  { command, desired }: PlannedRequest,
   { plan, needs }: PreparedPlan,
 ): (state: LabState) => LabState {
   const controlKey = ports.identifiers.uuid();
@@ -397,6 +401,7 @@ function initialUpdate(
     for (const { name, need, desired: node } of needs) {
       if (node !== null && need !== 'resize') next = updateNode(name, (record) => withSshPort(record, node.spec))(next);
     }
+    if (command !== 'resize') next = acceptServerAddresses(next, plan.serverAddresses);
     const names = needs.map(({ name }) => name);
     return recordBootTimeouts(recordImageOverride(next, desired, names), desired);
   };

@@ -4,7 +4,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { guestWarnings } from '../../../core/guest/warnings.ts';
 import { staleHostsWarnings } from '../../../core/guest/setup.ts';
-import { closedNodeWarnings } from '../../../core/network/internet.ts';
+import { wayOutWarnings } from '../../../core/network/internet.ts';
 import { sharedAddressWarnings } from '../../../core/plan/address-conflicts.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { failedStepNames } from '../../../core/provision/status.ts';
@@ -85,7 +85,7 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const isInNewerState = (uuid: string | undefined): boolean =>
     state.value.registration === 'newer' && existing.some((record) => record.uuid === uuid);
   const network = await inspectNetwork(ports, labState);
-  const warnings = closedNodeWarnings(labState, { selected: records });
+  const warnings = wayOutWarnings(labState, { selected: records });
   return ok({
     deployment: labStatus(labState?.lab ?? null, state.value),
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),

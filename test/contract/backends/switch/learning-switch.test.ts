@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LearningSwitch } from '../../../../src/backends/switch/learning-switch.ts';
 import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
+import { ipFrame } from '../../../fakes/ip-frames.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 /** The first byte of an address. Odd values are group addresses. */
@@ -123,6 +124,24 @@ test('answers a closed node that the network is unreachable, and ignores its tru
     fromHex(`${hexA} ${hexGateway} 0806 000108000604 0002 ${hexGateway} 0a000204 ${hexA} 0a0a0a0a`),
     fromHex(`${hexA} ${hexGateway} 0800 45000038 00000000 40015aae 0a000204 0a0a0a0a 0300f8c2 00000000 ${datagram}`),
   );
+});
+
+test.each(['open', 'listed'])('a blocked address is refused to a node that is %s', async (access) => {
+  const { a, c, configure } = await openSwitch();
+  const filter = { destinations: ['192.0.2.0/24'], log: `${a.path}.log` };
+  const port = access === 'open' ? { gateway: 'allowed' } : { gateway: 'refused', filter };
+  const to = (address, options) => fromHex(ipFrame('tcp', address, 443, options).toString('hex'));
+  const [request, established, fragment] = [{}, { flags: 16 }, { fragment: 1 }].map((each) => to('192.0.2.9', each));
+  configure(port, {}, { gateway: 'self', blocked: ['192.0.2.9'] });
+  send(a, request, established, fragment, to('192.0.2.10'));
+  await expectFrames(c, to('192.0.2.10'));
+  await eventually(() => expect(Buffer.concat(a.chunks)).toHaveLength(86 + 58));
+  const answers = Buffer.concat(a.chunks);
+  // The type and code of an ICMP error, and the flags of a TCP reset.
+  expect([answers[38], answers[39], answers[86 + 51]]).toEqual([3, 13, 4]);
+  configure(port, {}, { gateway: 'self' });
+  send(a, request);
+  await expectFrames(c, request);
 });
 
 test('a listed address is logged if nobody in the lab answers for it', async () => {

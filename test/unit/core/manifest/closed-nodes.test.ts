@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { closedNodeWarnings } from '../../../../src/core/network/internet.ts';
+import { wayOutWarnings } from '../../../../src/core/network/internet.ts';
 import { diagnosticsOf, oneHost, resolved } from './resolve-text.ts';
 
 const withProxy = (proxy: string) => `all:
@@ -36,5 +36,5 @@ test.each([
   const [{ spec }] = resolved(oneHost('vm_internet: false', ...lines)).nodes;
   const record = { name: spec.name, spec, phase: 'committed' };
   const state = { nodes: { [spec.name]: record }, lab: { applied: {}, runtime: { network: 'user' }, ...lab } };
-  expect(closedNodeWarnings(state, { selected: [record] }).map(({ reason }) => reason)).toEqual(expected);
+  expect(wayOutWarnings(state, { selected: [record] }).map(({ reason }) => reason)).toEqual(expected);
 });
