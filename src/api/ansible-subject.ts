@@ -58,7 +58,12 @@ export async function findSubject(
   const chosen = requireChoice(nodes.map(({ spec }) => spec));
   if (!chosen.ok) return chosen;
   if (own.ok) {
-    const wanted = nodes.map(({ hostKey, spec }) => ({ name: spec.name, hostKey, ...accessOf(spec) }));
+    const wanted = nodes.map(({ hostKey, spec }) => ({
+      name: spec.name,
+      hostKey,
+      ...accessOf(spec),
+      ...(spec.serverAddresses && !onlyLists(args) && { serverAddresses: spec.serverAddresses }),
+    }));
     const targets = await lab.findTargets({ command: program, nodes: wanted });
     if (targets.ok) {
       // A node keeps its addresses until an edit that removes them is applied.

@@ -94,12 +94,12 @@ export const provisionTexts = {
     ],
     commands: ['logs --source provision <node>', 'up'],
   }),
-  up_required: defineError<{ nodes: readonly string[] }>({
+  up_required: defineError<{ nodes: readonly string[]; variable: string; scope: readonly string[] }>({
     class: 'conflict',
-    message: (f) => `${f.nodes.join(', ')}: the edit of vm_internet has not been applied yet`,
-    next: (f) => [['up', '--no-provision', ...f.nodes]],
+    message: (f) => `${f.nodes.join(', ')}: the edit of ${f.variable} has not been applied yet`,
+    next: (f) => [['up', '--no-provision', ...f.scope]],
     explanation:
-      'Steps and Ansible commands do not run until up has applied an edited vm_internet list. No node restarts.',
+      'Steps and Ansible commands do not run until up has applied an edited vm_internet list or a new server address. No node restarts.',
     commands: ['up --no-provision <node>'],
   }),
   step_blocked: defineError<StepOnNodes & { problem: string }>({

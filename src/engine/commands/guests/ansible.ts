@@ -18,12 +18,12 @@ import { observeNodes } from '../../inspect/vms.ts';
 import { sshEndpoint } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { findNodes, finishSkippedWork } from './access.ts';
-import { requireClosed } from './internet.ts';
+import { type Containment, requireContained } from './internet.ts';
 
 export interface TargetQuery {
   readonly command: string;
   /** The nodes of the manifest. */
-  readonly nodes: readonly Pick<ProvisionedHost, 'name' | 'hostKey' | 'internet' | 'destinations'>[];
+  readonly nodes: readonly (Containment & Pick<ProvisionedHost, 'hostKey'>)[];
 }
 
 export interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts' | 'isWithoutLab'> {
@@ -52,8 +52,9 @@ export async function findTargets(
     const advice = records.length === 0 ? { next: [['up']] } : { next: [], existing: records.map(({ name }) => name) };
     return fail(failure('not_created', { nodes: nodes.map(({ name }) => name), ...advice }));
   }
-  const closed = await requireClosed(ports, state, created, { command, signal });
-  if (!closed.ok) return closed;
+  const targets = created.map(({ name }) => name);
+  const contained = await requireContained(ports, state, { command, signal, nodes, targets });
+  if (!contained.ok) return contained;
   const evidence = await observeNodes(ports, records);
   const running: NodeRecord[] = [];
   const hosts = created.map(({ name, hostKey, record }) => {

@@ -1,9 +1,14 @@
-// Applies `vm_internet` to a run of the user's code: checks it beforehand, and reports its refusals afterwards.
+// Keeps a run of the user's code within the lab: checks the settings beforehand, and reports the refusals afterwards.
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { refusedSince } from '../../../core/network/refusals.ts';
-import { compareAccess, type InternetAccess, entriesOnlyIn, writeAccess } from '../../../core/spec/nics.ts';
+import type { NodeChange } from '../../../core/plan/changes.ts';
+import type { ProvisionedHost } from '../../../core/provision/model.ts';
+import { serverAddressesOf } from '../../../core/spec/addresses.ts';
+import { compareAccess, entriesOnlyIn, writeAccess } from '../../../core/spec/nics.ts';
+import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState } from '../../../core/state/model.ts';
+import { labServerAddresses } from '../../../core/state/server-addresses.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { nodesWithList } from '../../inspect/network.ts';
 import { readRefusals } from '../../inspect/refusals.ts';
@@ -12,33 +17,76 @@ import type { LockRequest } from '../../runtime/lock.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { repairSwitch } from '../network/faults.ts';
 
-/** The user's code must not run with internet access that the manifest denies, or with an outdated list. */
-export async function requireClosed(
-  ports: EnginePorts,
-  state: LabState,
-  nodes: readonly (InternetAccess & { readonly name: NodeName })[],
-  lock: LockRequest,
-): Promise<Result<unknown>> {
-  const compared = nodes.map((wanted) => ({ name: wanted.name, wanted, actual: state.nodes[wanted.name]?.spec ?? {} }));
-  const causes = compared
-    .filter(({ actual, wanted }) => compareAccess(actual, wanted) > 0)
-    .map(({ name, actual, wanted }) => {
-      const change = {
-        kind: 'internet_closed',
-        path: 'vm_internet',
-        from: writeAccess(actual),
-        to: writeAccess(wanted),
-      } as const;
-      return { name, action: 'reload', changes: [change], isBlocked: false } as const;
-    });
-  const open = causes.map(({ name }) => name);
-  if (open.length > 0) return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
-  const edited = compared.filter(
-    ({ actual, wanted }) => entriesOnlyIn(actual, wanted).length + entriesOnlyIn(wanted, actual).length > 0,
+/** The settings of a manifest's node that keep traffic inside the lab. */
+export type Containment = Pick<ProvisionedHost, 'name' | 'internet' | 'destinations' | 'serverAddresses'>;
+
+interface Run extends LockRequest {
+  /** All nodes of the manifest. */
+  readonly nodes: readonly Containment[];
+  /** The existing nodes on which the code will run. */
+  readonly targets: readonly NodeName[];
+}
+
+/** The user's code must not reach a destination that the manifest denies, or the real server of a server address. */
+export async function requireContained(ports: EnginePorts, state: LabState, run: Run): Promise<Result<unknown>> {
+  const problem = findUnappliedAccess(state, run) ?? findUnappliedAddresses(state, run);
+  if (problem !== null) return fail(problem);
+  // After an interrupted `up`, the switch can still have the previous settings.
+  const usesSwitch = nodesWithList(state).length > 0 || labServerAddresses(state).length > 0;
+  return usesSwitch ? repairSwitch(ports, { command: run.command, signal: run.signal }) : ok(undefined);
+}
+
+function findUnappliedAccess(state: LabState, { nodes, targets }: Run): Failure | null {
+  const compared = nodes
+    .filter(({ name }) => targets.includes(name))
+    .map((wanted) => ({ name: wanted.name, wanted, actual: state.nodes[wanted.name]?.spec ?? {} }));
+  const open = compared.filter(({ actual, wanted }) => compareAccess(actual, wanted) > 0);
+  if (open.length > 0)
+    return reloadRequired(open, ({ actual, wanted }) => ({
+      kind: 'internet_closed',
+      path: 'vm_internet',
+      from: writeAccess(actual),
+      to: writeAccess(wanted),
+    }));
+  const edited = compared
+    .filter(({ actual, wanted }) => entriesOnlyIn(actual, wanted).length + entriesOnlyIn(wanted, actual).length > 0)
+    .map(({ name }) => name);
+  return edited.length > 0 ? failure('up_required', { nodes: edited, variable: 'vm_internet', scope: edited }) : null;
+}
+
+/** Any node can send to an address, so its holder need not be a target. An unapplied removal lets nothing out. */
+function findUnappliedAddresses(state: LabState, { nodes, targets }: Run): Failure | null {
+  const existing = existingNodeNames(state);
+  const unapplied = nodes.filter((node) => {
+    const applied = existing.includes(node.name)
+      ? serverAddressesOf(state.lab?.applied[node.name]?.spec)
+      : labServerAddresses(state);
+    return serverAddressesOf(node).some((address) => !applied.includes(address));
+  });
+  if (unapplied.length === 0) return null;
+  const holders = unapplied.filter(({ name }) => existing.includes(name));
+  const unrouted = holders.filter(({ name }) => state.nodes[name]?.spec.defaultRoute !== 'inventory');
+  if (unrouted.length > 0)
+    return reloadRequired(unrouted, ({ serverAddresses }) => ({
+      kind: 'nic',
+      path: 'vm_server_addresses',
+      from: [],
+      to: serverAddresses,
+    }));
+  // An `up` of any node accepts the addresses of the nodes that do not exist.
+  const scope = holders.length > 0 ? holders.map(({ name }) => name) : targets;
+  return failure('up_required', { nodes: unapplied.map(({ name }) => name), variable: 'vm_server_addresses', scope });
+}
+
+function reloadRequired<Node extends { readonly name: NodeName }>(
+  nodes: readonly Node[],
+  changeOf: (node: Node) => NodeChange,
+): Failure {
+  const names = nodes.map(({ name }) => name);
+  const causes = nodes.map(
+    (node) => ({ name: node.name, action: 'reload', changes: [changeOf(node)], isBlocked: false }) as const,
   );
-  if (edited.length > 0) return fail(failure('up_required', { nodes: edited.map(({ name }) => name) }));
-  // After an interrupted `up`, the switch can still have the previous list.
-  return nodesWithList(state).length > 0 ? repairSwitch(ports, lock) : ok(undefined);
+  return failure('reload_required', { nodes: names, causes, next: [['reload', ...names]] });
 }
 
 /** A failed step names the refusals of its last attempt. Otherwise one warning counts those of all steps. */

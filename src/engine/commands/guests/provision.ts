@@ -29,7 +29,7 @@ import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
-import { requireClosed, withRefusals } from './internet.ts';
+import { requireContained, withRefusals } from './internet.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
@@ -124,13 +124,9 @@ export async function provisionSteps(
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));
   if (busy.length > 0 && !request.markDone) {
-    const closed = await requireClosed(
-      ports,
-      state.value,
-      request.provisioning.nodes.filter(({ name }) => busy.includes(name)),
-      { command, signal: request.signal },
-    );
-    if (!closed.ok) return closed;
+    const run = { command, signal: request.signal, nodes: request.provisioning.nodes, targets: busy };
+    const contained = await requireContained(ports, state.value, run);
+    if (!contained.ok) return contained;
     const { findGuests } = await import('./access.ts');
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;
