@@ -135,6 +135,7 @@ const guestTests = [
   'real/commands/changes',
   'real/commands/clone',
   'real/commands/allowed-destinations',
+  'real/commands/blocked-addresses',
   'real/commands/ansible-commands',
   'real/commands/converted-inventory',
   'real/commands/networks',
