@@ -11,13 +11,15 @@ import { firstRows } from '../setup/tiers.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
 import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runCompat } from './released.ts';
 
-// An archive has format 3 only if it holds a closed node, format 4 only with the options of 0.6, and format 5 only with a
-// `vm_internet` list. The default tier takes the first release of each format, and 0.3 wrote format 1.
+// An archive has format 3 only if it holds a closed node, format 4 only with the options of 0.6, format 5 only with a
+// `vm_internet` list, and format 6 only with server addresses. The default tier takes the first release of each format,
+// and 0.3 wrote format 1.
 test.each([
   ['archive', 2],
   ['archive-closed', 1],
   ['archive-options', 1],
   ['archive-list', 1],
+  ['archive-addresses', 1],
 ])('a released %s is imported with its data and steps, and can be copied again', async (name, formats) => {
   for (const { version, text } of firstRows(
     formats,

@@ -25,7 +25,8 @@ test('released reason codes keep their class and exit code', async () => {
 });
 
 test('the published output schemas keep their keys, types and codes', async () => {
-  const lines = ['destruction', 'disk-export', 'disk-list', 'plan', 'recover', 'validate'].flatMap((name) => {
+  const names = ['changes', 'destruction', 'disk-export', 'disk-list', 'plan', 'recover', 'validate'];
+  const lines = names.flatMap((name) => {
     const schema: unknown = JSON.parse(readFileSync(join(packageRoot, 'schemas', `${name}.schema.json`), 'utf8'));
     return flatten(schema).flatMap(([path, value]) => {
       const key = [name, ...(path.match(/(?<=\.properties\.)\w+/gu) ?? [])].join('.');

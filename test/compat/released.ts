@@ -21,11 +21,12 @@ const fixturePath = (version: string, name: string) =>
 
 /**
  * Reads the fixture of this name from every release that has one. Only a recording run calls `record`, to add the
- * fixture of the release that it runs. It never overwrites a fixture.
+ * fixture of the release that it runs. It never overwrites a fixture, and reads none of another release.
  */
 export async function fixtures(name: string, record: () => Promise<string> | string) {
   if (recordWith !== undefined) await recordFixture(recordingVersion(), name, record);
-  const found = Object.keys(releases).filter((version) => existsSync(fixturePath(version, name)));
+  const versions = recordWith === undefined ? Object.keys(releases) : [recordingVersion()];
+  const found = versions.filter((version) => existsSync(fixturePath(version, name)));
   expect(found, `releases with ${name}`).not.toEqual([]);
   return found.map((version) => ({ version, text: readFileSync(fixturePath(version, name), 'utf8') }));
 }

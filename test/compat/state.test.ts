@@ -3,7 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { stateSchemaVersion } from '../../src/core/state/model.ts';
-import { decodeStateFile, encodeStateFile } from '../../src/core/state/serialize.ts';
+import { labPaths } from '../../src/core/state/paths.ts';
+import { decodeNodeFile, decodeStateFile, encodeNodeFile, encodeStateFile } from '../../src/core/state/serialize.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { valuesOf } from './json-lines.ts';
@@ -30,6 +31,23 @@ test('a state keeps its snapshots, suspended node and network faults', async () 
       status: /\.observed$|^\.network\.faults/u,
     });
     await expectReleasedBy(version, 'state-saved-memory.txt', lines);
+  }
+});
+
+test('a state with server addresses opens unchanged, and its node.json is encoded to the same bytes', async () => {
+  let recording: ReturnType<typeof recordAddresses> | undefined;
+  const record = () => (recording ??= recordAddresses());
+  const nodeFiles = await fixtures('node-addresses.json', async () => (await record()).nodeFile);
+  for (const { version, text } of await fixtures('state-addresses.json', async () => (await record()).state)) {
+    const lines = await inspectState(text, { status: /\.observed$/u });
+    await expectReleasedBy(version, 'state-addresses.txt', lines);
+
+    const nodeFile = nodeFiles.find((each) => each.version === version).text;
+    const { format: _, ...contents } = JSON.parse(nodeFile);
+    expect(decodeNodeFile(nodeFile)).toMatchObject(contents);
+    // A resumed creation recognizes its own file by its bytes.
+    const { state } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
+    expect(encodeNodeFile(state.nodes.db, contents.deploymentId)).toBe(nodeFile);
   }
 });
 
@@ -103,4 +121,13 @@ async function recordSavedMemory(): Promise<string> {
     expect(exit, stderr).toBe(0);
   }
   return portableState(real);
+}
+
+/** The state of a lab with server addresses, a stopped node and a suspended node, and the node.json of the latter. */
+async function recordAddresses() {
+  const real = openRealCompatLab({ isolateNetwork: true }, 'addresses');
+  onTestFinished(() => real.close());
+  for (const command of ['up', 'stop web', 'suspend db']) await real.check(command, { timeoutMs: 500_000 });
+  const nodeFile = readFileSync(join(real.home, labPaths.nodeRecord(real.state().nodes.db.folder)), 'utf8');
+  return { state: portableState(real), nodeFile: nodeFile.replaceAll(real.cache, '/cache') };
 }

@@ -3,6 +3,7 @@ import { appendFileSync, copyFileSync, readFileSync, rmSync, symlinkSync, writeF
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { firstRows } from '../setup/tiers.ts';
 import { fixtures, manifestPath, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState } from './state-files.ts';
 import { writeStepFiles } from './step-files.ts';
@@ -20,7 +21,9 @@ test.each([
   ['an edit beside a secret', (at) => appendFileSync(at('with-secret/settings'), 'x'), ['with-secret']],
   ['a new link target', (at) => relink(at('tree/to-file'), 'program'), treeSteps],
 ])('after %s, only the edited steps of a released lab are changed', async (_, edit, changed) => {
-  for (const { version, text } of await fixtures('state-steps.json', recordSteps)) {
+  const released = await fixtures('state-steps.json', recordSteps);
+  // Unchanged steps show that all releases have the same digests, so the default tier edits only the first.
+  for (const { version, text } of changed.length === 0 ? released : firstRows(1, released)) {
     const project = temporaryDirectory('paddock-compat-');
     copyFileSync(manifestPath('steps'), join(project, 'paddock.yml'));
     writeStepFiles(project);

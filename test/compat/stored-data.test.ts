@@ -19,6 +19,7 @@ const manifests = [
   'closed',
   'real-servers',
   'list',
+  'addresses',
 ];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {

@@ -15,6 +15,8 @@ const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
 const withoutCuts = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'];
+/** The default tier takes the first release of each level. */
+const repeatedLevels = ['0.3.0', '0.5.0'];
 const patience = { timeout: 60_000 };
 const switchStatus = async () => ((await json('status')) as { network: { switch: { pid: number } } }).network.switch;
 
@@ -39,9 +41,21 @@ test('the switch keeps its command line and its messages', async () => {
   await json('network', 'heal');
 });
 
+test('the switch keeps the filter and the names of level 6', async () => {
+  const original = await request({});
+  const filter = { destinations: ['example.org:443'], log: join(lab.folder, 'network.log') };
+  const ports = original.map((port) => ({ ...port, gateway: 'refused', filter }));
+  const hosts = { db: ['198.51.100.21', '2001:db8::21'] };
+  const reply = await exchange({ ports, hosts });
+  expect(reply).toMatchObject({ ports, hosts });
+  expect(reply.level).toBeGreaterThanOrEqual(6);
+  await request({ ports: original });
+});
+
 test('commands configure a released switch, and replace it only for a cut that it lacks', async () => {
   const bundle = () => readFileSync(join(packageRoot, 'dist', 'switch.cjs'), 'utf8');
   for (const { version, text } of await fixtures('switch.cjs.txt', bundle)) {
+    if (isDefaultTier && repeatedLevels.includes(version)) continue;
     const ports = await request({});
     const script = join(temporaryDirectory('paddock-compat-'), 'switch.cjs');
     writeFileSync(script, text);
@@ -80,12 +94,17 @@ test.each([
   expect(requiredLevel([{ socket: '/plain' }, { socket: '/port', ...fields }])).toBe(level);
 });
 
-/** Sends one line to the lab's switch, and returns the ports in its reply. */
+/** Returns the ports in the reply. */
 async function request(message: object): Promise<{ socket: string }[]> {
+  return (await exchange(message)).ports;
+}
+
+/** Sends one line to the lab's switch, and returns its reply. */
+async function exchange(message: object) {
   const socket = connect(args[1]);
   await once(socket, 'connect');
   socket.write(`${JSON.stringify(message)}\n`);
-  return JSON.parse(await readText(socket)).ports;
+  return JSON.parse(await readText(socket));
 }
 
 /** Names each port for its node, whose UUID begins the name of the socket. */
