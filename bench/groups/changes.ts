@@ -10,7 +10,6 @@ import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import { targets } from '../targets.mjs';
 
-const common = { groups: ['changes'], aloneReason: 'release 0.7 lacks the command' };
 const compare = ['changes', '--exit-code'];
 
 export function changesSuites({ guestRounds }: Options): Suite[] {
@@ -19,7 +18,7 @@ export function changesSuites({ guestRounds }: Options): Suite[] {
 
 function plain(rounds: number): Measurement {
   return {
-    ...common,
+    groups: ['changes'],
     rounds,
     rows: [
       { name: 'changes of an unchanged Debian node', series: 'plain', baseline: 'find', target: targets.changes },
@@ -55,7 +54,7 @@ function tenfold(rounds: number): Measurement {
     for n in $(seq $((wanted / $(find /usr | wc -l)))); do cp -al /srv/0 /srv/$n; done`;
   const memory = { unit: 'MiB', target: targets.changesMemory } as const;
   return {
-    ...common,
+    groups: ['changes'],
     rounds,
     rows: [
       { name: 'changes with ten times the files', series: 'large', baseline: 'plain', target: targets.changesScale },

@@ -155,7 +155,7 @@ const guestTests = [
   'real/recovery/crash-points',
   'real/remote/changes',
   'real/remote/lab',
-  'real/upgrade-0.7',
+  'real/upgrade-0.8',
   'wide/debian/settings',
   'stock/closed-node',
 ];
