@@ -53,6 +53,11 @@ function isInventory(name: string, text: string): boolean {
   return text.startsWith('#!') || !/^\s*(?:load|eval|require_relative)[ (]+(?:['"]|File\b)/mu.test(text);
 }
 
+export function hasText(path: string, text: string): boolean {
+  const found = inspectPath(path);
+  return found?.kind === 'file' && found.text === text;
+}
+
 export function pathExists(path: string): boolean {
   return inspectPath(path) !== null;
 }

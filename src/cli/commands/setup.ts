@@ -1,5 +1,5 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
@@ -10,6 +10,7 @@ import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, usageError } from '../command.ts';
+import type { Companion } from '../init-companions.ts';
 import {
   fileOption,
   flag,
@@ -113,11 +114,11 @@ export const initCommand: Command = {
         : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
     const { text, origin, exit, json, lines, afterUp = [], replaces = false, warnings = [] } = manifest.value;
-    const warn = (): void => {
-      for (const message of warnings) invocation.environment.streams.stderr.write(`warning: ${oneLine(message)}\n`);
+    const warn = (messages: readonly string[]): void => {
+      for (const message of messages) invocation.environment.streams.stderr.write(`warning: ${oneLine(message)}\n`);
     };
     if (text === null) {
-      warn();
+      warn(warnings);
       const summary = `left ${file} unchanged (${origin})`;
       return {
         kind: 'result',
@@ -132,16 +133,18 @@ export const initCommand: Command = {
       home: invocation.global.home,
       lab: invocation.global.lab ?? null,
     };
+    const { describeCompanions, writeCompanions } = await import('../init-companions.ts');
+    const companions: Companion[] = [];
     const written = await initProject(location, path.value, async () => {
       const files = invocation.newFiles();
-      for (const companion of manifest.value.companions ?? []) {
-        const created = await files.create(join(dirname(path.value), companion.name), companion.text);
-        if (!created.ok && created.failures[0]?.reason !== 'manifest_exists') return created;
-      }
+      const created = await writeCompanions(files, dirname(path.value), manifest.value);
+      if (!created.ok) return created;
+      companions.push(...created.value);
       return files[replaces ? 'replace' : 'create'](path.value, text);
     });
     if (!written.ok) return written;
-    warn();
+    const beside = describeCompanions(companions);
+    warn([...warnings, ...beside.warnings]);
     const lab = written.value;
     const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
@@ -151,9 +154,16 @@ export const initCommand: Command = {
     return {
       kind: 'result',
       exit,
-      json: { file: path.value, ...json, next, ...(lab !== null && { lab }) },
+      json: {
+        file: path.value,
+        ...json,
+        next,
+        ...(lab !== null && { lab }),
+        ...(companions.length > 0 && { companions }),
+      },
       text: [
         `${replaces ? 'rewrote' : 'wrote'} ${file} (${origin})`,
+        ...beside.lines,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
         ...lines,
         ...next.map((line) => `next: ${line}`),

@@ -56,9 +56,7 @@ export function planCertificateNode(
     taken: nodes.map((node) => node.address),
     mentioned: mentionedAddresses(project, entriesOf(internet ?? false)),
   });
-  tell(
-    `added the node ${name}, which stands in for Let's Encrypt, and its script ${certificateScript}. Plays do not see that node`,
-  );
+  tell(`added the node ${name}, which stands in for Let's Encrypt. Plays do not see that node`);
   const plugin = project.playLines.find(({ text }) => dnsPlugin.test(text));
   if (plugin !== undefined)
     report.note(

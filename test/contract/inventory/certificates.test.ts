@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { maxManagedHosts } from '../../../src/core/manifest/validate.ts';
 import { checkout } from '../../lab/checkout.ts';
+import { firstRows } from '../../setup/tiers.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert } from './convert.ts';
 
@@ -22,6 +23,7 @@ test('init adds the node, the steps and the script of the example', async () => 
   const [written, shipped] = [readFileSync(file, 'utf8'), example('paddock.yml')].map((text) => parse(text).all);
   expect(exit).toBe(0);
   expect(stdout).toContain('note: site.yml:3: certbot: added the node letsencrypt');
+  expect(stdout).toContain(`wrote ${script}`);
   expect(Object.keys(written.hosts)).toEqual(['web', 'db', 'letsencrypt']);
   expect(written.hosts.letsencrypt).toEqual(shipped.hosts.letsencrypt);
   expect(written.vars.vm_provision).toEqual([
@@ -35,6 +37,22 @@ test('init adds the node, the steps and the script of the example', async () => 
   writeFileSync(join(root, script), 'edited');
   expect((await run('init --from hosts --mem 1GiB')).stdout).toContain('rewrote');
   expect(readFileSync(join(root, script), 'utf8')).toBe('edited');
+});
+
+test.each(
+  firstRows(1, [
+    ['another script', { [script]: '' }, 'kept'],
+    ['no script', {}, 'written'],
+    ['the same script', { [script]: example(script) }, 'unchanged'],
+    ['a directory', { [`${script}/file`]: '' }, 'kept'],
+  ]),
+)('init reports what it did with %s', async (_, files, action) => {
+  const { run, root } = openCommandLine(project(undefined, files));
+  const { exit, stdout, stderr } = await run('init --from hosts --rehearsal --json');
+  const { companions, findings } = JSON.parse(stdout);
+  expect([exit, companions]).toEqual([0, [{ file: join(root, script), action }]]);
+  expect(stderr.includes(script)).toBe(action === 'kept');
+  expect(JSON.stringify(findings)).not.toContain(script);
 });
 
 test('an existing manifest gets a note, and no file', async () => {
