@@ -60,10 +60,22 @@ function followManifest(provisioning: Provisioning, node: NodeName, recorded: No
       if (ran.digest === legacyDigest) return [{ ...ran, step: name, digest }];
       return [{ ...ran, step: name, ...(digest !== ran.digest && { latestDigest: digest }) }];
     });
-    return successors.length > 0 ? successors : [{ ...ran, latestDigest: null }];
+    if (successors.length > 0) return successors;
+    return isHiddenFrom(provisioning, node, result.step) ? [] : [{ ...ran, latestDigest: null }];
   });
   const { isIncomplete: _, ...complete } = recorded;
   return { ...(coversEveryStep(provisioning, node, results) ? complete : recorded), results };
+}
+
+/**
+ * A hidden node keeps no result of a playbook step, so the step is pending once the node is visible. Paddock 0.8 recorded
+ * such results although no play ran on the node.
+ */
+function isHiddenFrom({ nodes, steps }: Provisioning, node: NodeName, step: string): boolean {
+  return (
+    nodes.some(({ name, isHidden }) => name === node && isHidden) &&
+    steps.some(({ name, action }) => name === step && action.kind === 'playbook')
+  );
 }
 
 /** Once that holds, a rebuilt state has caught up, and a step without a result is new. */

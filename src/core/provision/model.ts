@@ -180,6 +180,8 @@ export interface ProvisionedHost extends InternetAccess {
   readonly name: NodeName;
   /** Ansible's name for the node. */
   readonly hostKey: string;
+  /** No playbook step selects the node. */
+  readonly isHidden?: true;
   readonly address: string;
   /** As in the node's spec. */
   readonly serverAddresses?: readonly string[];

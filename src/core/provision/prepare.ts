@@ -58,6 +58,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
     nodes: lab.nodes.map((node) => ({
       name: node.spec.name,
       hostKey: node.hostKey,
+      ...(node.isHidden && { isHidden: node.isHidden }),
       ...accessOf(node.spec),
       address: node.spec.address,
       ...(node.spec.serverAddresses && { serverAddresses: node.spec.serverAddresses }),
@@ -78,7 +79,10 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
  * only its effect on the files.
  */
 function prepareStep(resolved: ResolvedStep, lab: ResolvedLab, { files, sha256 }: StepInputs): ProvisionStep {
-  const { nodes, at: _, ...step } = resolved;
+  const { nodes: selected, at: _, ...step } = resolved;
+  // No play sees a hidden node.
+  const hidden = step.action.kind === 'playbook' ? lab.nodes.filter(({ isHidden }) => isHidden) : [];
+  const nodes = selected.filter((node) => hidden.every(({ spec }) => spec.name !== node));
   const file = files.get(step.name);
   const action = loadAction(step.action, file);
   const nodeEnv = inheritEnvironment(resolved, lab);
