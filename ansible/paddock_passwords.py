@@ -41,10 +41,17 @@ def redirect(store: Passwords, lookup: LookupBase, original: Original, term: str
         copy = mirror(os.path.join(WORK, 'passwords'), path)
         create_once(copy, Path(lookup._loader.get_real_file(path, decrypt=False)).read_bytes())
         return copy, parameters
-    # The disks of a clone or of a cached node already have the password, so each of the user's labs makes the same one.
-    create_once(store['seedFile'], os.urandom(32).hex().encode())
-    seed = hashlib.sha256(Path(store['seedFile']).read_bytes() + os.fsencode(project_path(path))).hexdigest()
-    return mirror(store['directory'], path), dict(parameters, seed=parameters.get('seed') or seed)
+    return mirror(store['directory'], path), dict(parameters, seed=parameters.get('seed') or derive_seed(store, path))
+
+
+def derive_seed(store: Passwords, path: str) -> str | None:
+    """A lab from an image, an archive or a copy of Paddock 0.8 has passwords only on its disks, and derives them again."""
+    try:
+        create_once(store['seedFile'], os.urandom(32).hex().encode())
+        return hashlib.sha256(Path(store['seedFile']).read_bytes() + os.fsencode(project_path(path))).hexdigest()
+    except OSError:
+        # The cache may be read-only, or shared with the user who owns the file. The password is then random.
+        return None
 
 
 def create_once(path: str, contents: bytes) -> None:

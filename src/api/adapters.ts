@@ -33,6 +33,7 @@ import { type Environment, type LabPorts, packageRoot } from './environment.ts';
 export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
+export { copyPasswords } from '../host/provision/passwords.ts';
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
 export { readPipedInput } from '../host/files/piped-input.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';

@@ -7,7 +7,19 @@ import type { AnsiblePolicy, InventorySource, SecretSource, Variables } from '..
 import type { FileTree } from '../core/provision/trees.ts';
 import type { RelayRequest } from './host.ts';
 
-export interface StepHost {
+/** The files that `password` lookups have created for the lab, on the machine that runs Ansible. */
+export interface PasswordStore {
+  /** Returns their directory, or null if the lab has none. */
+  locatePasswords(): Promise<string | null>;
+  /** Keeps a copy for a template, and returns its ID. Returns null if the lab has none. */
+  savePasswords(): Promise<Result<string | null>>;
+  /** False if that copy is gone, or if the lab has another value for one of its files. Writes nothing. */
+  checkPasswords(id: string): Promise<boolean>;
+  /** Adds the files of that copy to the lab. Returns false, and adds none, if `checkPasswords` would. */
+  restorePasswords(id: string): Promise<Result<boolean>>;
+}
+
+export interface StepHost extends PasswordStore {
   /** A file loses its byte order mark and its last line break. `directory` is the base of a relative path. */
   readSecret(source: SecretSource, directory: string): Promise<Secret>;
   /** Streams a file's bytes, or a tar archive of a directory. Fails with `step_file_unusable`. */

@@ -113,6 +113,10 @@ function clientStepHost(
     pack: (tree) => fetchPayload({ client, signal: operation }, home, tree),
     checkSize: (tree) => ask(client.call('checkSize', tree)),
     requireAnsible: () => ansible,
+    locatePasswords: async () => (await client.call('locatePasswords'))?.answer ?? null,
+    savePasswords: () => ask(client.call('savePasswords')),
+    checkPasswords: async (id) => (await client.call('checkPasswords', id))?.answer ?? false,
+    restorePasswords: (id) => ask(client.call('restorePasswords', id)),
     async runPlaybook({ inventory: _, blockedHosts: _blocked, policy: _policy, signal, onOutput, ...request }) {
       const id = playbooks.size;
       playbooks.set(id, onOutput);

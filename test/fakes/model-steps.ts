@@ -41,6 +41,10 @@ export function modelStepHost(host: ModelHost): StepHost {
     requireAnsible: () =>
       host.steps.hasAnsible ? ok(undefined) : fail(failure('tool_missing', { tool: 'ansible-playbook', packages: '' })),
     runPlaybook: async (request) => ok(runOnce(host, `host ${request.arguments.join(' ')}`)),
+    locatePasswords: async () => null,
+    savePasswords: async () => ok(null),
+    checkPasswords: async () => false,
+    restorePasswords: async () => ok(false),
     readAnsibleScripts: async () => ({}),
     appendLog: (_path, text) => void host.steps.log.push(text),
   };

@@ -30,11 +30,16 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
   const options = { snapshot, diskOnly, keepClock, writableShares, parallel, signal: context.signal };
   return withPorts(context, async (source) => {
     const { cloneLab } = await import('../../engine/commands/copies/clone.ts');
+    const { copyPasswords } = await import('../adapters.ts');
     const rehearsal = await findRehearsal({}, context);
     if (!rehearsal.ok) return rehearsal;
     const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
       const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;
-      const report = await cloneLab(source, withOwnEvents(ports, target, context), { ...options, isTemporary });
+      const report = await cloneLab(source, withOwnEvents(ports, target, context), {
+        ...options,
+        isTemporary,
+        copyFiles: () => copyPasswords(source.layout.home, ports.layout.home),
+      });
       if (report.ok && rehearsal.value !== null) await markRehearsal(ports, rehearsal.value);
       return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
     };

@@ -6,6 +6,7 @@ import { type SelectedLab, labAt } from '../environment.ts';
 import { type LabSite, withNewLab } from '../selection/new-lab.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { importTarget } from '../operations/archive.ts';
+import { copyPasswords } from './adapters.ts';
 import { callServer } from './call.ts';
 import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { locateLab } from './locate.ts';
@@ -50,7 +51,11 @@ export async function clone(
     whileClaimed(copy, async () => {
       const target = { sibling: copy.record.name, isTemporary: 'home' in place };
       const cloned = await callServer(lab, 'clone', { ...request, target }, context);
-      return cloned.ok ? ok({ ...cloned.value, home: copy.selected.home }) : cloned;
+      // After a lost connection, the server may have created the new lab.
+      const mayExist = cloned.ok || (!copy.record.inUse && !lab.connection.isOpen);
+      const copied = mayExist ? await copyPasswords(lab.selected.home, copy.selected.home) : ok(undefined);
+      if (!cloned.ok) return cloned;
+      return copied.ok ? ok({ ...cloned.value, home: copy.selected.home }) : copied;
     });
   const { project, identity } = lab.selected;
   if ('name' in place) return withNewLab(context, { name: place.name, project, identity, site }, fill);

@@ -10,6 +10,7 @@ import { playbookSettings } from '../../core/provision/playbook-arguments.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
 import { traits } from '../../core/traits.ts';
+import type { PasswordStore } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { loadManifest, locateManifest } from '../manifest.ts';
@@ -54,7 +55,15 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     return granted(tree, path);
   };
 
+  /** Only a command that runs steps saves or uses a template. */
+  const templatePasswords = (): PasswordStore =>
+    provisioning === undefined || traits[operation].changes === 'nothing' ? refuse('the passwords') : ports.stepHost;
+
   const functions: ProjectFunctions = {
+    locatePasswords: () => ports.stepHost.locatePasswords(),
+    checkPasswords: (id) => ports.stepHost.checkPasswords(id),
+    savePasswords: () => templatePasswords().savePasswords(),
+    restorePasswords: (id) => templatePasswords().restorePasswords(id),
     async loadManifest({ file, savedText, serverHome }) {
       const isRequested = file === (request.file ?? null);
       if (file === '-' && !isRequested) refuse('the standard input');

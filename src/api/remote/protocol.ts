@@ -12,7 +12,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { NodeOutput } from '../../engine/commands/guests/exec.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';
-import type { PlaybookRequest, Secret } from '../../ports/provision.ts';
+import type { PasswordStore, PlaybookRequest, Secret } from '../../ports/provision.ts';
 import type { StateStore } from '../../ports/state.ts';
 import type { LogAddition } from '../context.ts';
 import type { OperationName } from '../operations.ts';
@@ -82,7 +82,9 @@ export interface ManifestQuery {
 }
 
 /** The client sends only the files and secrets that its own manifest and request name. */
-export interface ProjectFunctions extends Pick<ClientProject, 'loadProvisioning' | 'readPlaybookInputs'> {
+export interface ProjectFunctions
+  extends PasswordStore,
+    Pick<ClientProject, 'loadProvisioning' | 'readPlaybookInputs'> {
   loadManifest(query: ManifestQuery): Promise<Result<LoadedManifest>>;
   locateManifest(file: string | null): Promise<string | null>;
   readSecret(source: SecretSource): Promise<Secret>;

@@ -95,7 +95,7 @@ export const manifestPart = 'the manifest';
 const maxNamedSecrets = 16;
 
 /** Raise it when the templates of earlier builds may differ from a fresh lab although their keys match. */
-const templateFormat = '3';
+const templateFormat = '4';
 
 export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): WantedKey {
   const { envelope, runtime, groups, host, shares } = source;

@@ -28,12 +28,14 @@ import {
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
   /** Later schemas only add optional keys. Since schema 5, `refused` is complete. */
-  schema: z.literal([1, 2, 3, 4, 5, 6]),
+  schema: z.literal([1, 2, 3, 4, 5, 6, 7]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
   /** A step may have tolerated one of these refusals, and would have another result without it. */
   refused: z.array(z.strictObject({ node: text, destination: text })).exactOptional(),
+  /** Since schema 7: the ID of the passwords that its playbooks have created. */
+  passwords: text.exactOptional(),
   /** Saved before the last step. */
   checkpoint: z.literal(true).exactOptional(),
   /** How long the save took, as the estimate for the next one. */

@@ -119,6 +119,8 @@ export const cachePaths = {
   incoming: (token: string): string => `images/.incoming-${token}`,
   /** One directory per template. Each user of a shared cache has separate templates. */
   templates: (uid: number): string => `templates-${uid}`,
+  /** The passwords that the playbooks of templates have created. */
+  passwords: (uid: number): string => `passwords-${uid}`,
   /** The digests of the large files that steps send or read. */
   digests: (uid: number): string => `digests-${uid}`,
   /** Files that a recipe reuses between builds, such as packages. */

@@ -22,7 +22,7 @@ export interface PluginSettings {
 }
 
 export interface HostPaths {
-  /** New passwords derive from the user's one seed, so that a clone or a cached lab gets those that its disks have. */
+  /** The lab keeps its passwords in `directory`. New passwords derive from the user's one seed. */
   readonly passwords: { readonly directory: string; readonly seedFile: string } | null;
   /** No local task writes to these. */
   readonly ownDirectories: readonly string[];

@@ -161,11 +161,18 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
       await handle.close();
     }
   }
-  const hasList = contents.frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined);
-  const schema = hasServerAddresses(contents.frozen) ? 6 : hasList ? 5 : 3;
-  const record: TemplateRecord = { schema, ...contents, files };
+  const record: TemplateRecord = { schema: oldestSchemaFor(contents), ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
+}
+
+function oldestSchemaFor({
+  frozen,
+  passwords,
+}: Pick<TemplateRecord, 'frozen' | 'passwords'>): TemplateRecord['schema'] {
+  if (passwords !== undefined) return 7;
+  if (hasServerAddresses(frozen)) return 6;
+  return frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined) ? 5 : 3;
 }
 
 async function replaceDirectory(cache: TemplateCache, source: string, target: string): Promise<void> {

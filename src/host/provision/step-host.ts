@@ -10,6 +10,7 @@ import type { Layout } from '../../ports/state.ts';
 import { expandPath } from '../files/inputs.ts';
 import { requireAnsible, runAnsible, runPlaybook } from './ansible.ts';
 import { checkSize, pack, readRegularFile } from './files.ts';
+import { createPasswordStore } from './passwords.ts';
 
 /** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
 const maxSecretBytes = 32 * 1024;
@@ -17,6 +18,7 @@ const maxSecretBytes = 32 * 1024;
 /** `layout` locates the keys with which a playbook reaches the guests, and `scripts` is the path of ansible/. */
 export function createStepHost(programs: Programs, env: HostEnvironment, layout: Layout, scripts: string): StepHost {
   return {
+    ...createPasswordStore(layout),
     readSecret: (source, directory) => readSecret(source, directory, env),
     pack,
     checkSize,

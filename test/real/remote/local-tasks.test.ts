@@ -1,6 +1,7 @@
 /** @module-tag root */
 // In a remote lab, Ansible runs on the client, which `vm_ansible` therefore protects.
 import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { local, watchFiles, writeLocalTasks } from '../../lab/local-tasks.ts';
@@ -75,4 +76,31 @@ test('a local wait_for follows the node, and a paused node becomes unreachable',
   expect((await run({ raw: 'true' }, 4)).stdout).toContain('unreachable=1');
   expect((await run(wait('started', 1), 2)).stdout).toContain('does not answer');
   expect((await run(wait('stopped', 60))).stdout).toContain('ok=1');
+});
+
+test('created passwords stay on the client, and go to a clone and to a lab from the cache', async () => {
+  const a = { vm_address: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
+  const vars = {
+    vm_ansible: { local_tasks: false },
+    vm_provision: [{ name: 'site', playbook: 'create.yml', inputs: [] }],
+  };
+  const play = (lookup) =>
+    JSON.stringify([
+      { hosts: 'a', gather_facts: false, tasks: [{ debug: { msg: `said {{ lookup('${lookup}', 'db') }}` } }] },
+    ]);
+  const own = { ...options, cwd: join(hosts.folder, 'passwords') };
+  for (const directory of [own.cwd, own.env.TMPDIR]) mkdirSync(directory, { recursive: true });
+  execFileSync('chown', [`--reference=${hosts.homes.client}`, own.cwd, own.env.TMPDIR]);
+  hosts.write(join(own.cwd, 'paddock.yml'), JSON.stringify({ all: { vars, hosts: { a } } }));
+  hosts.write(join(own.cwd, 'create.yml'), play('password'));
+  hosts.write(join(own.cwd, 'read.yml'), play('file'));
+  await check('--lab source up --cache --remote server', own);
+  await check('--lab source clone copy', own);
+  expect((await json('--lab hit up --cache --remote server', own)).cache.result).toBe('hit');
+  const { stderr } = await check('--lab source export lab.tar.gz', own);
+  const directory = join(hosts.homes.client, '.paddock-labs/source/paddock-rehearsal/passwords');
+  expect(stderr).toContain(directory);
+  const password = readFileSync(join(directory, 'project/db'), 'utf8').trim();
+  for (const lab of ['copy', 'hit'])
+    expect((await check(`--lab ${lab} ansible-playbook read.yml`, own)).stdout).toContain(`said ${password}`);
 });

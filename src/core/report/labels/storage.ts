@@ -46,7 +46,7 @@ const cacheReasons: LabelSet<NonNullable<CacheReport['reason']>> = {
     step_changed:
       'A step of the template was edited, moved or removed. Put slow steps first, and the steps that you edit last.',
     secret_changed:
-      "A secret has another value, or a playbook's manifest, variable files or project have changed. That step and the later steps run again.",
+      "A secret or a created password has another value, or a playbook's manifest, variable files or project have changed. That step and the later steps run again.",
     template_unusable: 'The template is damaged, or has just been deleted. The build replaces it.',
     lab_has_nodes:
       'The lab already exists, and up uses the cache only for an empty lab. To rebuild it from the cache, run paddock recreate --cache.',

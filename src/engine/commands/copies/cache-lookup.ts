@@ -77,11 +77,36 @@ export async function decideCache(
   const computed = await computeKey(ports, request, lab, { ...files, provisioning });
   if (!computed.ok) return computed;
   const key = computed.value;
-  const chosen = isWholeLab ? chooseTemplate(templates, key) : chooseBootCheckpoint(templates, key, nodes);
-  if ('reason' in chosen) return ok({ key, result: 'miss', template: null, miss: chosen });
-  const miss = isWholeLab ? explainRemainingSteps(templates, key, chosen) : null;
+  const { chosen, passwordMiss } = isWholeLab
+    ? await chooseWithPasswords(ports, templates, key)
+    : { chosen: chooseBootCheckpoint(templates, key, nodes), passwordMiss: null };
+  if ('reason' in chosen) return ok({ key, result: 'miss', template: null, miss: passwordMiss ?? chosen });
+  const remaining = isWholeLab ? explainRemainingSteps(templates, key, chosen) : null;
+  const miss = remaining && (passwordMiss ?? remaining);
   const hasEveryStep = isWholeLab ? miss === null : stepsAfterBoot(files.provisioning, nodes).length === 0;
   return ok({ key, result: hasEveryStep ? 'hit' : 'prefix', template: chosen, miss });
+}
+
+/** Passes over the templates whose disks have other passwords than a fresh build in this lab would use. */
+async function chooseWithPasswords(
+  { stepHost }: EnginePorts,
+  templates: readonly Template[],
+  key: WantedKey,
+): Promise<{ readonly chosen: UsableTemplate | Miss; readonly passwordMiss: Miss | null }> {
+  let passwordMiss: Miss | null = null;
+  for (let candidates = templates; ; ) {
+    const chosen = chooseTemplate(candidates, key);
+    if ('reason' in chosen) return { chosen, passwordMiss };
+    const { passwords } = chosen.record;
+    if (passwords === undefined || (await stepHost.checkPasswords(passwords))) return { chosen, passwordMiss };
+    passwordMiss ??= otherPasswords(chosen);
+    candidates = candidates.filter(({ record }) => record?.passwords !== passwords);
+  }
+}
+
+function otherPasswords({ id }: Template): Miss {
+  const message = `the created passwords of template ${id} differ from those of this lab, or are not in the cache`;
+  return { reason: 'secret_changed', message };
 }
 
 /** With its own links, the lab survives the deletion of the template. It gets its base images as any new node does. */
@@ -100,6 +125,9 @@ export async function linkTemplate(
     const linked = await ports.frozen.link(`${directory}/${name}`, frozenPath(ports, name));
     if (!linked.ok) return unusableTemplate(template, linked.failures);
   }
+  const restored = record.passwords === undefined ? ok(true) : await ports.stepHost.restorePasswords(record.passwords);
+  if (!restored.ok) return unusableTemplate(template, restored.failures);
+  if (!restored.value) return { result: 'miss', ...otherPasswords(template), start: null };
   const steps =
     miss === null ? '' : `, which has ${record.key.steps.length} of ${key.steps.length} steps; ${miss.message}`;
   const message = isWholeLab

@@ -5,12 +5,12 @@ import type { OperationReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
-import { createCopy, startCopy } from './copy.ts';
+import { createCopy, type LabCopyRequest, startCopy } from './copy.ts';
 import { freezeLab } from './freeze.ts';
 
 const command = 'clone';
 
-export interface CloneRequest extends RunOptions {
+export interface CloneRequest extends RunOptions, Pick<LabCopyRequest, 'copyFiles'> {
   /** Null clones the lab as it is now. */
   readonly snapshot: string | null;
   readonly diskOnly: boolean;
@@ -27,7 +27,7 @@ export async function cloneLab(
   target: EnginePorts,
   request: CloneRequest,
 ): Promise<Result<OperationReport>> {
-  const { snapshot, diskOnly, keepClock, signal, parallel } = request;
+  const { snapshot, diskOnly, keepClock, copyFiles, signal, parallel } = request;
   const state = await requireState(source, command);
   const allowed = state.ok ? requireClonable(state.value, request) : state;
   if (!allowed.ok) return allowed;
@@ -37,7 +37,7 @@ export async function cloneLab(
     const frozen = await freezeLab(source, { ...options, snapshot, scope: null, contents, directory });
     if (!frozen.ok) return frozen;
     const lab = request.isTemporary ? withoutProtection(frozen.value) : frozen.value;
-    const copy = { ...options, frozen: lab, directory, keepClock };
+    const copy = { ...options, frozen: lab, directory, keepClock, copyFiles };
     const created = await createCopy(target, copy);
     return created.ok ? ok({ frozen: frozen.value, created: created.value }) : created;
   });

@@ -28,6 +28,8 @@ export interface LabCopyRequest extends RunOptions {
   readonly directory: string;
   /** Leaves the clocks of guests with memory at the frozen instant. */
   readonly keepClock?: boolean;
+  /** Copies other files of the source. It runs under the lock of the empty lab, so that no node exists without them. */
+  readonly copyFiles?: (() => Promise<Result<void>>) | undefined;
 }
 
 /**
@@ -131,6 +133,8 @@ async function execute(
   grant: CopyGrant,
 ): Promise<Result<OperationReport>> {
   const { command, frozen, directory } = request;
+  const copied = (await request.copyFiles?.()) ?? ok(undefined);
+  if (!copied.ok) return markNothingChanged(copied);
   for (const name of frozenFiles(frozen)) {
     const linked = await ports.frozen.link(`${directory}/${name}`, frozenPath(ports, name));
     if (!linked.ok) return markNothingChanged(linked);

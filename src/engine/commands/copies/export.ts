@@ -69,7 +69,11 @@ async function requireNoFaults(ports: EnginePorts): Promise<Result<unknown>> {
 }
 
 /** Names the data that the archive lacks, and the keys in it that this lab cannot replace. */
-async function warnAboutContents({ events, images, store }: EnginePorts): Promise<void> {
+async function warnAboutContents({ events, images, stepHost, store }: EnginePorts): Promise<void> {
+  // An archive is untrusted, so it must not supply files that Ansible reads on the importer's machine.
+  const directory = await stepHost.locatePasswords();
+  if (directory !== null)
+    events.emit({ kind: 'warning', node: null, warning: warning('passwords_not_exported', { directory }) });
   const state = await store.read();
   if (!state.ok || state.value === null) return;
   for (const disk of state.value.retained) {

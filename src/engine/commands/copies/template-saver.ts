@@ -247,6 +247,8 @@ export class TemplateSaver {
         return { reason: 'lab_changed', problem: 'another command has changed the lab' };
       const refused = await this.#readRefusals();
       if (!refused.ok) return failed(refused.failures);
+      const passwords = await this.#savePasswords(key);
+      if (!passwords.ok) return failed(passwords.failures);
       const nodes = frozen.value.nodes.map(({ applied }) => applied.spec.name);
       await copyProvisionLogs(this.#ports, { direction: 'save', directory, nodes });
       const id = templateId(key, identifiers.sha256);
@@ -255,6 +257,7 @@ export class TemplateSaver {
         key,
         frozen: frozen.value,
         ...(refused.value.length > 0 && { refused: refused.value }),
+        ...(passwords.value !== null && { passwords: passwords.value }),
         saveMs: Math.round(clock.monotonicMs() - startMs),
         ...(kind === 'checkpoint' && { checkpoint: true }),
       });
@@ -264,6 +267,15 @@ export class TemplateSaver {
     } finally {
       await templates.remove(directory);
     }
+  }
+
+  /** A template without a playbook fits a lab with any passwords. */
+  async #savePasswords({ steps }: TemplateKey): Promise<Result<string | null>> {
+    const hasPlaybook = this.#build.request.provisioning?.steps.some(
+      ({ name, action }) =>
+        action.kind === 'playbook' && action.runOn === 'host' && steps.some((step) => step.name === name),
+    );
+    return hasPlaybook === true ? this.#ports.stepHost.savePasswords() : ok(null);
   }
 
   async #readRefusals(): Promise<Result<NonNullable<TemplateRecord['refused']>>> {

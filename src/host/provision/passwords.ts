@@ -1,0 +1,133 @@
+// The files that Ansible's `password` lookups have created in a lab directory. They belong with the lab's disks, which
+// hold the same passwords. A template refers to a set of them that stays in the cache of this machine, so the server of a
+// remote lab neither reads nor supplies a file that Ansible uses.
+import { createHash } from 'node:crypto';
+import { lstat, readdir, rm, utimes } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import * as z from 'zod';
+import { parseJson } from '../../core/base/schema.ts';
+import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { cachePaths } from '../../core/image/records.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { PasswordStore } from '../../ports/provision.ts';
+import type { Layout } from '../../ports/state.ts';
+import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
+import { errorCode, fileFailure, readPrivateFile, removeTree } from '../files/fs.ts';
+
+type Directories = Pick<Layout, 'home' | 'cache'>;
+
+/** The text of each file, by its path in the password directory. */
+type Passwords = ReadonlyMap<string, string>;
+
+const maxFileBytes = 16 * 2 ** 20;
+/** A template whose set has been deleted is a miss. */
+const maxSavedSets = 256;
+
+const relativePath = z.string().refine((path) => path.split('/').every((name) => !['', '.', '..'].includes(name)));
+const setSchema = z.array(z.tuple([relativePath, z.string()]));
+
+export function createPasswordStore(layout: Directories): PasswordStore {
+  return {
+    async locatePasswords() {
+      const own = await readPasswords(layout.home);
+      return own.ok && own.value.size === 0 ? null : join(layout.home, labPaths.passwords);
+    },
+    savePasswords: () => saveSet(layout),
+    checkPasswords: async (id) => (await findLacking(layout, id)) !== null,
+    async restorePasswords(id) {
+      const lacking = await findLacking(layout, id);
+      if (lacking === null) return ok(false);
+      await utimes(setFile(layout, id), new Date(), new Date()).catch(() => undefined);
+      const written = await writePasswords(layout.home, lacking);
+      return written.ok ? ok(true) : written;
+    },
+  };
+}
+
+/** The arguments are lab directories. The target must have no disks of its own, because it loses its passwords. */
+export async function copyPasswords(source: string, target: string): Promise<Result<void>> {
+  const passwords = await readPasswords(source);
+  if (!passwords.ok) return passwords;
+  const removed = await removeTree(join(target, labPaths.passwords));
+  return removed.ok ? writePasswords(target, passwords.value) : removed;
+}
+
+async function readPasswords(home: string): Promise<Result<Passwords>> {
+  const directory = join(home, labPaths.passwords);
+  const passwords = new Map<string, string>();
+  try {
+    for (const name of (await readdir(directory, { recursive: true })).sort()) {
+      const path = join(directory, name);
+      if (name.endsWith('.ansible_lockfile') || (await lstat(path)).isDirectory()) continue;
+      const text = await readPrivateFile(path, { maxBytes: maxFileBytes });
+      if (!text.ok) return text;
+      // A lookup that is still writing has an empty file.
+      if (text.value !== null && text.value !== '') passwords.set(name, text.value);
+    }
+  } catch (error) {
+    const isAbsent = passwords.size === 0 && ['ENOENT', 'ENOTDIR'].includes(errorCode(error));
+    if (!isAbsent) return fail(fileFailure(error, { path: directory, doing: 'read it' }));
+  }
+  return ok(passwords);
+}
+
+async function writePasswords(home: string, passwords: Passwords): Promise<Result<void>> {
+  for (const [name, text] of passwords) {
+    const path = join(home, labPaths.passwords, name);
+    const created = await ensureDirectory(dirname(path), { within: home });
+    if (!created.ok) return created;
+    try {
+      await replacePrivateFile(path, text);
+    } catch (error) {
+      return fail(fileFailure(error, { path, doing: 'write it' }));
+    }
+  }
+  return ok(undefined);
+}
+
+async function saveSet(layout: Directories): Promise<Result<string | null>> {
+  const own = await readPasswords(layout.home);
+  if (!own.ok) return own;
+  if (own.value.size === 0) return ok(null);
+  const text = JSON.stringify([...own.value]);
+  const id = digestOf(text);
+  const path = setFile(layout, id);
+  const created = await ensureDirectory(dirname(path));
+  if (!created.ok) return created;
+  try {
+    await replacePrivateFile(path, text);
+  } catch (error) {
+    return fail(fileFailure(error, { path, doing: 'write it' }));
+  }
+  // Another command may be deleting the same files.
+  await removeOldSets(dirname(path)).catch(() => undefined);
+  return ok(id);
+}
+
+async function removeOldSets(directory: string): Promise<void> {
+  const sets: { readonly path: string; readonly usedAtMs: number }[] = [];
+  for (const name of await readdir(directory)) {
+    const path = join(directory, name);
+    sets.push({ path, usedAtMs: (await lstat(path)).mtimeMs });
+  }
+  for (const { path } of sets.sort((a, b) => b.usedAtMs - a.usedAtMs).slice(maxSavedSets)) await rm(path);
+}
+
+/** The passwords of the set that the lab lacks. Null if either cannot be read, or if they disagree about a file. */
+async function findLacking(layout: Directories, id: string): Promise<Passwords | null> {
+  if (!/^[\da-f]{64}$/u.test(id)) return null;
+  const text = await readPrivateFile(setFile(layout, id), { maxBytes: maxFileBytes });
+  if (!text.ok || text.value === null || digestOf(text.value) !== id) return null;
+  const [saved, own] = [setSchema.safeParse(parseJson(text.value)), await readPasswords(layout.home)];
+  if (!saved.success || !own.ok) return null;
+  const differing = saved.data.filter(([name, password]) => own.value.get(name) !== password);
+  return differing.some(([name]) => own.value.has(name)) ? null : new Map(differing);
+}
+
+function setFile({ cache }: Directories, id: string): string {
+  return join(cache, cachePaths.passwords(process.getuid?.() ?? 0), `${id}.json`);
+}
+
+function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
