@@ -1,10 +1,11 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
+import { commandLine, type CommandRequest, withoutApproval } from '../core/command-line.ts';
 import { needsAnotherDisk } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure, type Reason } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
-import { finishRecreateCommands } from '../core/report/unfinished-recreate.ts';
+import { finishRecreateCommands, finishWithUp } from '../core/report/unfinished-recreate.ts';
 import {
   commandFailureJson,
   type CommandFailureJson,
@@ -57,31 +58,15 @@ export interface SuggestionContext {
 
 /** The parts of a request that a retry repeats. */
 interface Repeated {
+  /** The node names, or all arguments of a `disk` command. */
   readonly arguments: readonly string[];
-  readonly options: RetryOptions;
+  readonly options: CommandRequest;
 }
-
-export type RetryOptions = {
-  readonly [Name in keyof typeof retryFlags | 'wait' | 'parallel' | 'provision' | 'step']?: unknown;
-} & { readonly args?: readonly string[] | undefined };
 
 interface ReportContext extends SuggestionContext, Repeated {
   /** The path of the operation's saved manifest. Present only for commands that read a manifest. */
   readonly savedManifest?: string | null;
 }
-
-/** The flags that a retry repeats. `--yes` and `--expect-plan` are omitted, because they approve only one run. */
-const retryFlags = {
-  force: '--force',
-  restart: '--restart',
-  rollback: '--rollback',
-  cache: '--cache',
-  shares: '--shares',
-  deletePersistent: '--delete-persistent',
-  diskOnly: '--disk-only',
-  keepClock: '--keep-clock',
-  setClock: '--set-clock',
-} as const;
 
 const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
   'data_disk_broken',
@@ -159,17 +144,6 @@ export async function operationOutcome(
   };
 }
 
-export function repeatedFlags(options: RetryOptions): readonly string[] {
-  const names = Object.keys(retryFlags) as (keyof typeof retryFlags)[];
-  const flags: string[] = names.filter((name) => options[name] === true).map((name) => retryFlags[name]);
-  if (options.cache === false) flags.push('--no-cache');
-  if (options.wait === false) flags.push('--no-wait');
-  if (options.provision === false) flags.push('--no-provision');
-  if (typeof options.step === 'string') flags.push('--step', options.step);
-  if (typeof options.parallel === 'number') flags.push('--parallel', String(options.parallel));
-  return flags;
-}
-
 /** Returns the commands that resume only the unfinished work, in order. */
 export function retryCommands(command: string, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
   if (report.status === 'complete') return [];
@@ -177,36 +151,27 @@ export function retryCommands(command: string, report: OperationReport, repeated
   const isLockedOut = lockoutOf(report.failures.map((each) => each.failure)) !== undefined;
   if (command === 'snapshot restore' && isLockedOut) return [];
   if (report.cache?.rebuildCommand !== undefined) return [report.cache.rebuildCommand];
-  if (report.remainder === undefined) return [retryCommand(command, report, repeated)];
-  return finishRecreateCommands(report.remainder, {
-    names: repeated.arguments,
-    flags: repeatedFlags(repeated.options),
-    mayHaveSteps: report.provisioning !== undefined,
-  });
+  const options = withoutApproval(repeated.options);
+  if (command.startsWith('disk ')) return [commandLine(command, { ...options, operands: repeated.arguments })];
+  const request = { ...options, scope: repeated.arguments };
+  if (report.remainder === undefined) return [retryCommand(command, report, request)];
+  return finishRecreateCommands(report.remainder, request, { mayHaveSteps: report.provisioning !== undefined });
 }
 
-function retryCommand(command: string, report: OperationReport, { arguments: names, options }: Repeated): NextCommand {
+function retryCommand(command: string, report: OperationReport, asked: CommandRequest): NextCommand {
   // For `up`, the cache serves only an empty lab.
   const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
-  const cache = options.cache === true && isTooLate ? undefined : options.cache;
-  const args = [...command.split(' '), ...repeatedFlags({ ...options, cache })];
-  // These cannot be combined with node names.
-  if (command === 'purge' || (command === 'destroy' && options.deletePersistent === true)) return args;
-  // The nodes of a snapshot succeed or fail together.
-  if (command.startsWith('snapshot ')) return [...args, ...names];
-  // Without its arguments, the retry of a check would make changes.
-  if (options.args !== undefined && options.args.length > 0) return [...args, ...names, '--', ...options.args];
+  const request = asked.cache === true && isTooLate ? { ...asked, cache: undefined } : asked;
+  // The nodes of a snapshot succeed or fail together, and Ansible's arguments apply to one run on all named nodes.
+  if (command.startsWith('snapshot ') || (request.args ?? []).length > 0) return commandLine(command, request);
   // The remaining steps must run in order on all nodes. After a step has failed, repeating `recreate` or `reload` would
   // replace or restart nodes for nothing.
   if (report.provisioning !== undefined && (command === 'up' || hasCompleteSteps(report)))
-    return command === 'up' || command === 'provision' ? [...args, ...names] : ['up', ...names];
+    return command === 'up' || command === 'provision' ? commandLine(command, request) : finishWithUp(request);
 
   const unfinished = unfinishedNodes(report);
-  const originalScope = command === 'resize' && names.length === 0 ? ['--all'] : names;
-  return [
-    ...args,
-    ...(unfinished.length === 0 || unfinished.length === report.nodes.length ? originalScope : unfinished),
-  ];
+  const isWhole = unfinished.length === 0 || unfinished.length === report.nodes.length;
+  return commandLine(command, isWhole ? request : { ...request, scope: unfinished });
 }
 
 /** Returns the options for suggested commands. If a suggestion reads a manifest, `-f` names the lab's manifest. */

@@ -4,6 +4,7 @@ import type { LabChoice } from '../api/selection/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
 import type { ChangeResult } from '../api/operations/changes.ts';
 import type { Cloned } from '../api/operations/clone.ts';
+import type { CommandRequest } from '../core/command-line.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
 import { formatCommand, type InvocationOptions, type OtherProject } from './errors.ts';
@@ -11,7 +12,6 @@ import {
   operationOutcome,
   type FinalOutcome,
   type Output,
-  type RetryOptions,
   success,
   type SuggestionContext,
   suggestionOptions,
@@ -44,15 +44,13 @@ export async function statusOutcome(report: StatusReport, context: SuggestionCon
   return success({ json: statusJson(report, options), text: statusText(report, options) });
 }
 
-/** `request.name` is the name of a snapshot, which precedes the nodes in a retry command. */
 export async function changeOutcome(
   command: string,
-  request: RetryOptions & { readonly name?: string },
+  request: CommandRequest,
   change: ChangeResult | Applied,
   context: SuggestionContext,
 ): Promise<FinalOutcome> {
-  const args = [...(request.name === undefined ? [] : [request.name]), ...(change.scope ?? [])];
-  const repeated = { ...context, arguments: args, options: request };
+  const repeated = { ...context, arguments: change.scope ?? [], options: request };
   if (!('notices' in change)) return operationOutcome(command, change.report, repeated);
   const outcome = await operationOutcome(command, change.report, { ...repeated, savedManifest: change.savedManifest });
   // The notices were also events, so only the JSON needs them.

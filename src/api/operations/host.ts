@@ -58,7 +58,7 @@ export function setUp(request: SetupRequest, context: OperationContext): Promise
   return withPorts(context, async (ports) => {
     const { purposesOf, setUpHost } = await import('../../engine/commands/host-setup.ts');
     const manifest = await manifestForSetup(ports, { file: request.file, cwd: context.cwd });
-    const arch = request.arch ?? manifest?.desired.envelope.arch ?? 'native';
+    const projectArch = manifest?.desired.envelope.arch ?? 'native';
     const implied = manifest === null ? [] : purposesOf(manifest.desired);
     // A server has no project files, and its client runs the playbooks.
     const isServer = ports.client !== undefined;
@@ -70,7 +70,8 @@ export function setUp(request: SetupRequest, context: OperationContext): Promise
     return setUpHost(ports, {
       all: request.all,
       purposes,
-      ...(arch !== 'native' && { arch }),
+      ...(request.arch !== null && { arch: request.arch }),
+      ...(projectArch !== 'native' && { projectArch }),
       dryRun: request.dryRun,
       yes: request.yes,
       signal: context.signal,

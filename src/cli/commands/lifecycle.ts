@@ -1,5 +1,6 @@
 // Lifecycle commands that need no manifest, such as `start`, `stop` and `destroy`.
 import { operations } from '../../api/operations.ts';
+import { commandLine } from '../../core/command-line.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
 import { formatCommand } from '../../ui/errors.ts';
@@ -160,8 +161,7 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     const preview = await operations['destroy preview']({ ...request, command }, invocation);
     if (!preview.ok) return preview;
     const view = { command, ...preview.value };
-    const options = request.deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
-    const exact = [command, '--expect-plan', view.planHash, ...options, ...invocation.arguments];
+    const exact = commandLine(command, { ...request, yes: false, expectPlan: view.planHash, scope: request.nodes });
     const text = destructionText(view, formatCommand(exact, invocation.commandOptions));
     return success({ json: destructionJson(view), text });
   }

@@ -3,6 +3,7 @@ import { describeLab } from '../../api/environment.ts';
 import type { OwnedLab } from '../../api/selection/lab-owner.ts';
 import { operations, type ResultOf } from '../../api/operations.ts';
 import { requestedServer, noServer } from '../../api/remote/locate.ts';
+import { confirmedCommandLine } from '../../core/command-line.ts';
 import { type Result, fail, failure, ok } from '../../core/errors/result.ts';
 import { faultLines } from '../../ui/network.ts';
 import { warningMessages } from '../../ui/warnings.ts';
@@ -256,14 +257,14 @@ async function changeHost(
     return applied.ok ? finish('changed', 'done') : applied;
   }
 
-  const user = textOption(invocation, 'user');
-  const confirmArgs = [...name.split(' '), ...(user === null ? [] : ['--user', user]), '--yes'];
   const approved = await planners.confirmHostChange(ports, {
     lines,
     command: name,
-    nonInteractiveCommand: confirmArgs,
+    nonInteractiveCommand: confirmedCommandLine(name, { user: textOption(invocation, 'user') }),
   });
-  if (!approved.ok) return approved;
+  // The name may be that of another user's lab, which the caller's own selection has not found.
+  const commandOptions = { ...invocation.commandOptions, lab: invocation.commandOptions.lab ?? invocation.global.lab ?? null };
+  if (!approved.ok) return { kind: 'failed', failures: approved.failures, report: null, commandOptions };
   // A node may have started during the prompt. The other commands' scripts fail by themselves if the host has changed.
   const current = planner === 'planBridgeUninstall' ? await planners.planBridgeUninstall(ports) : change;
   const applied = current.ok ? await apply() : current;

@@ -1,10 +1,10 @@
 // The `snapshot` subcommands, which save and restore several nodes at once.
 import { operations } from '../../api/operations.ts';
-import type { NextCommand } from '../../core/errors/classes.ts';
+import { commandLine, type CommandRequest, withoutApproval } from '../../core/command-line.ts';
 import type { Failure } from '../../core/errors/result.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { snapshotListText } from '../../ui/listings.ts';
-import { repeatedFlags, success } from '../../ui/outcomes.ts';
+import { success } from '../../ui/outcomes.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { type ArgumentSpec, type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
@@ -91,22 +91,23 @@ async function changeSnapshot(
   const { failures } = change;
   const known = await operations['node names']({}, invocation);
   const reordered = known.ok
-    ? reorderedSnapshotCommand(command, invocation.arguments, { failures, nodes: known.value })
+    ? swappedArguments(command, invocation.arguments, { failures, nodes: known.value })
     : null;
   if (reordered === null) return change;
-  const firstSuggestion = formatCommand([...reordered, ...repeatedFlags(request)], invocation.commandOptions);
+  const repeated = commandLine(command, { ...withoutApproval(request), ...reordered });
+  const firstSuggestion = formatCommand(repeated, invocation.commandOptions);
   return { kind: 'failed', failures, report: null, firstSuggestion };
 }
 
 /**
- * Vagrant takes the node before the snapshot name. Returns the command in Paddock's order if the failure and the lab's
+ * Vagrant takes the node before the snapshot name. Returns the intended arguments if the failure and the lab's
  * nodes show that the two were swapped.
  */
-function reorderedSnapshotCommand(
+function swappedArguments(
   command: string,
   args: readonly string[],
   { failures, nodes }: { readonly failures: readonly Failure[]; readonly nodes: readonly string[] },
-): NextCommand | null {
+): CommandRequest | null {
   const [node = '', name = ''] = args;
   if (args.length !== 2 || !nodes.includes(node)) return null;
   const isSwapped = failures.some(
@@ -114,5 +115,5 @@ function reorderedSnapshotCommand(
       (command === 'snapshot save' && each.reason === 'unknown_node' && each.name === name) ||
       (command === 'snapshot restore' && each.reason === 'snapshot_not_found' && each.known.includes(name)),
   );
-  return isSwapped ? [...command.split(' '), name, node] : null;
+  return isSwapped ? { name, scope: [node] } : null;
 }

@@ -38,6 +38,8 @@ export const snapshotTexts = {
     nodes: readonly NodeName[];
     intact: readonly NodeName[];
     purpose: 'restore' | 'copy';
+    /** The user's command, for only the intact nodes. */
+    restoreIntact?: NextCommand;
   }>({
     class: 'conflict',
     message: (f, run) =>
@@ -46,7 +48,7 @@ export const snapshotTexts = {
         : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? `To rewind a reattached persistent disk, run ${run(['disk', 'restore', 'NODE', 'DISK', 'SNAPSHOT'])}` : 'Name the other nodes to restore only them'}`,
     next: (f) => {
       if (f.purpose === 'copy') return [['snapshot', 'list']];
-      return [f.intact.length === 0 ? ['disk', 'list'] : ['snapshot', 'restore', f.snapshot, ...f.intact]];
+      return [f.intact.length === 0 ? ['disk', 'list'] : (f.restoreIntact ?? ['snapshot', 'list'])];
     },
     explanation:
       'A node of the snapshot was destroyed or recreated, which deleted its saved memory and root disk. The other nodes can be restored by name.',

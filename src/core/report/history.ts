@@ -1,15 +1,16 @@
 // Reports past and interrupted operations, with the commands that repeat or finish them.
 import { type Instant, unreachable } from '../base/primitives.ts';
+import { commandLine, readStoredOptions, type RequestOptions } from '../command-line.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import { type MutatingCommand, noNode } from '../plan/actions.ts';
 import { compareEnvelope } from '../plan/diff.ts';
 import { stepKinds } from '../plan/step-kinds.ts';
 import { blockingSteps, type ClassifiedStep } from '../recovery/verdicts.ts';
-import type { CommandOption, ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
+import type { ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
 import { readsManifest, traits } from '../traits.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
-import { findRecreateRemainder, finishRecreateCommands, flagsForUp } from './unfinished-recreate.ts';
+import { findRecreateRemainder, finishRecreateCommands, finishWithUp } from './unfinished-recreate.ts';
 
 /** Reports an interrupted operation. The state must already include the verdicts. */
 export function recoveredOperation(
@@ -55,11 +56,12 @@ function finishRecreate(
   const remainder = findRecreateRemainder(operation, state);
   // `--cache` is not recorded, but only the cache makes a replacement a copy.
   const usedCache = scope.some((name) => state.replacements[name]?.replacement?.record.origin !== undefined);
-  const commands = finishRecreateCommands(remainder, {
-    names: asked?.whole === true ? [] : scope,
-    flags: [...(usedCache ? ['--cache'] : []), ...(asked?.options ?? [])],
-    mayHaveSteps: operation.manifest !== null,
-  });
+  const request = {
+    ...readStoredOptions(asked?.options ?? []),
+    ...(usedCache && { cache: true }),
+    scope: asked?.whole === true ? null : scope,
+  };
+  const commands = finishRecreateCommands(remainder, request, { mayHaveSteps: operation.manifest !== null });
   // Unlike `recreate`, `up` cannot take over a pending stop.
   const blocking =
     remainder.toReplace.length > 0 ? [] : blockingSteps(classified, { by: 'up', interrupted: 'recreate' });
@@ -152,13 +154,13 @@ function resumeCommand({ operation, state, classified }: RecoveryContext): reado
     return finishPowerChangeCommand(operation, [classified.step]);
   switch (command) {
     case 'recreate': {
-      const finishing = finishRecreateCommand(state, node);
-      return [...finishing, ...(finishing[0] === 'up' ? flagsForUp(options) : options)];
+      const [verb, ...scope] = finishRecreateCommand(state, node);
+      return verb === 'up' ? finishWithUp({ ...options, scope }) : commandLine(command, { ...options, scope });
     }
     case 'reload':
       // `up` cannot apply shares that are still pending.
-      if (options.includes('--shares')) return original;
-      return wasStopped(operation, node) ? ['up', node, ...options] : original;
+      if (options.shares === true) return original;
+      return wasStopped(operation, node) ? finishWithUp({ ...options, scope: [node] }) : original;
     case 'restart':
       return wasStopped(operation, node) ? ['start', node] : original;
     default:
@@ -259,22 +261,19 @@ export function finishRecreateCommand(
   return ['recreate', ...(existing.every(isOutdated) ? [] : existing.filter(isOutdated).map(({ name }) => name))];
 }
 
-/** Rebuilds the command line for these nodes. `destroy --delete-persistent` takes no node arguments. */
+/** Rebuilds the command line for these nodes. */
 function originalCommand(operation: Operation, nodes: readonly string[]): readonly string[] {
   const options = originalOptions(operation);
   const { command, asked, scope } = operation;
+  if (asked?.snapshot === undefined) return commandLine(command, { ...options, scope: nodes });
   // A snapshot command cannot be repeated for only some of its nodes.
-  if (asked?.snapshot !== undefined)
-    return [...command.split(' '), asked.snapshot, ...(asked.whole ? [] : scope), ...options];
-  return [command, ...(command === 'destroy' && options.includes('--delete-persistent') ? [] : nodes), ...options];
+  return commandLine(command, { ...options, name: asked.snapshot, scope: asked.whole ? null : scope });
 }
 
 /** If no options were stored, `--force` is inferred from the steps. */
-function originalOptions({ command, asked, steps }: Operation): readonly CommandOption[] {
-  // The cache destroys unusable copies by force, for which `destroy` has no option.
-  if (command === 'destroy') return (asked?.options ?? []).filter((option) => option !== '--force');
-  if (asked !== undefined) return asked.options;
-  return steps.some(({ action }) => action.kind === 'stop_vm' && action.force) ? ['--force'] : [];
+function originalOptions({ asked, steps }: Operation): RequestOptions {
+  if (asked !== undefined) return readStoredOptions(asked.options);
+  return { force: steps.some(({ action }) => action.kind === 'stop_vm' && action.force) };
 }
 
 type LockOwnerIdentity = NonNullable<LabState['fence']['owner']>['identity'];

@@ -1,5 +1,6 @@
 // The work that an interrupted or failed recreate has left, and the commands that finish it.
 import type { NodeName } from '../base/primitives.ts';
+import { commandLine, type CommandRequest } from '../command-line.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { LabState, Operation, RetainedDisk } from '../state/model.ts';
 
@@ -37,31 +38,24 @@ export function findRecreateRemainder({ scope, steps }: Operation, state: LabSta
   return { toReplace, others: others.length === 0 ? 'none' : work, lacksKeys, toDelete };
 }
 
-interface RecreateRequest {
-  /** Empty for the whole lab. */
-  readonly names: readonly string[];
-  readonly flags: readonly string[];
-  readonly mayHaveSteps: boolean;
-}
-
 /** Returns the commands in the order in which they must run. None of them replaces a node a second time. */
 export function finishRecreateCommands(
   { toReplace, others, lacksKeys, toDelete }: RecreateRemainder,
-  { names, flags, mayHaveSteps }: RecreateRequest,
+  request: CommandRequest,
+  { mayHaveSteps }: { readonly mayHaveSteps: boolean },
 ): readonly NextCommand[] {
-  if (others === 'none') return [['recreate', ...flags, ...names]];
+  if (others === 'none') return [commandLine('recreate', request)];
   // Each provisioning step runs on all nodes before the next begins, so a single `up` must run them.
-  const defersSteps = mayHaveSteps && !flags.includes('--no-provision') && !flags.includes('--no-wait');
+  const defersSteps = mayHaveSteps && request.provision !== false && request.wait !== false;
   const commands: NextCommand[] = [];
   if (lacksKeys !== null) commands.push(['up', '--no-provision', lacksKeys]);
   if (toReplace.length > 0)
-    commands.push(['recreate', ...flags, ...(defersSteps ? ['--no-provision'] : []), ...toReplace]);
-  if (toReplace.length === 0 || defersSteps || others === 'unfinished')
-    commands.push(['up', ...flagsForUp(flags), ...names]);
+    commands.push(commandLine('recreate', { ...request, ...(defersSteps && { provision: false }), scope: toReplace }));
+  if (toReplace.length === 0 || defersSteps || others === 'unfinished') commands.push(finishWithUp(request));
   return [...commands, ...toDelete.map(({ node, path }) => ['disk', 'delete', node, path])];
 }
 
-/** The flags of a `recreate` that also apply to the `up` that finishes it. */
-export function flagsForUp(flags: readonly string[]): readonly string[] {
-  return flags.filter((flag) => !['--delete-persistent', '--cache', '--no-cache'].includes(flag));
+/** The `up` that finishes a `recreate` or a `reload`, with the options that apply to both. */
+export function finishWithUp({ wait, provision, parallel, scope }: CommandRequest): NextCommand {
+  return commandLine('up', { wait, provision, parallel, scope });
 }

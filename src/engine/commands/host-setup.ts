@@ -1,4 +1,5 @@
 // `setup` installs the packages that this host lacks.
+import { confirmedCommandLine } from '../../core/command-line.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
@@ -24,6 +25,8 @@ export interface HostSetupRequest {
   readonly purposes?: readonly ToolPurpose[];
   /** Also install the emulator and firmware for these guests. */
   readonly arch?: 'amd64' | 'arm64';
+  /** The manifest's architecture, which applies without `arch`. */
+  readonly projectArch?: 'amd64' | 'arm64';
   readonly dryRun: boolean;
   readonly yes: boolean;
   readonly signal: AbortSignal;
@@ -32,7 +35,7 @@ export interface HostSetupRequest {
 /** Installs the missing packages after confirmation, then verifies that their programs are present. */
 export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): Promise<Result<SetUpHostReport>> {
   const wanted = [...(request.purposes ?? []), ...(request.all ? ['debian'] : [])];
-  const uses = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
+  const uses = neededTools(ports.packages.host(), ports.packages.user, request.arch ?? request.projectArch).filter(
     ({ purpose }) => wanted.includes(purpose) || !projectPurposes.includes(purpose),
   );
   // A tool with several purposes is listed once. Only firmware has the same name for both architectures.
@@ -80,11 +83,6 @@ function confirmInstall(
     lines: [...lines, `will run: ${command}`],
     expected: 'yes',
     command: 'setup',
-    nonInteractiveCommand: [
-      'setup',
-      ...(request.all ? ['--all'] : []),
-      ...(request.arch === undefined ? [] : ['--arch', request.arch]),
-      '--yes',
-    ],
+    nonInteractiveCommand: confirmedCommandLine('setup', request),
   });
 }

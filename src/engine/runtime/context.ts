@@ -11,7 +11,7 @@ import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { shareSocket } from '../../core/spec/shares.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
-import type { CommandArguments, CommandOption, LabRecord, NodeRecord } from '../../core/state/model.ts';
+import type { LabRecord, NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, type Running, runIfLockHeld } from '../../core/state/permits.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -20,7 +20,7 @@ import type { HostFeatures, PrivateTransport, VmTarget, Together } from '../../p
 import type { Guest, GuestTarget, OnReadyScript } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { StateSession } from './state-session.ts';
-import type { EnginePorts, PlannedRequest, StateRequest } from './ports.ts';
+import type { EnginePorts } from './ports.ts';
 import type { StepUpdate, RecordUpdate } from './step-runner.ts';
 
 export interface NodeContext {
@@ -156,28 +156,6 @@ export function sshEndpoint(record: NodeRecord): Result<GuestTarget> {
 export function shareSockets(layout: Layout, { uuid, spec }: Pick<NodeRecord, 'uuid' | 'spec'>): readonly string[] {
   const sockets = layout.sockets(uuid);
   return spec.shares.map((_share, index) => shareSocket(sockets, index));
-}
-
-/** Extracts the options that are stored with an operation so that the command can be repeated. */
-export function requestedOptions(request: PlannedRequest | StateRequest): CommandArguments {
-  const options: readonly (readonly [CommandOption, boolean])[] =
-    'force' in request
-      ? [
-          ['--force', request.force],
-          ['--delete-persistent', request.deletePersistent],
-          ['--no-wait', request.wait === 'running'],
-          ['--keep-clock', request.keepClock === true],
-          ['--set-clock', request.setClock === true],
-        ]
-      : [
-          ['--delete-persistent', request.deletePersistent === true],
-          ['--restart', request.restart === true],
-          ['--shares', request.shares === true],
-          ['--rollback', request.rollback],
-          ['--no-provision', request.provision === false],
-          ['--no-wait', request.wait === 'running'],
-        ];
-  return { whole: request.scope === null, options: options.flatMap(([flag, isGiven]) => (isGiven ? [flag] : [])) };
 }
 
 /** Wraps the guest port so that each call with side effects first checks that this command still holds the lock. */

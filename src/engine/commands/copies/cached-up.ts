@@ -1,5 +1,6 @@
 // `up` and `recreate` with the cache: creates the new nodes from a template, and saves templates while it builds the rest.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import { commandLine } from '../../../core/command-line.ts';
 import { describeBooted, mayComeFromTemplate } from '../../../core/copy/cache-scope.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { findCacheObstacle, type Miss } from '../../../core/copy/templates.ts';
@@ -152,7 +153,7 @@ class CachedBuild {
 
   /** Null unless a step has failed, and a template would shorten the next build. */
   #rebuildCommand({ status, failures, retained }: OperationReport): readonly string[] | null {
-    const { scope, desired, deletePersistent } = this.#request;
+    const { scope, desired, deletePersistent, parallel } = this.#request;
     const nodes = this.#prepared?.needs.flatMap((node) => node.desired ?? []) ?? [];
     const hasTemplate = this.#lookup.start !== null || (this.#saver?.checkpoints.length ?? 0) > 0;
     const hasFailedStep = status === 'error' && failures.some(({ stage }) => stage === 'provision');
@@ -161,7 +162,7 @@ class CachedBuild {
     const hasOnlyNewDisks = this.#saver !== null && retained.length === 0;
     const hasPersistent = nodes.some(({ spec }) => spec.disks.some(({ persistent }) => persistent));
     const deletes = hasPersistent && (deletePersistent === true || hasOnlyNewDisks);
-    return ['recreate', '--cache', ...(deletes ? ['--delete-persistent'] : []), ...(scope ?? [])];
+    return commandLine('recreate', { cache: true, deletePersistent: deletes, parallel, scope });
   }
 
   #withCache(report: OperationReport, saving: Saving, rebuild: readonly string[] | null = null): OperationReport {

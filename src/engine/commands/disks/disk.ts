@@ -1,6 +1,7 @@
 // The commands that change a data disk: `disk restore`, `disk delete-snapshot` and `disk delete`.
 import type { Instant, NodeName, Uuid } from '../../../core/base/primitives.ts';
 import { displaySize } from '../../../core/base/text.ts';
+import { commandLine, confirmedCommandLine } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Reason, type Result } from '../../../core/errors/result.ts';
 import type { ImageInfo, ImageSnapshot } from '../../../core/image/facts.ts';
@@ -145,7 +146,7 @@ export function previewDiskChange(ports: EnginePorts, change: DiskChange): Promi
 
 function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<ReviewedChange, ReviewedChange> {
   const { command, node, args } = change;
-  const argv = [...command.split(' '), node, ...args];
+  const request = { operands: [node, ...args] };
   return {
     command,
     lock: lockRequest(change),
@@ -159,10 +160,10 @@ function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<Reviewed
             command,
             lines: await describe(),
             expected: node,
-            nonInteractiveCommand: [...argv, '--yes'],
+            nonInteractiveCommand: confirmedCommandLine(command, request),
           }),
           fingerprint: (reviewed) =>
-            fingerprintChange(ports, [{ node: reviewed.node, details: reviewed.details }], argv),
+            fingerprintChange(ports, [{ node: reviewed.node, details: reviewed.details }], commandLine(command, request)),
         },
     execute: (reviewed, session) => execute(ports, session, { ...change, ...reviewed }),
   };

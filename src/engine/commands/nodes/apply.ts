@@ -1,5 +1,6 @@
 // The commands that apply a manifest: `up`, `reload`, `resize` and `recreate`.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import { confirmedCommandLine, storedArguments } from '../../../core/command-line.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -39,7 +40,6 @@ import { prefetchGuestProbes, type GuestProbes } from '../../inspect/guests.ts';
 import { requireDisksRegistered, requireRegistered } from '../../inspect/orphans.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { expectedAnswer, requireUnchanged } from '../../runtime/confirmation.ts';
-import { requestedOptions } from '../../runtime/context.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
 import {
@@ -286,7 +286,7 @@ async function execute(
     template: template.value,
     header: {
       command: request.command,
-      asked: requestedOptions(request),
+      asked: storedArguments(request),
       manifest:
         source.kind === 'applied'
           ? null
@@ -345,17 +345,17 @@ async function fetchImages(
 /** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
 async function recreateQuestion(
   ports: EnginePorts,
-  { command, expectPlan, wait, scope, provision, cache, deletePersistent, desired }: PlannedRequest,
+  request: PlannedRequest,
   { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
+  const { command, scope, desired } = request;
   const modificationTimes = await readModificationTimes(ports, state === null ? [] : diskFiles(state));
   const lines = replacementLines(state, plan, {
     grants,
     written: modificationTimes,
     lost: await findUnresumableReplacements(ports, state),
   });
-  const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
   return {
     command,
     lines:
@@ -363,16 +363,7 @@ async function recreateQuestion(
         ? [...lines, 'no provisioning step will run, because there is no manifest']
         : [...lines, ...droppedOverrideNotices(state, desired, scope).map(({ message }) => `warning: ${message}`)],
     expected: expectedAnswer(command, grants),
-    nonInteractiveCommand: [
-      command,
-      '--yes',
-      ...expectPlanArgs,
-      ...(cache === undefined ? [] : [cache ? '--cache' : '--no-cache']),
-      ...(deletePersistent === true ? ['--delete-persistent'] : []),
-      ...(wait === 'ready' ? [] : ['--no-wait']),
-      ...(provision === false ? ['--no-provision'] : []),
-      ...(scope ?? []),
-    ],
+    nonInteractiveCommand: confirmedCommandLine(command, request),
   };
 }
 

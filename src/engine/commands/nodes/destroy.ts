@@ -1,4 +1,5 @@
 // `destroy` and `purge`, with their prompts and dry runs. The steps run through lifecycle.ts.
+import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { destructionLines, type LastWritten } from '../../../core/plan/describe.ts';
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
@@ -71,19 +72,9 @@ function promptBuilder(ports: EnginePorts, command: DestroyCommand, request: Sta
       command,
       lines,
       expected: expectedAnswer(command, grants),
-      nonInteractiveCommand: confirmedArgv(command, request),
+      nonInteractiveCommand: confirmedCommandLine(command, request),
     };
   };
-}
-
-/** Returns the arguments that repeat the command without a prompt. */
-function confirmedArgv(
-  command: DestroyCommand,
-  { scope, deletePersistent, expectPlan }: StateRequest,
-): readonly string[] {
-  const deleteArgs = deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
-  const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
-  return [command, '--yes', ...deleteArgs, ...expectPlanArgs, ...(scope ?? [])];
 }
 
 function diskFiles({ nodes, retained }: Destruction): readonly string[] {

@@ -1,5 +1,6 @@
 // The commands that work from the state alone, without a manifest, to start, stop, suspend and delete nodes.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import { commandLine, storedArguments, withoutApproval } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { withKeptClock } from '../../../core/guest/wake.ts';
@@ -22,7 +23,6 @@ import { checkLabContents } from '../../inspect/lab-contents.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
 import { checkMemorySavable } from '../../preflight/saved-vm.ts';
 import { requireUnchanged } from '../../runtime/confirmation.ts';
-import { requestedOptions } from '../../runtime/context.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
 import { type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
@@ -171,12 +171,11 @@ function destructionFingerprint(
   { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
   destruction: Destruction,
 ): CurrentPlan {
-  const options = request.deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
   return {
     hash: destructionHash(destruction, identifiers.sha256),
     nodes: destruction.nodes.map(({ name, disks }) => ({ node: name, now: describeDestruction(disks), changes: [] })),
     shared: [],
-    next: [command, '--dry-run', ...options, ...(request.scope ?? [])],
+    next: commandLine(command, { ...withoutApproval(request), dryRun: true }),
   };
 }
 
@@ -238,7 +237,7 @@ async function execute(
   const originals = toDestroy.flatMap(({ name }) => session.state.nodes[name] ?? []);
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
-    header: { command, planHash, asked: requestedOptions(request) },
+    header: { command, planHash, asked: storedArguments(request) },
     // Mark nodes before the first step, so that a partly destroyed node cannot be started and keeps the reviewed disks.
     onOpen: (state) =>
       toDestroy.reduce(

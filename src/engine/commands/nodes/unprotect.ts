@@ -1,6 +1,7 @@
 // `unprotect`: removes `vm_protect` from the state, for a lab to which no manifest can or should be applied.
 // With `--disk`, it ends the persistence of a disk, which a manifest edit alone must never do.
 import type { Instant, NodeName, Sha256 } from '../../../core/base/primitives.ts';
+import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
@@ -64,7 +65,8 @@ export async function unprotectDisk(
   const lines = [
     `disk ${path} of ${node} keeps its data now, but the next recreate or destroy will delete it, unless the manifest has persistent: true`,
   ];
-  const question = { command, lines, expected: node, nonInteractiveCommand: [command, '--yes', node, '--disk', path] };
+  const nonInteractiveCommand = confirmedCommandLine(command, { scope, disk: path });
+  const question = { command, lines, expected: node, nonInteractiveCommand };
   const confirmed = yes ? ok(undefined) : await requireConfirmation(ports, question);
   if (!confirmed.ok) return confirmed;
   return withLock(ports, { command, signal }, async (session) => {

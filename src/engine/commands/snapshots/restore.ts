@@ -1,5 +1,6 @@
 // `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
 import type { Uuid } from '../../../core/base/primitives.ts';
+import { commandLine, storedArguments, withoutApproval } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { withSetupDue } from '../../../core/guest/wake.ts';
@@ -16,7 +17,7 @@ import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { restoreLines } from '../../../core/report/snapshots.ts';
-import type { NodeRecord, LabState, CommandOption } from '../../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../core/state/model.ts';
 import { withShares, updateNode } from '../../../core/state/nodes.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { mapResources, withOutputs } from '../../../core/state/resources.ts';
@@ -71,7 +72,8 @@ function restoreMutation(
     lock: { command, signal, whenFull: 'fail' },
     review: (state) => {
       const authorized = authorizeRestore(state, name, scope, request.diskOnly === true ? 'disks' : 'memory');
-      return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
+      if (authorized.ok) return ok({ ...authorized.value, state });
+      return fail(...authorized.failures.map((each) => withRestoreOfIntact(each, request)));
     },
     discards: ({ state, grants }) =>
       grants.flatMap(({ record, saved }) => [record, asSaved(state, record, saved)].flatMap(allDataOf)),
@@ -79,6 +81,11 @@ function restoreMutation(
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
+}
+
+function withRestoreOfIntact(refusal: Failure, request: RestoreSnapshotRequest): Failure {
+  if (refusal.reason !== 'snapshot_unusable' || refusal.intact.length === 0) return refusal;
+  return { ...refusal, restoreIntact: commandLine(command, { ...withoutApproval(request), scope: refusal.intact }) };
 }
 
 async function execute(
@@ -103,11 +110,7 @@ async function execute(
     ? [{ actions: start, together: true }, { actions: logins }]
     : [{ actions: [...start, ...logins] }];
   const phases = [{ actions: stop }, { actions: revert }, ...waking];
-  const options: CommandOption[] = request.keepClock === true ? ['--keep-clock'] : [];
-  if (request.diskOnly === true) options.push('--disk-only');
-  if (request.wait === 'running') options.push('--no-wait');
-  const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
-  const header = { command, asked, scope: grants.map(({ record }) => record.name) } as const;
+  const header = { command, asked: storedArguments(request), scope: grants.map(({ record }) => record.name) } as const;
   const booting =
     request.wait === 'running' ? grants.filter(({ saved }) => saved.wasRunning && saved.memory === null) : [];
   const onClose: Transition = (state) =>

@@ -1,4 +1,5 @@
 // `snapshot save`: pauses the selected nodes, saves each of them, and continues them.
+import { storedArguments } from '../../../core/command-line.ts';
 import { all, fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
   type AuthorizedSave,
@@ -10,7 +11,7 @@ import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { diskPath } from '../../../core/spec/disks.ts';
 import { has9pShares } from '../../../core/spec/shares.ts';
-import type { CommandArguments, LabState } from '../../../core/state/model.ts';
+import type { LabState } from '../../../core/state/model.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { allDisks } from '../../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../../core/state/saved-vm.ts';
@@ -175,11 +176,7 @@ export async function beginSave(
   };
   const save = (grant: SnapshotGrant) =>
     snapshotActions(withMemory.includes(grant) ? 'save_vm' : 'save_disks', [grant]);
-  const asked: CommandArguments = {
-    whole: requested === null,
-    options: diskOnly ? ['--disk-only'] : [],
-    snapshot: name,
-  };
+  const asked = storedArguments({ name, diskOnly, scope: requested });
   return {
     header: { command: 'snapshot save', asked, scope },
     phases: [

@@ -1,5 +1,6 @@
 // `snapshot list` and `snapshot delete`, and the checks that all snapshot commands share.
 import type { Uuid } from '../../../core/base/primitives.ts';
+import { commandLine, confirmedCommandLine, storedArguments } from '../../../core/command-line.ts';
 import { fail, ok, type Result } from '../../../core/errors/result.ts';
 import {
   authorizeDelete,
@@ -93,7 +94,7 @@ function deletionMutation(
         {
           header: {
             command,
-            asked: { whole: true, options: [], snapshot: name },
+            asked: storedArguments(request),
             scope: grants.map(({ record }) => record.name),
           },
           phases: [{ actions: snapshotActions('delete_saved_vm', grants) }],
@@ -119,18 +120,17 @@ export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationRe
 export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant>>(
   ports: EnginePorts,
   command: 'snapshot restore' | 'snapshot delete',
-  { name, yes, scope }: RestoreSnapshotRequest,
+  request: RestoreSnapshotRequest,
   describe: (reviewed: Reviewed) => readonly string[],
 ): Mutation<Reviewed, unknown>['prompt'] {
-  if (yes) return null;
-  const argv = [...command.split(' '), name, ...(scope ?? [])];
+  if (request.yes) return null;
   return {
     question: (reviewed) =>
       Promise.resolve({
         command,
         lines: describe(reviewed),
-        expected: name,
-        nonInteractiveCommand: [...argv, '--yes'],
+        expected: request.name,
+        nonInteractiveCommand: confirmedCommandLine(command, request),
       }),
     fingerprint: (reviewed) => {
       const { createdAt, nodes } = reviewed.snapshot;
@@ -138,7 +138,7 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
       return fingerprintChange(
         ports,
         nodes.map(({ name: node }) => ({ node, details })),
-        argv,
+        commandLine(command, request),
       );
     },
   };

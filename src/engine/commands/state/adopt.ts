@@ -1,5 +1,6 @@
 // `recover --adopt`: rebuilds lost, damaged or outdated state from node.json files and running VMs.
 import { displaySize } from '../../../core/base/text.ts';
+import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../../core/errors/result.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
@@ -203,12 +204,11 @@ function confirm(ports: EnginePorts, adoption: Adoption): Promise<Result<void>> 
       : [`  no protection or port settings were saved for ${namesWithoutSettings}; the next up applies them`]),
     '  changes only the state',
   ];
-  const confirmedArgv = ['recover', '--adopt', '--yes'];
   return requireConfirmation(ports, {
     command: 'recover --adopt',
     lines,
     expected: 'adopt',
-    nonInteractiveCommand: confirmedArgv,
+    nonInteractiveCommand: confirmedCommandLine('recover', { adopt: true }),
   });
 }
 

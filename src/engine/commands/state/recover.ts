@@ -1,5 +1,6 @@
 // `recover`: records the outcome of an interrupted operation.
 // With `--accept`, also records unverifiable VMs as stopped.
+import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { type MutatingCommand, noNode } from '../../../core/plan/actions.ts';
@@ -188,7 +189,7 @@ function confirm(
       '  once recorded as stopped, it can be started again. If it still runs elsewhere, two VMs would share its disks',
     ],
     expected: 'accept',
-    nonInteractiveCommand: ['recover', '--accept', '--yes', ...(nodes ?? [])],
+    nonInteractiveCommand: confirmedCommandLine('recover', { accept: true, scope: nodes }),
   });
 }
 
