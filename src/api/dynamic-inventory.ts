@@ -46,7 +46,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const found = await selectLab({ env, cwd, file, home: null, lab: null, allowNew: true });
   const selected = found.ok ? await locateLab(found.value, { server: server.value, env, cwd }) : found;
   if (!selected.ok) return blockAll(selected.failures);
-  const clear = requireOneLab(selected.value, 'ansible');
+  const clear = requireOneLab(selected.value, 'steps');
   if (!clear.ok) return blockAll(clear.failures);
   const environment: Environment = {
     ...caller,

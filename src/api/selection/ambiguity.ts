@@ -2,7 +2,8 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { SelectedLab } from '../environment.ts';
 
-export function requireOneLab(selected: SelectedLab | undefined, work: 'discard' | 'ansible'): Result<void> {
+/** `steps` includes scripts and Ansible. */
+export function requireOneLab(selected: SelectedLab | undefined, work: 'discard' | 'steps'): Result<void> {
   if (selected?.ignored === undefined) return ok(undefined);
   const { selectsOriginal, ...ignored } = selected.ignored;
   const isRefused = selectsOriginal || (work === 'discard' && ignored.nameFrom === '--lab');

@@ -23,7 +23,14 @@ import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
 import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
 
-const ansibleCommands: readonly CallName[] = ['ansible', 'ansible-playbook', 'run ansible'];
+/** Their only purpose is to run steps, a script or Ansible. */
+const stepCommands: readonly CallName[] = [
+  'provision',
+  'provision --script',
+  'ansible',
+  'ansible-playbook',
+  'run ansible',
+];
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
   readonly command: CallName;
@@ -64,9 +71,9 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const mayWrite = (traits[command].changes !== 'nothing' || command === 'status') && request.dryRun !== true;
   // `attach` records and reports a move itself.
   const lab = mayWrite && command !== 'attach' ? await recordMove(selected.value, query) : selected.value;
-  // The discard guard covers the commands that discard data only in some states.
-  if (traits[command].discards || ansibleCommands.includes(command)) {
-    const clear = requireOneLab(lab, traits[command].discards ? 'discard' : 'ansible');
+  // The discard guard and the write guard cover the commands that discard data or run steps only in some states.
+  if (traits[command].discards || stepCommands.includes(command)) {
+    const clear = requireOneLab(lab, traits[command].discards ? 'discard' : 'steps');
     if (!clear.ok) return clear;
   }
   if (lab.ignored !== undefined)

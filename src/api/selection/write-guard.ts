@@ -9,6 +9,7 @@ import { defaultLabName } from '../../core/state/paths.ts';
 import type { LabLocation, ReadOnlyPorts } from '../environment.ts';
 import { loadManifest } from '../manifest.ts';
 import { ansibleFiles, readProvisioning } from '../provisioning.ts';
+import { requireOneLab } from './ambiguity.ts';
 import { findForeignCaller, type GuardPorts } from './discard-guard.ts';
 
 type Ports = GuardPorts & Pick<ReadOnlyPorts, 'manifests' | 'identifiers' | 'layout'>;
@@ -19,12 +20,17 @@ interface Projects {
   readonly copy: string;
 }
 
-/** Applies only while the owner's directory exists, because a later checkout must be able to update its lab. */
+/**
+ * Also refuses steps on a main lab whose clone was named. A copy is refused only while the owner's directory exists,
+ * because a later checkout must be able to update its lab.
+ */
 export async function requireOwnWrite(
   ports: Ports,
   location: LabLocation,
   { state, write }: { readonly state: LabState | null; readonly write: GuestWrite },
 ): Promise<Result<void>> {
+  const clear = write.kind === 'steps' ? requireOneLab(location.selected, 'steps') : ok(undefined);
+  if (!clear.ok) return clear;
   const data = state === null ? [] : labData(state);
   // Only the local default lab passes to the project that fills it. Any other empty lab stays with its owner.
   const { name, remote } = location.selected ?? {};

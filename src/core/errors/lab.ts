@@ -28,10 +28,10 @@ export const labTexts = {
       `${f.nameFrom} selects lab ${f.name}, but ${f.homeFrom} selects ${f.home}, so this command could change the wrong lab. ${adviceForIgnoredName(f)}. To use that directory instead, ${f.nameFrom === '--lab' ? 'omit --lab' : 'unset PADDOCK_LAB'}`,
     next: () => [],
     explanation:
-      'A command that discards data or runs Ansible was given two different labs. To use the named lab, unset PADDOCK_HOME and omit --home.',
+      'A command that discards data, or runs steps, a script or Ansible, was given two different labs. To use the named lab, unset PADDOCK_HOME and omit --home.',
     details: [
       'If a lab directory overrides --lab, the commands that delete disk data or change disks refuse, and so does stop --force on a suspended node.',
-      "If PADDOCK_HOME selects a project's main lab, and --lab or PADDOCK_LAB names another lab of that project, those commands refuse, and so do ansible, ansible-playbook and paddock-inventory.",
+      "If PADDOCK_HOME selects a project's main lab, and --lab or PADDOCK_LAB names another lab of that project, those commands refuse, and so do provision, ansible, ansible-playbook and paddock-inventory. up and reload refuse if they would run a step.",
       'Other commands warn and use the lab directory.',
     ],
     commands: ['list'],

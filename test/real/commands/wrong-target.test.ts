@@ -41,6 +41,7 @@ withRealQemu(() => {
     const opened = await paddock.openLab({ cwd: lab.folder, env: both.env });
     await expect(opened.purge({ yes: true })).rejects.toMatchObject(refusal);
     await expect(opened.ansiblePlaybook(['site.yml'])).rejects.toMatchObject(refusal);
+    await expect(opened.provision()).rejects.toMatchObject(refusal);
     await opened.status({ onEvent: ({ reason }) => reasons.push(reason) });
     await opened.dispose();
     expect(reasons).toContain('lab_option_ignored');

@@ -57,6 +57,8 @@ describe('PADDOCK_HOME and the name of another lab', () => {
     ['ansible all -m ping', both],
     ['--lab trial ansible-playbook site.yml', original],
     ['--lab trial purge --yes', original],
+    ['--lab trial provision --script absent.sh --sudo', original],
+    ['provision', both],
   ])('refuses %s on the main lab, and first advises to unset the directory', async (line, env) => {
     const { reason, message } = await json('web', line, env);
     expect([reason, message.match(/(unset|omit) [\w-]+/u)?.[0]]).toEqual(['lab_ambiguous', 'unset PADDOCK_HOME']);
@@ -67,6 +69,7 @@ describe('PADDOCK_HOME and the name of another lab', () => {
     ['status', both, true],
     ['purge --dry-run', { ...original, PADDOCK_LAB: 'default' }, true],
     ['purge --dry-run', { PADDOCK_HOME: '../.paddock-labs/trial', PADDOCK_LAB: 'web' }, true],
+    ['provision --script absent.sh', { PADDOCK_HOME: '../.paddock-labs/trial', PADDOCK_LAB: 'web' }, true],
     ['purge --dry-run', { PADDOCK_HOME: '../scratch', PADDOCK_LAB: '.' }, true],
     ['purge --dry-run', { ...original, PADDOCK_LAB: '.' }, false],
     ['purge --dry-run', { ...original, PADDOCK_LAB: 'absent' }, false],
