@@ -170,6 +170,9 @@ async function completeChoice(selected: SelectedLab, query: LabQuery, request: L
   const concernsChange = changes === 'lab' || changes === 'nodes' || command === 'plan';
   // `import` refuses another project's lab.
   const needsCheck = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
+  // `up` takes over an empty default lab, so its plan has no conflict.
+  const claim = needsCheck && command === 'plan' ? await findClaim(lab, query) : null;
+  if (claim?.ok === true && claim.value !== null) return choice;
   const conflict = needsCheck ? await findProjectConflict(lab, query) : null;
   if (request.labInferred === true && conflict?.isForeign !== true) return choice;
   if (needsCheck && command !== 'plan') await warnOutsideProject(lab, request);

@@ -81,6 +81,16 @@ describe('PADDOCK_HOME and the name of another lab', () => {
   });
 });
 
+it('plans up, without a warning, for an empty default lab that up would take over', async () => {
+  mkdirSync(at('copy'));
+  cpSync(at('first/paddock.yml'), at('copy/paddock.yml'));
+  const { stdout, stderr } = await run('copy', 'plan');
+  expect(stdout).toMatch(/^next: paddock up$/mu);
+  expect(stderr).not.toContain('belongs to');
+  await storeLab('.paddock', { hasVms: false });
+  expect((await run('copy', 'plan')).stderr).toContain('belongs to');
+});
+
 it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
   await storeLab('.paddock-labs/demo', { hasVms: false });
   const advice = { next: [], message: expect.stringContaining('meta, node-1') };
