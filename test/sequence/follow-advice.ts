@@ -22,7 +22,7 @@ const manualEdits = {
   share_source: /absent does not exist.* Fix the directory/u,
   snapshot_name_taken: /Choose another name/u,
   snapshot_not_found: /has no snapshot/u,
-  snapshot_unusable: /To rewind a reattached|Save a new snapshot/u,
+  snapshot_unusable: /To rewind a reattached|Choose another snapshot|Save a new snapshot/u,
   unknown_disk: /has no .*disk/u,
   unknown_node: /unknown node/u,
   unknown_snapshot: /has no snapshot/u,

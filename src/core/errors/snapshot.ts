@@ -1,6 +1,20 @@
 // Errors about lab snapshots, and about saving and loading a VM's memory.
 import type { NodeName } from '../base/primitives.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
+
+interface KeptDisk {
+  readonly node: NodeName;
+  readonly path: string;
+}
+
+function adviseWithoutNodes(
+  { snapshot, keptDisk }: { readonly snapshot: string; readonly keptDisk?: KeptDisk },
+  run: CommandFormatter,
+): string {
+  if (keptDisk === undefined) return 'Choose another snapshot, or save a new snapshot';
+  const restore = run(['disk', 'restore', keptDisk.node, keptDisk.path, snapshot]);
+  return `To rewind a reattached persistent disk, stop its node and run ${restore}`;
+}
 
 export const snapshotTexts = {
   snapshot_not_found: defineError<{ snapshot: string; known: readonly string[] }>({
@@ -38,6 +52,8 @@ export const snapshotTexts = {
     nodes: readonly NodeName[];
     intact: readonly NodeName[];
     purpose: 'restore' | 'copy';
+    /** A persistent disk of `nodes` that still has the snapshot. */
+    keptDisk?: KeptDisk;
     /** The user's command, for only the intact nodes. */
     restoreIntact?: NextCommand;
   }>({
@@ -45,10 +61,10 @@ export const snapshotTexts = {
     message: (f, run) =>
       f.purpose === 'copy'
         ? `snapshot ${f.snapshot} cannot be copied, because it has destroyed or recreated nodes: ${f.nodes.join(', ')}. Save a new snapshot, or omit --snapshot to copy the lab as it is now`
-        : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? `To rewind a reattached persistent disk, run ${run(['disk', 'restore', 'NODE', 'DISK', 'SNAPSHOT'])}` : 'Name the other nodes to restore only them'}`,
+        : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? adviseWithoutNodes(f, run) : 'Name the other nodes to restore only them'}`,
     next: (f) => {
-      if (f.purpose === 'copy') return [['snapshot', 'list']];
-      return [f.intact.length === 0 ? ['disk', 'list'] : (f.restoreIntact ?? ['snapshot', 'list'])];
+      if (f.restoreIntact !== undefined) return [f.restoreIntact];
+      return [[f.purpose === 'restore' && f.keptDisk !== undefined ? 'disk' : 'snapshot', 'list']];
     },
     explanation:
       'A node of the snapshot was destroyed or recreated, which deleted its saved memory and root disk. The other nodes can be restored by name.',

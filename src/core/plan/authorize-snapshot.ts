@@ -16,6 +16,7 @@ import {
   labSnapshots,
   removedNodes,
   restorableNodes,
+  survivingDisks,
   withoutMemory,
 } from '../state/snapshots.ts';
 import { type Action, type ActionOf, type Authorized, type MutatingCommand } from './actions.ts';
@@ -161,8 +162,11 @@ function selectSavedNodes(
   const unfinished = restorable.filter((name) => state.nodes[name]?.restoring === snapshot.name);
   // If a node was destroyed during an unfinished restore, its peers must still be able to finish.
   const isFinishing = purpose === 'restore' && intact.some((name) => unfinished.includes(name));
-  if (lost.length > 0 && !isFinishing)
-    return fail(failure('snapshot_unusable', { snapshot: snapshot.name, nodes: lost, intact, purpose }));
+  if (lost.length > 0 && !isFinishing) {
+    const [keptDisk] = survivingDisks(state, snapshot).filter(({ node }) => lost.includes(node));
+    const refusal = { snapshot: snapshot.name, nodes: lost, intact, purpose, ...(keptDisk && { keptDisk }) };
+    return fail(failure('snapshot_unusable', refusal));
+  }
   // A node with a deleted disk stays selected, so that the check of its saved data reports it.
   const present = requested.filter((name) => lost.every((each) => each !== name));
   const selected = isFinishing ? [...present, ...unfinished] : present;

@@ -44,6 +44,21 @@ function hasDisk({ nodes, replacements, retained }: LabState, node: NodeName, di
   return holders.some((disks = []) => disks.some((disk) => disk.diskUuid === diskUuid));
 }
 
+/** The saved data disks that still exist, whether they are attached or retained. */
+export function survivingDisks(
+  state: LabState,
+  { nodes }: LabSnapshot,
+): readonly Pick<RetainedDisk, 'node' | 'path'>[] {
+  return nodes.flatMap(({ name: node, disks }) => {
+    const isSaved = ({ diskUuid }: { readonly diskUuid: Uuid }) => disks.some((saved) => saved.diskUuid === diskUuid);
+    const record = state.nodes[node]?.phase === 'committed' ? state.nodes[node] : undefined;
+    const attached = record?.spec.disks.filter(({ id }) =>
+      record.disks.some((each) => each.disk === id && isSaved(each)),
+    );
+    return [...(attached ?? []), ...state.retained.filter(isSaved)].map(({ path }) => ({ node, path }));
+  });
+}
+
 /** The nodes that can return to this snapshot. */
 export function restorableNodes(state: LabState | null, snapshot: LabSnapshot): readonly NodeName[] {
   const lost = lostNodes(state, snapshot);

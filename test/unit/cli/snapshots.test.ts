@@ -139,6 +139,9 @@ describe('snapshot restore', () => {
     await succeed(cli, 'destroy node-1 --yes');
     expect((await cli.run('snapshot restore base --yes')).answer.next).toContain('paddock snapshot restore base meta');
     expect(await reasonOf(cli, 'snapshot restore base node-1 --yes')).toBe('snapshot_unusable');
+    expect((await cli.run('snapshot restore base --disk-only --yes')).answer.next).toEqual([
+      'paddock snapshot restore base meta --disk-only',
+    ]);
     await succeed(cli, 'snapshot restore base meta --yes');
     expect(contents(cli)).toEqual({ disks: ['saved'], memory: ['saved'] });
     expect(await promptOf(cli, 'recreate meta')).toContainEqual(expect.stringContaining('snapshot base'));
@@ -247,6 +250,27 @@ it('purge does not warn about the snapshots that it deletes', async () => {
   const cli = await savedLab();
   await succeed(cli, 'purge --yes');
   expect(cli.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([]);
+});
+
+it.each([
+  ['recreate node-1', 'node-1'],
+  ['recreate meta --delete-persistent', 'meta'],
+])('after %s, the refused restore has no advice about disks', async (line, node) => {
+  const cli = await savedLab();
+  await succeed(cli, `${line} --yes`);
+  const { reason, message, next } = (await cli.run(`snapshot restore base ${node} --yes`)).answer;
+  expect([reason, next]).toEqual(['snapshot_unusable', ['paddock snapshot list']]);
+  expect(message).not.toContain('disk');
+});
+
+it('the refused restore names the command that rewinds a persistent disk', async () => {
+  const cli = await savedLab();
+  await succeed(cli, 'recreate --yes');
+  const { message, next } = (await cli.run('snapshot restore base --yes')).answer;
+  expect(next).toEqual(['paddock disk list']);
+  await succeed(cli, 'stop meta');
+  await succeed(cli, `${/paddock disk restore .*/u.exec(message)[0]} --yes`);
+  expect(contents(cli).disks).toContain('saved');
 });
 
 it.each(['destroy node-1', 'recreate meta'])('%s names the snapshots that it makes unusable', async (line) => {
