@@ -2,12 +2,17 @@
 // delete data.
 import { nearestName } from '../core/base/text.ts';
 
-/** Suggests commands for an unknown name, with the most likely first. */
-export function suggestCommands(input: string, names: readonly string[]): readonly string[] {
+/** Suggests commands for an unknown name, with the most likely first. `subcommand` is the operand that follows it. */
+export function suggestCommands(input: string, names: readonly string[], subcommand = ''): readonly string[] {
   const known = equivalentCommands([input]);
   if (known !== null) return known;
-  const nearest = nearestName(input, names);
-  return nearest === null ? [] : [nearest];
+  const nearest = nearestName(input, [...names, ...names.map((name) => name.replace(/ .*/u, ''))]);
+  if (nearest === null) return [];
+  const members = names.filter((name) => name.startsWith(`${nearest} `)).map((name) => name.slice(nearest.length + 1));
+  const member = nearestName(subcommand, members);
+  if (member !== null) return [`${nearest} ${member}`];
+  // A group is no command by itself.
+  return [names.includes(nearest) ? nearest : `${nearest} --help`];
 }
 
 /** Looks up the first two operands of another tool's command line, then the first alone. */

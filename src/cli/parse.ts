@@ -291,6 +291,6 @@ function unknownCommand(parts: readonly string[], commands: readonly Command[]):
   const names = commands.map((command) => command.name);
   return failure('unknown_command', {
     name: first,
-    suggested: (equivalents ?? suggestCommands(first, names)).map((name) => `paddock ${name}`),
+    suggested: (equivalents ?? suggestCommands(first, names, second)).map((name) => `paddock ${name}`),
   });
 }

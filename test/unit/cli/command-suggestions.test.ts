@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { suggestCommands } from '../../../src/cli/hints.ts';
+import { parseCommandLine } from '../../../src/cli/parse.ts';
 
 const names = commands.map((command) => command.name);
 
@@ -16,6 +17,18 @@ describe('nearMisses', () => {
     ['xyzzy', []],
   ])('%s: %j', (typed, expected) => {
     expect(suggestCommands(typed, names)).toEqual(expected);
+  });
+
+  it.each([
+    ['snapshto list', 'snapshot list'],
+    ['snapshots', 'snapshot --help'],
+    ['imgae lsit', 'image list'],
+    ['netwrok xyzzy', 'network --help'],
+    ['histroy', 'history'],
+  ])('%s suggests its group: %s', (line, suggested) => {
+    expect(parseCommandLine(line.split(' '), commands).failures).toMatchObject([
+      { suggested: [`paddock ${suggested}`] },
+    ]);
   });
 
   it('synonyms are not commands, so they cannot delete anything', () => {
