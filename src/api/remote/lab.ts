@@ -14,6 +14,7 @@ import { labRegistry } from '../compose.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
 import { inheritedKeyPrefix, writeKeys } from './adapters.ts';
 import type { ServerConnection } from './connection.ts';
+import { attachCommandFor } from './locate.ts';
 
 export interface RemoteLab {
   readonly environment: Environment;
@@ -26,7 +27,7 @@ export interface RemoteLab {
 }
 
 /** Fails if the server has a lab of this name that this machine has not claimed. */
-export async function requireOwnName({ selected, record, connection }: RemoteLab): Promise<Result<void>> {
+export async function requireOwnName({ selected, record, connection, environment }: RemoteLab): Promise<Result<void>> {
   if (record.inUse) return ok(undefined);
   const exists = await connection.ask('labExists', record.name);
   if (!exists.ok) return exists;
@@ -34,7 +35,8 @@ export async function requireOwnName({ selected, record, connection }: RemoteLab
   // Another command may have claimed it in the meantime.
   const current = await labRegistry.readRemote(selected.home);
   if (current.ok && current.value?.inUse === true) return ok(undefined);
-  return fail(failure('remote_lab_exists', { server: record.server, name: record.name }));
+  const attach = await attachCommandFor(environment.env, record, selected.name);
+  return fail(failure('remote_lab_exists', { server: record.server, name: record.name, attach }));
 }
 
 /** Returns the ID of the lab on the server, or null if it has none. Fails if this machine has recorded another ID. */

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
+import type { NextCommand } from '../../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { RemoteRecord } from '../../core/remote/record.ts';
 import { parseServer } from '../../core/remote/server.ts';
@@ -57,6 +58,18 @@ export async function otherRemoteLabs(env: Env, name: string | null): Promise<Re
     if (lab.name !== name && record.ok && record.value !== null) records.set(lab.name, record.value);
   }
   return records;
+}
+
+/** The command that attaches a lab of a server. It adds `localName` if the lab's own name would select another lab. */
+export async function attachCommandFor(
+  env: Env,
+  { server, name }: RemoteRecord,
+  localName: string | null,
+): Promise<NextCommand> {
+  const labs = await labRegistry.read(env);
+  const isTaken = name !== localName && labs.ok && labs.value.some((lab) => lab.name === name);
+  const alias = isTaken ? ['--as', localName ?? unusedLabName(name, labs.value)] : [];
+  return ['attach', name, '--remote', server, ...alias];
 }
 
 /** A new lab of a project runs where the project's lab does. */

@@ -9,12 +9,13 @@ import { readLabs, selectByName } from '../selection/select-lab.ts';
 import { requestedServer, noServer, otherRemoteLabs } from './locate.ts';
 
 /**
- * Records a lab of a server under its name, or the new address of a known lab's server. `option` is `--remote`.
- * PADDOCK_REMOTE applies only to a name that this machine does not know.
+ * Records a lab of a server as `name`, or the new address of a known lab's server. `option` is `--remote`.
+ * PADDOCK_REMOTE applies only to a name that this machine does not know. `nameOnServer` is null unless the user has
+ * given both names.
  */
 export async function attachServer(
   environment: Environment,
-  name: string,
+  { name, nameOnServer }: { readonly name: string; readonly nameOnServer: string | null },
   option: string | null,
 ): Promise<Result<void>> {
   const { env } = environment;
@@ -22,18 +23,27 @@ export async function attachServer(
   if (!labs.ok) return labs;
   const server = requestedServer(option, labs.value.some((lab) => lab.name === name) ? {} : env);
   if (!server.ok) return server;
-  if (server.value === null || server.value === noServer) return ok(undefined);
+  if (server.value === null || server.value === noServer)
+    return nameOnServer === null
+      ? ok(undefined)
+      : fail(failure('usage_error', { problem: '--as needs --remote SERVER' }));
   const lab = selectByName(labs.value, name, { env, allowNew: true });
   if (!lab.ok) return lab;
+  const named = selectByName([], nameOnServer ?? name, { env, allowNew: true });
+  if (!named.ok) return named;
   const { home } = lab.value;
   const known = await labRegistry.readRemote(home);
   if (!known.ok) return known;
   if (known.value === null && (await labRegistry.contents(home)) !== 'nothing')
     return fail(failure('lab_on_other_machine', { lab: name, server: null, requested: server.value }));
-  const record = { server: server.value, name: known.value?.name ?? name, inUse: true };
+  const record = { server: server.value, name: nameOnServer ?? known.value?.name ?? name, inUse: true };
+  if (known.value?.inUse === true && known.value.name !== record.name) {
+    const problem = `lab ${name} is already lab ${known.value.name} of ${known.value.server}; choose another name for --as`;
+    return fail(failure('usage_error', { problem }));
+  }
   // Purging either of two local names for one lab would delete the nodes of the other.
-  for (const [other, { name: nameOnServer, inUse }] of await otherRemoteLabs(env, name)) {
-    if (!inUse || nameOnServer !== record.name) continue;
+  for (const [other, otherRecord] of await otherRemoteLabs(env, name)) {
+    if (!otherRecord.inUse || otherRecord.name !== record.name) continue;
     const problem = `lab ${record.name} of the server is this machine's lab ${other}; attach that lab instead`;
     return fail(failure('usage_error', { problem }));
   }

@@ -1,13 +1,13 @@
 // Commands that manage the set of labs: `list`, `attach` and `forget`.
 import type { LabSummary } from '../../api/list-labs.ts';
-import { noServer } from '../../api/remote/locate.ts';
+import { attachCommandFor, noServer } from '../../api/remote/locate.ts';
 import { displaySize } from '../../core/base/text.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
 import { formatTable } from '../../ui/format.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type ArgumentSpec, type Command } from '../command.ts';
-import { resolvePath, flag } from '../options.ts';
+import { resolvePath, flag, textOption } from '../options.ts';
 
 const labArgument: ArgumentSpec = { name: 'lab', required: true, variadic: false, description: 'Lab name' };
 
@@ -40,14 +40,17 @@ const attachCommand: Command = {
     labArgument,
     { name: 'directory', required: false, variadic: false, description: 'Project directory (default: .)' },
   ],
-  options: [],
+  options: [{ flags: '--as <name>', description: "With --remote, this machine's name for the server's lab" }],
   examples: ['paddock attach web', 'paddock attach default ../api', 'paddock attach web --remote me@server'],
   async run(invocation) {
-    const [name = '', path = '.'] = invocation.arguments;
+    const [given = '', path = '.'] = invocation.arguments;
+    const alias = textOption(invocation, 'as');
+    const name = alias ?? given;
     const directory = resolvePath(invocation, path);
     if (!directory.ok) return directory;
     const { attachServer } = await import('../../api/remote/registry.ts');
-    const recorded = await attachServer(invocation.environment, name, invocation.global.remote ?? null);
+    const names = { name, nameOnServer: alias === null ? null : given };
+    const recorded = await attachServer(invocation.environment, names, invocation.global.remote ?? null);
     if (!recorded.ok) return recorded;
     const { attachLab } = await import('../../api/selection/projects.ts');
     const attached = await attachLab(invocation, name, directory.value);
@@ -75,7 +78,7 @@ const forgetCommand: Command = {
     if (!forgotten.ok) return forgotten;
     const lines = [`removed lab ${name} from the list`];
     if (forgotten.value !== null) {
-      const attach = plainCommand(['attach', forgotten.value.name, '--remote', forgotten.value.server]);
+      const attach = plainCommand(await attachCommandFor(invocation.env, forgotten.value, name));
       lines.push(`It stays on its server. To use it again, run: ${attach}`);
     }
     return success({ json: { lab: name }, text: lines.join('\n') });

@@ -1,5 +1,5 @@
 // Errors in reaching the server of a remote lab.
-import { defineError, type CommandFormatter } from './classes.ts';
+import { defineError, type CommandFormatter, type NextCommand } from './classes.ts';
 
 /** `server` is null for this machine. */
 interface LabOnOtherMachineFields {
@@ -89,10 +89,10 @@ export const remoteTexts = {
     explanation: 'A lab stays on its machine until it is purged. Use a second lab for another machine.',
     commands: ['list'],
   }),
-  remote_lab_exists: defineError<{ server: string; name: string }>({
+  remote_lab_exists: defineError<{ server: string; name: string; attach: NextCommand }>({
     class: 'conflict',
     message: (f, run) =>
-      `${f.server} already has a lab named ${f.name}, which this machine does not know. Choose another name with --lab. If that lab is this project's own, run ${run(['attach', f.name, '--remote', f.server])}`,
+      `${f.server} already has a lab named ${f.name}, which this machine does not know. Choose another name with --lab. If that lab is this project's own, run ${run(f.attach)}`,
     next: (f) => [['up', '--lab', `${f.name.slice(0, 38)}-2`, '--remote', f.server]],
     explanation:
       'Another machine or project created a lab of that name on the server. Attach it, or choose another name.',
