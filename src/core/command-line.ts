@@ -4,15 +4,15 @@ import type { CommandArguments, CommandOption } from './state/model.ts';
 
 /** The options of a request, under the names that the operations and the engine use. */
 export type RequestOptions = {
-  readonly [Name in Exclude<keyof typeof switches, 'deletePersistent'>]?: boolean | undefined;
+  readonly [Name in keyof typeof flags]?: OptionValue | undefined;
 } & {
-  readonly [Name in keyof typeof valueOptions]?: string | number | null | undefined;
-} & {
-  /** Only the engine lists disks. No option does that. */
-  readonly deletePersistent?: boolean | readonly string[] | undefined;
+  readonly parallel?: number | undefined;
   readonly provision?: boolean | undefined;
   readonly wait?: boolean | 'ready' | 'running' | undefined;
 };
+
+/** `true` is a switch. Only the engine uses a list, for the disks of `deletePersistent`, and no option expresses that. */
+type OptionValue = boolean | string | null | readonly string[];
 
 export type CommandRequest = RequestOptions & {
   /** The name of a snapshot. */
@@ -25,11 +25,12 @@ export type CommandRequest = RequestOptions & {
   readonly args?: readonly string[] | undefined;
 };
 
-const switches = {
+const flags = {
   accept: '--accept',
   adopt: '--adopt',
   yes: '--yes',
   dryRun: '--dry-run',
+  expectPlan: '--expect-plan',
   all: '--all',
   force: '--force',
   restart: '--restart',
@@ -41,15 +42,10 @@ const switches = {
   keepClock: '--keep-clock',
   setClock: '--set-clock',
   markDone: '--mark-done',
-} as const;
-
-const valueOptions = {
-  expectPlan: '--expect-plan',
   step: '--step',
   disk: '--disk',
   arch: '--arch',
   user: '--user',
-  parallel: '--parallel',
 } as const;
 
 /** The stored options, in the order of the released format. */
@@ -101,7 +97,7 @@ export function storedArguments(request: CommandRequest): CommandArguments {
 
 /** The inverse of `storedArguments`, for the options. */
 export function readStoredOptions(stored: readonly string[]): RequestOptions {
-  const given = Object.entries(switches).filter(([, flag]) => stored.includes(flag));
+  const given = Object.entries(flags).filter(([, flag]) => stored.includes(flag));
   return {
     ...Object.fromEntries(given.map(([name]) => [name, true])),
     wait: !stored.includes('--no-wait'),
@@ -125,14 +121,14 @@ function acceptedBy(command: string, request: CommandRequest): CommandRequest {
 
 function optionsOf(request: RequestOptions): readonly string[] {
   const options: string[] = [];
-  for (const name of Object.keys(switches) as (keyof typeof switches)[])
-    if (request[name] === true) options.push(switches[name]);
+  for (const name of Object.keys(flags) as (keyof typeof flags)[]) {
+    const value = request[name];
+    if (value === true) options.push(flags[name]);
+    else if (typeof value === 'string') options.push(flags[name], value);
+  }
   if (request.cache === false) options.push('--no-cache');
   if (request.wait === false || request.wait === 'running') options.push('--no-wait');
   if (request.provision === false) options.push('--no-provision');
-  for (const name of Object.keys(valueOptions) as (keyof typeof valueOptions)[]) {
-    const value = request[name] ?? null;
-    if (value !== null) options.push(valueOptions[name], String(value));
-  }
+  if (request.parallel !== undefined) options.push('--parallel', String(request.parallel));
   return options;
 }

@@ -263,7 +263,10 @@ async function changeHost(
     nonInteractiveCommand: confirmedCommandLine(name, { user: textOption(invocation, 'user') }),
   });
   // The name may be that of another user's lab, which the caller's own selection has not found.
-  const commandOptions = { ...invocation.commandOptions, lab: invocation.commandOptions.lab ?? invocation.global.lab ?? null };
+  const commandOptions = {
+    ...invocation.commandOptions,
+    lab: invocation.commandOptions.lab ?? invocation.global.lab ?? null,
+  };
   if (!approved.ok) return { kind: 'failed', failures: approved.failures, report: null, commandOptions };
   // A node may have started during the prompt. The other commands' scripts fail by themselves if the host has changed.
   const current = planner === 'planBridgeUninstall' ? await planners.planBridgeUninstall(ports) : change;

@@ -90,9 +90,7 @@ async function changeSnapshot(
 
   const { failures } = change;
   const known = await operations['node names']({}, invocation);
-  const reordered = known.ok
-    ? swappedArguments(command, invocation.arguments, { failures, nodes: known.value })
-    : null;
+  const reordered = known.ok ? swappedArguments(command, invocation.arguments, { failures, nodes: known.value }) : null;
   if (reordered === null) return change;
   const repeated = commandLine(command, { ...withoutApproval(request), ...reordered });
   const firstSuggestion = formatCommand(repeated, invocation.commandOptions);

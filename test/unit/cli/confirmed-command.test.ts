@@ -21,7 +21,7 @@ interface Form {
   readonly args: string;
   readonly before?: readonly string[];
   /** Returns the lab, if it is another. */
-  readonly prepare?: (cli: ModelCli) => ModelCli | void;
+  readonly prepare?: (cli: ModelCli) => ModelCli | undefined;
 }
 
 const hostChange = (planner: string): Form[] => [
@@ -96,7 +96,9 @@ describe.each(tested)('$name', ({ name, options }) => {
     .filter(([, flag]) => flag !== '--yes' && flag !== '--dry-run')
     .map(([, flag, takesValue]) => (takesValue ? `${flag} ${values[flag] ?? 'VALUE'}` : flag));
 
-  test.each(['', '--home /absent', ...added])('with %j suggests the same request', async (option) => {
+  const cases = byTier({ default: ['--disk-only'], release: ['', '--home /absent', ...added] });
+
+  test.each(cases)('with %j suggests the same request', async (option) => {
     let prompts = 0;
     for (const form of forms[name]) {
       const { line, answer } = await runWithoutTerminal(name, form, option);
@@ -122,13 +124,17 @@ async function runWithoutTerminal(name: string, form: Form, option: string, env 
   for (const line of form.before ?? []) await succeed(saved, line);
   let line = `${name} ${form.args} ${option}`;
   if (line.includes('BACKUP'))
-    line = line.replace('BACKUP', /paddock-[a-z-]+-\d{8}T\d{6}Z/u.exec(JSON.stringify(await succeed(saved, 'disk list')))[0]);
+    line = line.replace(
+      'BACKUP',
+      /paddock-[a-z-]+-\d{8}T\d{6}Z/u.exec(JSON.stringify(await succeed(saved, 'disk list')))[0],
+    );
   if (line.includes('HASH')) {
     const { planHash } = await succeed(saved, `${name === 'recreate' ? 'plan' : `${name} --dry-run`} ${form.args}`);
     line = line.replace('HASH', planHash);
   }
   const cli = form.prepare?.(saved) ?? saved;
   vi.spyOn(contexts, 'openContext').mockReturnValue(contextOf({ ...cli, ports: withoutTerminal(cli.ports) }));
+  vi.spyOn(contexts, 'finishCall').mockResolvedValue([]);
   const { stdout } = await runInProcess(['--json', ...wordsOf(line)], createTestDirectory(), { env });
   return { line, answer: JSON.parse(stdout) };
 }

@@ -270,7 +270,7 @@ it('the refused restore names the command that rewinds a persistent disk', async
   expect(next).toEqual(['paddock disk list']);
   await succeed(cli, 'stop meta');
   await succeed(cli, `${/paddock disk restore .*/u.exec(message)[0]} --yes`);
-  expect(contents(cli).disks).toContain('saved');
+  expect(cli.host.effects).toContain('restore paddock-snapshot-base');
 });
 
 it.each(['destroy node-1', 'recreate meta'])('%s names the snapshots that it makes unusable', async (line) => {

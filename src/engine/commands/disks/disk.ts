@@ -163,7 +163,11 @@ function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<Reviewed
             nonInteractiveCommand: confirmedCommandLine(command, request),
           }),
           fingerprint: (reviewed) =>
-            fingerprintChange(ports, [{ node: reviewed.node, details: reviewed.details }], commandLine(command, request)),
+            fingerprintChange(
+              ports,
+              [{ node: reviewed.node, details: reviewed.details }],
+              commandLine(command, request),
+            ),
         },
     execute: (reviewed, session) => execute(ports, session, { ...change, ...reviewed }),
   };

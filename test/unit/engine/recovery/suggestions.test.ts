@@ -175,10 +175,10 @@ describe('suggestions repeat the options stored with the operation', () => {
 
   test.each([
     ['destroy --yes --delete-persistent', 'before nodeFiles.removeFile', '', 'destroy --delete-persistent'],
-    ['stop --force node-1', 'before hypervisor.stop', '', 'stop node-1 --force'],
-    ['recreate --yes --no-wait node-1', 'before hypervisor.launch', '', 'recreate node-1 --no-wait'],
-    ['up --no-wait --rollback node-1', 'before hypervisor.launch', 'stop', 'up node-1 --rollback --no-wait'],
-    ['reload --no-wait node-1', 'after hypervisor.launch', '', 'up node-1 --no-wait'],
+    ['stop --force node-1', 'before hypervisor.stop', '', 'stop --force node-1'],
+    ['recreate --yes --no-wait node-1', 'before hypervisor.launch', '', 'recreate --no-wait node-1'],
+    ['up --no-wait --rollback node-1', 'before hypervisor.launch', 'stop', 'up --rollback --no-wait node-1'],
+    ['reload --no-wait node-1', 'after hypervisor.launch', '', 'up --no-wait node-1'],
   ])('%s', async (line, where, was, advised) => {
     const cli = await killedWith(line, where, was);
     const home = cli.state()?.operation?.id ?? '';
@@ -218,5 +218,5 @@ test('resize keeps --restart', async () => {
   cli.manifests.set('paddock.yml', manifest().replace('vm_cpu: 1', 'vm_cpu: 2'));
   expect(await cli.killedAt('resize --restart node-1', 'before hypervisor.launch')).not.toBeNull();
   const steps = await recovered(cli);
-  expect(new Set(steps.flatMap(({ next }) => next ?? []))).toEqual(new Set(['paddock resize node-1 --restart']));
+  expect(new Set(steps.flatMap(({ next }) => next ?? []))).toEqual(new Set(['paddock resize --restart node-1']));
 });
