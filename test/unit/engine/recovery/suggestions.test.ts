@@ -186,7 +186,7 @@ describe('suggestions repeat the options stored with the operation', () => {
     expect(new Set(steps.flatMap(({ next }) => next ?? []))).toEqual(new Set([`paddock ${advised}`]));
     const shown = (await cli.run(`history show ${home}`)).answer as { readonly again: string };
     const [verb = ''] = line.split(' ');
-    const again = verb === 'reload' ? 'reload node-1 --no-wait' : advised;
+    const again = verb === 'reload' ? 'reload --no-wait node-1' : advised;
     expect(shown.again.replace(/ -f \S+/u, '')).toBe(`paddock ${again}`);
   });
 
