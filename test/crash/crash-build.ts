@@ -12,6 +12,7 @@ const common = {
   format: 'cjs',
   target: 'node20',
   charset: 'ascii',
+  legalComments: 'none',
   define: {
     PADDOCK_VERSION: '"0.0.0-mortal"',
     'import.meta.url': '__moduleUrl',
