@@ -105,6 +105,7 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   run: ['up', 'exec'],
   playbook: ['ansible-playbook'],
   boot: ['start'],
+  restore: ['snapshot restore'],
   hibernate: ['suspend'],
   reboot: ['restart'],
   ps: ['status'],

@@ -2,13 +2,13 @@
 import { isUtf8 } from 'node:buffer';
 import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { readRawCommandLine } from '../api/compose.ts';
-import { nearestName } from '../core/base/text.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
 import { argumentSyntax, commandOverview, everydayHelp, programSummary, parentSummary, topLevelName } from './help.ts';
-import { equivalentCommands, optionHint, suggestCommands } from './hints.ts';
+import { optionHint } from './hints.ts';
 import { globalOptions, hasYesOption, helpOption, ignoredYesOption } from './options.ts';
+import { unknownCommand } from './unknown-command.ts';
 
 export type CommandLine =
   | { readonly kind: 'run'; readonly command: Command; readonly input: CommandInput; readonly global: GlobalOptions }
@@ -240,8 +240,10 @@ function interpretExit(error: CommanderError, context: ParseContext): CommandLin
 
 function parseFailure(error: CommanderError, context: ParseContext): Failure {
   const [first, ...rest] = context.root.args;
-  if (error.code === 'commander.unknownCommand') return unknownCommand(context.root.args, context.commands);
-  if (error.code === 'commander.help' && first === 'help') return unknownCommand(rest, context.commands);
+  if (error.code === 'commander.unknownCommand')
+    return unknownCommand(context.root.args, context.commands, readGlobalOptions(context.root));
+  if (error.code === 'commander.help' && first === 'help')
+    return unknownCommand(rest, context.commands, { home: null });
   if (error.code === 'commander.help') {
     return failure('usage_error', { problem: 'a command is missing; use --help to list the commands' });
   }
@@ -274,23 +276,4 @@ function findCommand(operands: readonly string[], commands: readonly Command[]):
     commands.find(({ name }) => name === `${first ?? ''} ${second ?? ''}`) ??
     commands.find(({ name }) => name === first)
   );
-}
-
-function unknownCommand(parts: readonly string[], commands: readonly Command[]): Failure {
-  const equivalents = equivalentCommands(parts);
-  const [first = '', second] = parts;
-  const group = commands.filter((command) => command.name.startsWith(`${first} `)).map((command) => command.name);
-  if (group.length > 0) {
-    const nearest = nearestName(
-      second ?? '',
-      group.map((name) => name.slice(first.length + 1)),
-    );
-    const suggested = equivalents ?? (second === undefined || nearest === null ? group : [`${first} ${nearest}`]);
-    return failure('unknown_command', { name: `${first} ${second ?? ''}`.trim(), suggested });
-  }
-  const names = commands.map((command) => command.name);
-  return failure('unknown_command', {
-    name: first,
-    suggested: (equivalents ?? suggestCommands(first, names, second)).map((name) => `paddock ${name}`),
-  });
 }

@@ -31,6 +31,22 @@ describe('nearMisses', () => {
     ]);
   });
 
+  it.each([
+    ['--lab c stpo a', '--lab c stop a'],
+    ['halt a --lab c --remote srv', '--lab c --remote srv stop a'],
+    ['--home /labs/c destory a --yes --dry-run', '--home /labs/c destroy a --dry-run'],
+    ['--lab c restore s', '--lab c snapshot restore s'],
+    ['--lab c snapshto save x', '--lab c snapshot save x'],
+    ['--lab c snapshot restor s a', '--lab c snapshot restore s a'],
+    ['--lab c snapshot pop s', '--lab c snapshot restore s'],
+    ['exce a -- apt-get -y $x', "exec a apt-get -y '$x'"],
+    ['disk add a', 'help reload'],
+  ])('%s keeps its lab and its arguments: %s', (line, suggested) => {
+    expect(parseCommandLine(line.split(' '), commands).failures).toMatchObject([
+      { suggested: [`paddock ${suggested}`] },
+    ]);
+  });
+
   it('synonyms are not commands, so they cannot delete anything', () => {
     for (const word of ['down', 'halt', 'rm', 'apply', 'delete', 'remove', 'clean']) expect(names).not.toContain(word);
   });

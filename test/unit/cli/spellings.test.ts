@@ -90,6 +90,6 @@ test.each(['heal', 'partition a', 'delay a 1ms'])(
 );
 
 test('a misspelled subcommand suggests only the nearest', () => {
-  expect(parse('snapshot restor').failures).toMatchObject([{ suggested: ['snapshot restore'] }]);
+  expect(parse('snapshot restor').failures).toMatchObject([{ suggested: ['paddock snapshot restore'] }]);
   expect(parse('snapshot xyzzy').failures[0].suggested.length).toBeGreaterThan(1);
 });

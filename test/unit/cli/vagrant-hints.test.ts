@@ -13,7 +13,7 @@ test.each([
   ['box remove old', ['paddock image rm']],
   ['package meta', ['paddock image commit', 'paddock export']],
   ['upload file', ['paddock cp']],
-  ['snapshot pop', ['snapshot restore']],
+  ['snapshot pop', ['paddock snapshot restore']],
 ])('%s suggests %j', (line, suggested) => {
   expect(parse(line).failures).toMatchObject([{ reason: 'unknown_command', suggested }]);
   const names = commands.map(({ name }) => name);
