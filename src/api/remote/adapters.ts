@@ -25,7 +25,7 @@ import { type Environment, type LabPorts, packageRoot } from '../environment.ts'
 import type { LabKeys } from './protocol.ts';
 
 export { createManifestFiles } from '../../host/files/inputs.ts';
-export { copyPasswords } from '../../host/provision/passwords.ts';
+export { copyPasswords, reclaimPasswords, setAsidePasswords } from '../../host/provision/passwords.ts';
 export { readBuild } from '../../host/remote/build.ts';
 export { type Channel, openChannel } from '../../host/remote/channel.ts';
 export { inheritedKeyPrefix, removeKeys, writeKeys } from '../../host/remote/lab-files.ts';

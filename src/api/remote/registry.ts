@@ -6,6 +6,7 @@ import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
 import type { Environment } from '../environment.ts';
 import { readLabs, selectByName } from '../selection/select-lab.ts';
+import { reclaimPasswords, setAsidePasswords } from './adapters.ts';
 import { requestedServer, noServer, otherRemoteLabs } from './locate.ts';
 
 /**
@@ -49,7 +50,11 @@ export async function attachServer(
   }
   const found = await findOnServer(environment, record);
   if (!found.ok) return found;
-  if (found.value !== null) return labRegistry.writeRemote(home, usedRecord(record, found.value.labId));
+  if (found.value !== null) {
+    const { labId } = found.value;
+    const written = await labRegistry.writeRemote(home, usedRecord(record, labId));
+    return written.ok && labId !== null ? reclaimPasswords(home, env, labId) : written;
+  }
   const problem = `${record.server} has no lab named ${record.name}; its labs are the directories in ~/${remoteLabsDirectory}`;
   return fail(failure('usage_error', { problem }));
 }
@@ -68,7 +73,9 @@ export async function forgetServer(
   if (!found.ok) return found;
   const isGone = found.value === null || isReplaced(record.value, found.value.labId);
   if (!isGone) return fail(failure('lab_not_empty', { name, isRemote: true }));
-  const removed = await labRegistry.removeRemote(home);
+  const { labId } = record.value;
+  const kept = detach && labId !== undefined ? await setAsidePasswords(home, environment.env, labId) : ok(undefined);
+  const removed = kept.ok ? await labRegistry.removeRemote(home) : kept;
   return removed.ok ? ok(record.value.inUse && detach ? record.value : null) : removed;
 }
 

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { lstat, readdir, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
+import type { Uuid } from '../../core/base/primitives.ts';
 import { parseJson } from '../../core/base/schema.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
@@ -12,8 +13,10 @@ import { labPaths } from '../../core/state/paths.ts';
 import type { PasswordStore } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, readPrivateFile, removeTree } from '../files/fs.ts';
+import { errorCode, fileFailure, readPrivateFile, realPath, removeTree } from '../files/fs.ts';
+import { type LayoutOptions, registryDirectory } from '../state/layout.ts';
 
+type Env = LayoutOptions['env'];
 type Directories = Pick<Layout, 'home' | 'cache'>;
 
 /** The text of each file, by its path in the password directory. */
@@ -50,6 +53,27 @@ export async function copyPasswords(source: string, target: string): Promise<Res
   if (!passwords.ok) return passwords;
   const removed = await removeTree(join(target, labPaths.passwords));
   return removed.ok ? writePasswords(target, passwords.value) : removed;
+}
+
+/** Keeps the passwords of a remote lab that this machine is about to forget, for `reclaimPasswords`. */
+export async function setAsidePasswords(home: string, env: Env, labId: Uuid): Promise<Result<void>> {
+  const passwords = await readPasswords(home);
+  if (!passwords.ok || passwords.value.size === 0) return passwords.ok ? ok(undefined) : passwords;
+  const directory = detachedDirectory(env, labId);
+  const created = await ensureDirectory(directory);
+  return created.ok ? writePasswords(directory, passwords.value) : created;
+}
+
+export async function reclaimPasswords(home: string, env: Env, labId: Uuid): Promise<Result<void>> {
+  const directory = detachedDirectory(env, labId);
+  const passwords = await readPasswords(directory);
+  const written = passwords.ok ? await writePasswords(home, passwords.value) : passwords;
+  return written.ok ? removeTree(directory) : written;
+}
+
+/** No lab can have this name. */
+function detachedDirectory(env: Env, labId: Uuid): string {
+  return join(realPath(registryDirectory(env)), '.detached', labId);
 }
 
 async function readPasswords(home: string): Promise<Result<Passwords>> {

@@ -1,6 +1,6 @@
 // `forget --detach` and `attach` for a lab whose name on the server is that of another lab of the client.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ServerConnection } from '../../../../src/api/remote/connection.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
@@ -38,6 +38,20 @@ test('the printed command attaches the detached lab, and leaves the other lab al
   const attached = await run('a/shop', `--json ${/run: paddock (.*)/u.exec(stdout)[1]}`);
   expect(JSON.parse(attached.stdout)).toMatchObject({ lab: 'default', project: join(root, 'a/shop') });
   expect([nameOnServer('default'), nameOnServer('shop')]).toEqual(['shop', 'shop-2']);
+});
+
+test('a lab that is attached again has its created passwords', async () => {
+  const labId = '0b9c1c7e-1111-4222-8333-444455556666';
+  const password = (lab: string) => join(root, '.paddock-labs', lab, 'paddock-rehearsal/passwords/db');
+  vi.spyOn(ServerConnection.prototype, 'askOpen').mockResolvedValue(ok(labId));
+  writeFileSync(recordPath('shop'), JSON.stringify({ server: 'server', name: 'shop-2', inUse: true, labId }));
+  mkdirSync(dirname(password('shop')), { recursive: true });
+  writeFileSync(password('shop'), 'secret', { mode: 0o600 });
+  const { stdout } = await run('b/shop', 'forget shop --detach');
+  expect(JSON.parse((await run('b/shop', '--json list')).stdout).labs.map(({ name }) => name)).toEqual(['default']);
+  await run('b/shop', /run: paddock (.*)/u.exec(stdout)[1]);
+  expect(readFileSync(password('shop-2'), 'utf8')).toBe('secret');
+  expect(readdirSync(join(root, '.paddock-labs/.detached'))).toEqual([]);
 });
 
 test.each([
