@@ -6,7 +6,6 @@ import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
 import type { Environment } from '../environment.ts';
 import { readLabs, selectByName } from '../selection/select-lab.ts';
-import { reclaimPasswords, setAsidePasswords } from './adapters.ts';
 import { requestedServer, noServer, otherRemoteLabs } from './locate.ts';
 
 /**
@@ -51,6 +50,7 @@ export async function attachServer(
   const found = await findOnServer(environment, record);
   if (!found.ok) return found;
   if (found.value !== null) {
+    const { reclaimPasswords } = await import('./adapters.ts');
     const { labId } = found.value;
     const written = await labRegistry.writeRemote(home, usedRecord(record, labId));
     return written.ok && labId !== null ? reclaimPasswords(home, env, labId) : written;
@@ -73,6 +73,7 @@ export async function forgetServer(
   if (!found.ok) return found;
   const isGone = found.value === null || isReplaced(record.value, found.value.labId);
   if (!isGone) return fail(failure('lab_not_empty', { name, isRemote: true }));
+  const { setAsidePasswords } = await import('./adapters.ts');
   const { labId } = record.value;
   const kept = detach && labId !== undefined ? await setAsidePasswords(home, environment.env, labId) : ok(undefined);
   const removed = kept.ok ? await labRegistry.removeRemote(home) : kept;
