@@ -1,4 +1,5 @@
 import { ansibleSuites } from './groups/ansible.ts';
+import { bootSuites } from './groups/boot.ts';
 import { cacheSuites } from './groups/cache.ts';
 import { changesSuites } from './groups/changes.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
@@ -27,6 +28,7 @@ const withGuests = [
   debianSuites,
   changesSuites,
   cacheSuites,
+  bootSuites,
 ];
 
 // With no group selected, the suites are arranged so that they hold every measurement.

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { checkout } from './checkout.ts';
 import { imageCache } from './mini-image.ts';
 
 /** The distribution whose cloud image a stand-in resembles. All but `debian11` consist of Debian 13 packages. */
@@ -19,7 +20,7 @@ export function stockImageWithKernelNames(variant: StockVariant): string {
 }
 
 function cachedImage(name: string, scriptName: string, variant: StockVariant, ...inputs: string[]): string {
-  const script = join(import.meta.dirname, scriptName);
+  const script = join(checkout, 'test', 'lab', scriptName);
   const version = createHash('sha256').update(readFileSync(script)).digest('hex').slice(0, 12);
   const image = join(dirname(imageCache), 'stock', `${name}-${version}.qcow2`);
   if (!existsSync(image)) {
