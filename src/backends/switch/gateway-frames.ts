@@ -221,7 +221,7 @@ export function withPrefix(parts: readonly Buffer[]): Buffer {
 }
 
 /** The internet checksum (RFC 1071). */
-function checksum(bytes: Buffer): number {
+export function checksum(bytes: Buffer): number {
   let sum = 0;
   for (const [index, byte] of bytes.entries()) sum += index % 2 === 0 ? byte << 8 : byte;
   while (sum > 0xff_ff) sum = (sum & 0xff_ff) + (sum >>> 16);

@@ -17,6 +17,7 @@ import { LoginLink } from './login-link.ts';
 import { NameTable } from './names.ts';
 import { Port, prefixBytes } from './port.ts';
 import { type LoginRequest, type PortConfig, usesGateway } from './protocol.ts';
+import { emptyAdvertisement, isRouterSolicitation } from './solicitations.ts';
 
 const macBytes = 6;
 const ethernetHeaderBytes = 14;
@@ -140,10 +141,18 @@ export class LearningSwitch {
       this.#watchArp(from, frames.subarray(header, header + frames.readUInt32BE(offset)));
     segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
     const isGroupAddress = (frames.readUInt8(header) & 1) === 1;
+    if (isGroupAddress) this.#answerSolicitation(from, frames.subarray(header, header + frames.readUInt32BE(offset)));
     const to = isGroupAddress ? undefined : segment.find(vlan, frames.readUIntBE(header, macBytes));
     // An address behind a partition or a cut counts as unknown: with VRRP, both sides can use the same virtual MAC.
     if (to?.config.partition !== partition || isCut(from.config, to.config)) return 'flood';
     return to === from ? 'drop' : to;
+  }
+
+  /** No boot waits for an added NIC, and the host needs no answer. */
+  #answerSolicitation(from: Port, frame: Buffer): void {
+    const { network, hostMonitor } = from.config;
+    if (network === undefined && hostMonitor === undefined && isRouterSolicitation(frame))
+      this.#send(from, emptyAdvertisement);
   }
 
   #watchArp(from: Port, frame: Buffer): void {

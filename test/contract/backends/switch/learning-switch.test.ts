@@ -144,6 +144,22 @@ test.each(['open', 'listed'])('a blocked address is refused to a node that is %s
   await expectFrames(c, request);
 });
 
+test('a router solicitation gets an advertisement that offers nothing, and still reaches the routers', async () => {
+  const { a, b, c, configure } = await openSwitch();
+  const toRouters = `333300000002 ${hexA} 86dd 60000000 0008 3a ff ${'00'.repeat(16)} ff02${'00'.repeat(13)}02`;
+  const [solicitation, echoRequest] = ['85007bb8', '800080b8'].map((type) => fromHex(`${toRouters} ${type} 00000000`));
+  const addresses = `fe80000000000000 50550afffe000204 ff02${'00'.repeat(13)}01`;
+  const header = `333300000001 ${hexGateway} 86dd 60000000 0010 3a ff ${addresses}`;
+  send(a, echoRequest, solicitation);
+  await expectFrames(a, fromHex(`${header} 8600 20d7 0000 0000 00000000 00000000`));
+  for (const peer of [b, c]) await expectFrames(peer, echoRequest, solicitation);
+  configure({ network: 'added' }, { network: 'added' });
+  send(a, solicitation);
+  await expectFrames(b, solicitation);
+  send(b, frame(macB, macA));
+  await expectFrames(a, frame(macB, macA));
+});
+
 test('a listed address is logged if nobody in the lab answers for it', async () => {
   const { a, b, network, configure } = await openSwitch();
   const log = `${a.path}.log`;
