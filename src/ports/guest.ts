@@ -88,6 +88,8 @@ export interface ReadyWait {
   readonly signal: AbortSignal;
   /** The guest's saved memory was loaded, so its SSH server is expected to be up, and its clock to be behind. */
   readonly runsFromMemory?: boolean;
+  /** The guest boots in seconds, so the first probes of its SSH server do not back off. */
+  readonly isAccelerated?: boolean;
 }
 
 export interface ScriptRequest {

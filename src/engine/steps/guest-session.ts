@@ -49,6 +49,7 @@ export async function waitForGuestWithWatchdog(
   const { ports } = context;
   const record = getNodeRecord(context);
   const runsFromMemory = isReseedDue(record);
+  const isAccelerated = (record.machine?.accelerator ?? 'tcg') !== 'tcg';
   return watchBoot(ports, { record, signal: context.signal }, (boot) =>
     withVmWatchdog({ ...context, signal: boot.signal }, ({ signal, stopWatching }) => {
       const input: OnReadyScript['input'] = (observed) => {
@@ -56,7 +57,7 @@ export async function waitForGuestWithWatchdog(
         stopWatching();
         return work.input(observed);
       };
-      return ports.guest.awaitReady(target, { timeoutMs, signal, runsFromMemory }, { ...work, input });
+      return ports.guest.awaitReady(target, { timeoutMs, signal, runsFromMemory, isAccelerated }, { ...work, input });
     }),
   );
 }

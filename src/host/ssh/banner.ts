@@ -8,6 +8,8 @@ const probeTimeoutMs = 60_000;
 const minIntervalMs = 1000;
 /** The interval between probes as a fraction of the elapsed time. */
 const backoffFraction = 1 / 4;
+/** QEMU drops a probe after a second unless the guest has an address, so a longer interval delays a fast boot. */
+const acceleratedBootMs = 30_000;
 /** The interval once the guest's network is up but its SSH server is not. */
 const retryIntervalMs = 100;
 /** QEMU listens for as long as it runs, so persistent refusals mean that it has exited. */
@@ -31,6 +33,7 @@ interface WaitOptions {
   readonly signal: AbortSignal;
   /** `greeting` waits for the banner. `answer` also accepts `closed`, which shows that the guest's network is up. */
   readonly until: 'greeting' | 'answer';
+  readonly isAccelerated?: boolean;
 }
 
 /**
@@ -45,6 +48,7 @@ export async function waitForBanner(port: number, options: WaitOptions): Promise
   const done = new AbortController();
   const signal = AbortSignal.any([options.signal, done.signal]);
   const start = clock.monotonicMs();
+  const steadyMs = options.isAccelerated === true ? acceleratedBootMs : 0;
   const probes: Promise<void>[] = [];
   const networkUp = new AbortController();
   let last: ProbeResult = 'silent';
@@ -62,7 +66,7 @@ export async function waitForBanner(port: number, options: WaitOptions): Promise
     probes.push(probe);
     if (!networkUp.signal.aborted) {
       await clock.sleep(
-        Math.max(minIntervalMs, elapsedMs * backoffFraction),
+        Math.max(minIntervalMs, (elapsedMs - steadyMs) * backoffFraction),
         AbortSignal.any([signal, networkUp.signal]),
       );
     }

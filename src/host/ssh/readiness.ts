@@ -80,7 +80,7 @@ export async function waitForGuest(
   for (let attempt = 0, leftMs = options.timeoutMs; leftMs > 0; attempt += 1, leftMs = remainingMs()) {
     if (attempt === firstProbe || (attempt >= loginsWithoutProbe && !noServerPattern.test(lastError))) {
       const until = attempt === firstProbe ? 'answer' : 'greeting';
-      const banner = await waitForBanner(target.port, { clock, timeoutMs: leftMs, signal: options.signal, until });
+      const banner = await waitForBanner(target.port, { ...options, clock, timeoutMs: leftMs, until });
       if (options.signal.aborted)
         return fail(failure('interrupted', { command: 'waiting for the guest', leaves: 'machines' }));
       if (banner !== 'greeted' && !(banner === 'closed' && until === 'answer')) {

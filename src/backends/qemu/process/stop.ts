@@ -25,6 +25,8 @@ import { migratedState, pausedState, readStatus } from '../monitor/replies.ts';
 
 /** Under TCG, a guest can take tens of seconds to stop its services. */
 const shutdownTimeoutMs = 90_000;
+/** A guest that is still booting usually misses only the first presses. */
+const earlyPresses = { intervalMs: 1000, durationMs: 10_000 };
 const pressIntervalMs = 10_000;
 const minPresses = 4;
 const quitTimeoutMs = 10_000;
@@ -139,9 +141,10 @@ async function waitForShutdown(
     if (!asked.ok) return asked;
   }
   const deadline = performance.now() + waitMs;
-  const intervalMs = Math.min(host.pressIntervalMs ?? pressIntervalMs, waitMs / minPresses);
   for (;;) {
     const remainingMs = deadline - performance.now();
+    const usualMs = waitMs - remainingMs < earlyPresses.durationMs ? earlyPresses.intervalMs : pressIntervalMs;
+    const intervalMs = Math.min(host.pressIntervalMs ?? usualMs, waitMs / minPresses);
     if (await waitForVmExit(target, host, Math.min(remainingMs, intervalMs))) return ok(true);
     if (remainingMs <= intervalMs) return ok(false);
     const pressed = await sendCommand(target, 'system_powerdown', options, host);

@@ -74,6 +74,21 @@ describe('awaitBanner', () => {
     expect(connections).toBeLessThanOrEqual(5);
   });
 
+  it.each([
+    [true, 1000],
+    [false, 5000],
+  ])('with isAccelerated %s, pauses for %i ms after 20 s', async (isAccelerated, expectedMs) => {
+    const port = await listen(() => undefined);
+    const stop = new AbortController();
+    const pauses = [];
+    const sleep = async (ms) => {
+      if (pauses.push(ms) === 2) stop.abort();
+    };
+    const options = { clock: { monotonicMs: () => pauses.length * 20_000, sleep }, signal: stop.signal, isAccelerated };
+    await waitForBanner(port, { ...options, timeoutMs: neverMs, until: 'answer' });
+    expect(pauses).toEqual([1000, expectedMs]);
+  });
+
   it('resets the connections that it abandons', async () => {
     const errors = [];
     const port = await listen((socket) => socket.on('error', ({ code }) => errors.push(code)));
