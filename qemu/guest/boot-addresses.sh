@@ -49,9 +49,9 @@ route_enable_ipv6() {
   local settings=/proc/sys/net/ipv6/conf
   # The shell's read takes one byte at a time, and a numeric setting ends after the first.
   [ "$(cat $settings/all/disable_ipv6)" = 0 ] || return 0
-  echo 0 >"$settings/$1/accept_dad"
   # A node without an IPv6 server address would send from its management address, which no peer can answer.
   echo 1 >"$settings/$1/use_oif_addrs_only"
+  echo 0 >"$settings/$1/accept_dad"
   echo 0 >"$settings/$1/disable_ipv6"
 }
 
@@ -73,16 +73,19 @@ route_add_own() {
     ip addr add "$address" dev "$device" $options || ip addr add "${address%/*}" dev "$device"
   done
   # A tentative address cannot be the source of a route.
-  for _ in 1 2 3 4 5; do
-    present=$(ip -o addr show dev "$device" scope global)
-    case $present in *tentative*) sleep 1 ;; *) break ;; esac
-  done
+  wait_until 5 route_has_settled "$device"
   # Ansible's facts, masquerading and many programs take the first address of an interface.
-  case $present in
+  case $REPLY in
     *" $inventory/24 "*" $first/"*)
       printf 'addr %s %s/24 brd + dev %s\n' del "$inventory" "$device" add "$inventory" "$device" | route_run_lines
       ;;
   esac
+}
+
+# route_has_settled DEVICE: sets $REPLY to its addresses.
+route_has_settled() {
+  REPLY=$(ip -o addr show dev "$1" scope global)
+  case $REPLY in *tentative*) return 1 ;; esac
 }
 
 # Runs ip for each line of its input, also after an error. BusyBox has no batch mode.

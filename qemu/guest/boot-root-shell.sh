@@ -2,7 +2,7 @@
 # Serves `console --root` on a virtio port, and the shell of emergency mode. Only a VM of Paddock has that port. Neither
 # shell uses PAM, root's account or its startup files.
 # system-root-shell.sh copies every function whose name starts with `shell_` into the guest, so these functions may call
-# only each other. src/backends/qemu/process/root-shell.ts describes the protocol.
+# only each other and wait_until. src/backends/qemu/process/root-shell.ts describes the protocol.
 
 shell_serve() {
   local port
@@ -16,18 +16,18 @@ shell_serve() {
 
 # Sets $REPLY to the device. It does not wait for udev, which may be the reason that the boot has failed.
 shell_find_port() {
-  local path name tries=0
   shell_has_controller || return 1
   [ -d /sys/class/virtio-ports ] || modprobe virtio_console </dev/null >/dev/null 2>&1
-  while [ "$tries" -lt 15 ]; do
-    for path in /sys/class/virtio-ports/*; do
-      if [ -e "$path/name" ] && read -r name <"$path/name" && [ "$name" = paddock.root-shell ]; then
-        REPLY=/dev/${path##*/}
-        return 0
-      fi
-    done
-    tries=$((tries + 1))
-    sleep 1
+  wait_until 15 shell_has_port
+}
+
+shell_has_port() {
+  local path name
+  for path in /sys/class/virtio-ports/*; do
+    if [ -e "$path/name" ] && read -r name <"$path/name" && [ "$name" = paddock.root-shell ]; then
+      REPLY=/dev/${path##*/}
+      return 0
+    fi
   done
   return 1
 }

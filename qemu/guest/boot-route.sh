@@ -1,7 +1,7 @@
 # shellcheck shell=dash
 # Adds the default route that DHCP does not provide: that of `vm_default_route: inventory`, or that of a closed node.
 # system-route.sh copies every function whose name starts with `route_` into a script that runs at each boot, so these
-# functions may call only each other.
+# functions may call only each other and wait_until.
 
 # route_main add|wait|keep|poll
 route_main() {
@@ -108,11 +108,7 @@ route_demote_management() {
 
 # route_wait GATEWAY ADDRESS: a NIC without a carrier gets no address, which must not fail the boot.
 route_wait() {
-  local tries=0
-  until route_add "$@" || [ "$tries" -ge 30 ]; do
-    tries=$((tries + 1))
-    sleep 1
-  done
+  wait_until 30 route_add "$@" || :
 }
 
 # route_keep GATEWAY ADDRESS: network managers delete the route whenever they configure the NIC.

@@ -1,7 +1,7 @@
 # shellcheck shell=dash
 # Keeps a node's identity at each boot, whatever has happened to cloud-init. system-identity.sh copies every constant and
-# function whose name starts with `SEED_` or `seed_` into a script, so these functions may use only each other. Outside
-# Paddock there is no seed device, and they do nothing.
+# function whose name starts with `SEED_` or `seed_` into a script, so these functions may use only each other and
+# boot-dad.sh. Outside Paddock there is no seed device, and they do nothing.
 
 SEED_COPY=/run/paddock-seed
 SEED_LINK=/var/lib/cloud/seed/nocloud
@@ -12,6 +12,7 @@ seed_prepare() {
   local device
   seed_find_device || return 0
   device=$REPLY
+  dad_suspend
   seed_copy_files "$device" || return 1
   command -v cloud-init >/dev/null || return 0
   if seed_find_own_instance; then
@@ -26,6 +27,7 @@ seed_prepare() {
 # Runs after cloud-init's network stage and before the SSH server. The seed's boot hook installs the node's keys.
 seed_apply() {
   local hook="$SEED_COPY/vendor-data" status=0
+  dad_resume
   [ -d "$SEED_COPY" ] || return 0
   if [ -f "$hook" ] && seed_find_own_instance; then
     if ! systemctl -q is-active cloud-init.service cloud-init-network.service; then

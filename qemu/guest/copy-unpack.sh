@@ -19,7 +19,7 @@ unpack() {
   shift
   eval "record_stages . $PARENTS"
   # The nodes of a step get the same archive, so they take turns in a share. The step's timeout limits the wait.
-  until attempt mkdir "$STAGE" || [ "$REPLY" = "${REPLY%File exists}" ]; do sleep 1; done
+  until attempt mkdir "$STAGE" || [ "$REPLY" = "${REPLY%File exists}" ]; do sleep 0.2; done
   trap 'eval "list_stages $PARENTS" | xargs -0r rm -rf; end_unpack' EXIT
   eval "has_files $PARENTS" && is_update=yes
   is_mksh && eval "select_missing $PARENTS" && new=$REPLY

@@ -1,4 +1,3 @@
-#!/bin/sh
 # shellcheck shell=dash
 # Usage: grow-disks.sh SERIAL=[raw=]BYTES...
 # Grows partitions and file systems after the host has enlarged their disks. Never shrinks, and is safe to repeat.
@@ -56,13 +55,12 @@ disk_of() {
 sectors_of() { cat "/sys/class/block/$1/size"; }
 
 wait_for_size() {
-  local disk="$1" bytes="$2" seconds_left=15
-  until [ $(($(sectors_of "$disk") * 512)) -ge "$bytes" ]; do
-    [ "$seconds_left" -gt 0 ] || { echo "failed the guest still reports a disk size of $(($(sectors_of "$disk") * 512)) bytes"; return 1; }
-    seconds_left=$((seconds_left - 1))
-    sleep 1
-  done
+  local disk="$1" bytes="$2"
+  wait_until 15 has_size "$disk" "$bytes" ||
+    { echo "failed the guest still reports a disk size of $(($(sectors_of "$disk") * 512)) bytes"; return 1; }
 }
+
+has_size() { [ $(($(sectors_of "$1") * 512)) -ge "$2" ]; }
 
 # Prints `DEVICE TYPE MOUNT` for the disk itself or for its last mounted partition.
 find_mount() {

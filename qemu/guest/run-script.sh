@@ -37,7 +37,7 @@ started=$REPLY
 until flock -n 9; do
   read_uptime
   [ $((REPLY - started)) -lt $((limit * 100)) ] || refuse 'an earlier script is still running in the guest'
-  sleep 1
+  sleep 0.2
 done
 
 printf 'paddock: begin\n'

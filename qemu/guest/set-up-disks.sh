@@ -106,16 +106,14 @@ find_top_mount() {
 }
 
 # Sets $REPLY to the device with a serial, such as /dev/vdb. Waits up to 5 s, since a disk can appear after boot.
-find_device() {
-  local serial="$1" tries=0 dir
-  while [ "$tries" -lt 20 ]; do
-    for dir in /sys/block/*; do
-      [ "$(cat "$dir/serial" 2>/dev/null)" = "$serial" ] || continue
-      REPLY=/dev/${dir##*/}
-      return 0
-    done
-    tries=$((tries + 1))
-    sleep 0.25
+find_device() { wait_until 5 has_device "$1"; }
+
+has_device() {
+  local serial="$1" dir
+  for dir in /sys/block/*; do
+    [ "$(cat "$dir/serial" 2>/dev/null)" = "$serial" ] || continue
+    REPLY=/dev/${dir##*/}
+    return 0
   done
   return 1
 }

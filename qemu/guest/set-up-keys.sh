@@ -65,13 +65,9 @@ replace_dropbear_key() {
 
 # restart_server SIGNAL PID_FILE: waits up to 30 s until the server listens again, which it shows by writing the file.
 restart_server() {
-  local signal="$1" pid_file="$2" pid attempts=300
+  local signal="$1" pid_file="$2" pid
   # Without a listening server, each connection starts a new one.
   [ -f "$pid_file" ] || return 0
   read -r pid <"$pid_file" && rm -f "$pid_file" && kill -"$signal" "$pid" || return 1
-  until [ -s "$pid_file" ]; do
-    attempts=$((attempts - 1))
-    [ "$attempts" -gt 0 ] || return 1
-    sleep 0.1
-  done
+  wait_until 30 test -s "$pid_file"
 }

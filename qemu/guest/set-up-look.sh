@@ -102,16 +102,7 @@ read_uptime() {
 }
 
 # Polls because not every flock has a timeout option.
-acquire_lock() {
-  local deadline
-  read_uptime
-  deadline=$((REPLY + MOUNT_TIMEOUT_SECONDS))
-  until flock -n 9; do
-    read_uptime
-    [ "$REPLY" -lt "$deadline" ] || return 1
-    sleep 1
-  done
-}
+acquire_lock() { wait_until "$MOUNT_TIMEOUT_SECONDS" flock -n 9; }
 
 # Entry point of mount.paddock: DEVICE PATH [-o OPTIONS]. Ignores other flags. Like mount(8), returns 32 on failure.
 mount_helper() {

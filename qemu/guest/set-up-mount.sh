@@ -37,16 +37,19 @@ inherit_permissions() {
 # make_filesystem DEVICE TYPE empty|damaged: mkfs is forced only for a damaged disk. An empty disk must pass the
 # checks of mkfs itself and must not have been written since boot.
 make_filesystem() {
-  local device="$1" type="$2" condition="$3" force='' status
+  local device="$1" type="$2" condition="$3" options status
   if [ "$condition" = empty ] && was_written_since_boot "$device"; then
     echo 'the disk has been written to since the guest booted' >"$WORK_DIR/output"
     return 1
   fi
+  # Discarding an empty disk frees nothing, and makes qcow2 allocate and flush a table for every 512 MiB.
   case $condition-$type in
-    damaged-xfs) force=-f ;;
-    damaged-*) force=-F ;;
+    damaged-xfs) options=-f ;;
+    damaged-*) options=-F ;;
+    empty-xfs) options=-K ;;
+    *) options=-Enodiscard ;;
   esac
-  "mkfs.$type" -q ${force:+"$force"} "$device" >"$WORK_DIR/output" 2>&1 </dev/null || {
+  "mkfs.$type" -q "$options" "$device" >"$WORK_DIR/output" 2>&1 </dev/null || {
     status=$?
     [ -s "$WORK_DIR/output" ] || echo "exit status $status" >"$WORK_DIR/output"
     return 1
@@ -180,7 +183,7 @@ ExecStart=-/bin/sh /sbin/mount.paddock $device \"$(printf '%s\n' "$quoted" | sed
 persist_mounts() {
   local functions
   if [ -s "$WORK_DIR/fstab" ]; then
-    functions=$(sed -n '/^# mount.paddock begin/,/^# mount.paddock end/p' "$0")
+    functions=$(print_wait_function && sed -n '/^# mount.paddock begin/,/^# mount.paddock end/p' "$0")
     write_file /sbin/mount.paddock 755 0:0 "#!/bin/sh$NL$functions${NL}mount_helper \"\$@\"$NL" || return 1
   fi
   write_fstab_block paddock "$WORK_DIR/fstab"

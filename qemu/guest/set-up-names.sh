@@ -109,7 +109,7 @@ filter_loopback_line() {
 # Input lines: `address ADDRESS`, then the input of configure_nics. Prints `paddock-interface MAC NAME` for each NIC,
 # because the names that the host saw before setup may have changed.
 stage_address() {
-  local wanted tries=0 nics='' line path mac is_unplugged=''
+  local wanted nics='' line path mac is_unplugged=''
   read -r _ wanted
   while read -r line; do nics=$nics$line$NL; done
   configure_nics "$nics" >"$WORK_DIR/output" 2>&1 || warn "the NICs cannot be configured ($(last_error))"
@@ -121,14 +121,7 @@ stage_address() {
   done
   # The host reports a link that it has taken down.
   [ -z "$is_unplugged" ] || return 0
-  until has_address "$wanted"; do
-    tries=$((tries + 1))
-    [ "$tries" -le 10 ] || {
-      warn "no network interface has the private address $wanted"
-      return
-    }
-    sleep 0.5
-  done
+  wait_until 5 has_address "$wanted" || warn "no network interface has the private address $wanted"
 }
 
 has_address() {

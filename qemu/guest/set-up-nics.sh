@@ -93,16 +93,15 @@ match_by_mac() {
 
 has_management_address() { [ -n "$(ip -o addr show to 10.0.2.15/32)" ]; }
 
-# The first pause lets the network manager notice the rename.
+lacks_management_address() { ! has_management_address; }
+
+# A network manager that notices the rename first deletes the address.
 wait_for_management_address() {
-  local tries=0
-  until sleep 1 && has_management_address; do
-    tries=$((tries + 1))
-    [ "$tries" -lt 60 ] || {
-      echo 'the management interface got no address after its rename'
-      return 1
-    }
-  done
+  wait_until 1 lacks_management_address
+  wait_until 60 has_management_address || {
+    echo 'the management interface got no address after its rename'
+    return 1
+  }
 }
 
 # Corrects the files for the next boot. The NICs did not change, so the running network and the user's edits are kept.
@@ -337,14 +336,10 @@ lacks_carrier() {
 # A network manager adds the addresses in the background, unless it has not started yet. Deleting an old IPv4 address
 # also deletes the others of its subnet. In both cases, adding them here is correct.
 wait_for_addresses() {
-  local tries=0
-  until has_all_addresses; do
-    tries=$((tries + 1))
-    [ "$tries" -le 10 ] || {
-      echo 'a NIC or one of its addresses is missing'
-      return 1
-    }
-    [ "$tries" -lt 3 ] || nics_add_addresses
-    sleep 1
-  done
+  wait_until 2 has_all_addresses || wait_until 8 add_missing_addresses || {
+    echo 'a NIC or one of its addresses is missing'
+    return 1
+  }
 }
+
+add_missing_addresses() { has_all_addresses || { nics_add_addresses; has_all_addresses; }; }

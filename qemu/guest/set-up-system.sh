@@ -6,7 +6,7 @@
 
 UNITS_DIR=/etc/systemd/system
 # Each names a function `install_NAME LINES`, which must be safe to repeat. It also runs in guests without systemd.
-SYSTEM_PARTS='root_shell device_timeout addresses route name_server search_list identity'
+SYSTEM_PARTS='boot_waits root_shell device_timeout addresses route name_server search_list identity'
 
 stage_system() {
   local lines='' line
@@ -27,6 +27,14 @@ install_system_files() {
   [ -z "$UNITS_TO_START" ] || systemctl --no-block start $UNITS_TO_START || status=1
   return "$status"
 } </dev/null 9>&-
+
+# Ubuntu's pollinate would delay the SSH server to fetch entropy, which the VM's random number generator provides.
+install_boot_waits() {
+  local stamp=/var/cache/pollinate/seeded
+  has_systemd || return 0
+  dad_resume
+  [ ! -d "${stamp%/*}" ] || [ -e $stamp ] || { : >$stamp && chown "$(stat -c %u:%g "${stamp%/*}")" $stamp; }
+}
 
 # find_setting LINES KEYWORD: sets $REPLY to the rest of the line `KEYWORD VALUE`. Fails if there is none.
 find_setting() {

@@ -3,7 +3,7 @@
 
 # Input line: `user-data SHA256`, or nothing if the node has no user data.
 stage_user_data() {
-  local keyword tries=0 line
+  local keyword line
   read -r keyword _ || return 0
   [ "$keyword" = user-data ] || return 0
   # The user has disabled, cleaned or removed cloud-init since it applied the file, so there is no result to wait for.
@@ -12,14 +12,10 @@ stage_user_data() {
     warn 'the image has no cloud-init, so vm_user_data was ignored'
     return 0
   }
-  until [ -s /run/cloud-init/result.json ]; do
-    tries=$((tries + 1))
-    [ "$tries" -lt 60 ] || {
-      warn 'cloud-init was still running at the end of guest setup. The next up checks its result'
-      return 0
-    }
-    sleep 2
-  done
+  wait_until 120 test -s /run/cloud-init/result.json || {
+    warn 'cloud-init was still running at the end of guest setup. The next up checks its result'
+    return 0
+  }
   cloud_init_errors >"$WORK_DIR/errors" 2>"$WORK_DIR/output" || warn "cannot read the cloud-init status ($(tail -n 1 "$WORK_DIR/output"))"
   while read -r line; do warn "cloud-init $line"; done <"$WORK_DIR/errors"
 }

@@ -13,7 +13,7 @@ install_identity_units() {
   install_file "$IDENTITY_SCRIPT" 644 "# Written by Paddock. Applies the node's seed, also without cloud-init.
 PATH=\$PATH:/usr/sbin:/sbin
 umask 022
-$(sed -n -e '/^SEED_[A-Z_]*=/p' -e '/^seed_[a-z_]*() {$/,/^}$/p' "$0")
+$(sed -n -e '/^SEED_[A-Z_]*=/p' -e '/^seed_[a-z_]*() {$/,/^}$/p' -e '/^dad_[a-z_]*() {$/,/^}$/p' "$0")
 \"seed_\$1\"
 " || return 1
   install_unit paddock-seed.service multi-user.target "[Unit]

@@ -8,6 +8,7 @@ install_root_shell() {
   local mode
   has_systemd || return 0
   install_file "$ROOT_SHELL_SCRIPT" 644 "# Written by Paddock for console --root and emergency mode.
+$(print_wait_function)
 $(sed -n '/^shell_[a-z_]*() {$/,/^}$/p' "$0")
 \"shell_\$@\"
 " || return 1

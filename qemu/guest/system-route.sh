@@ -11,6 +11,7 @@ install_route() {
   has_systemd || route_find || return 0
   install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route, vm_internet and vm_server_addresses.
 PATH=\$PATH:/usr/sbin:/sbin
+$(print_wait_function)
 $(sed -n '/^route_[a-z0-9_]*() {$/,/^}/p' "$0")
 route_main \"\$1\"
 " || return 1

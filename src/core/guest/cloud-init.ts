@@ -186,7 +186,7 @@ ${ownLoginKeyScript(seed)}
 ${ownHostKeyScript(seed)})
 [ "$1" != keys-only ] || exit 0
 ${oldReleasesHook(seed)}${firstBootScript(seed, 'configure_nics', seed.nics)}
-${firstBootScript(seed, 'install_system_files', seed.system)}
+${disableUpgradesScript(seed)}${firstBootScript(seed, 'install_system_files', seed.system)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
   [ -e "$interface/device" ] || continue
@@ -205,7 +205,7 @@ config=/etc/ssh/sshd_config.d/60-paddock.conf
 if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties=no >/dev/null 2>&1; then
   echo 'PerSourcePenalties no' >"$config"
 fi
-${disableUpgradesScript(seed)}exit 0
+exit 0
 `;
 }
 
@@ -264,7 +264,8 @@ if [ ! -e $stamp ] && ! grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready; then
     esac
   done
   if [ -n "$units" ]; then
-    systemctl disable $units
+    # The installation of Paddock's units follows, and reloads systemd.
+    systemctl --no-reload disable $units
     # This also cancels the start jobs of this boot. Waiting for a job here could deadlock the boot.
     systemctl --no-block stop $units
   fi

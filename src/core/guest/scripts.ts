@@ -5,6 +5,7 @@ import { fastShell } from './shell.ts';
 const systemScripts = [
   'set-up-system',
   'boot-seed',
+  'boot-dad',
   'system-identity',
   'boot-root-shell',
   'system-root-shell',
@@ -19,20 +20,22 @@ const systemScripts = [
  * these files from `qemu/guest`. All files but the last only define functions.
  */
 export const guestScripts = {
+  'await-cloud-init': ['wait', 'await-cloud-init'],
   'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
   'find-lockout': ['find-lockout'],
   // Only functions. The caller appends a call.
   'failed-units': ['failed-units'],
   survey: ['failed-units', 'survey'],
-  'online-cpus': ['online-cpus'],
-  'online-memory': ['online-memory'],
-  'grow-disks': ['grow-disks'],
+  'online-cpus': ['wait', 'online-cpus'],
+  'online-memory': ['wait', 'online-memory'],
+  'grow-disks': ['wait', 'grow-disks'],
   'step-clock': ['clock', 'step-clock'],
   reseed: ['entropy', 'reseed'],
   'shut-down': ['shut-down'],
-  'saved-shares': ['set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
+  'saved-shares': ['wait', 'set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
   'set-up': [
+    'wait',
     'set-up-report',
     'clock',
     'entropy',
@@ -60,9 +63,9 @@ export const guestScripts = {
   // Only functions, for the boot hook.
   disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
   'old-releases': ['set-up-report', 'old-releases'],
-  nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
-  system: ['set-up-report', ...systemScripts],
-  'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
+  nics: ['wait', 'set-up-report', 'boot-nics', 'set-up-nics'],
+  system: ['wait', 'set-up-report', ...systemScripts],
+  'reset-disk': ['wait', 'set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
   'copy-step-file': ['copy-stage', 'copy-replace', 'copy-owner', 'copy-step-file'],
   'copy-step-directory': ['copy-stage', 'copy-commit', 'copy-unpack', 'copy-owner', 'copy-step-directory'],
   'copy-upload-files': ['copy-stage', 'copy-replace', 'copy-commit', 'copy-upload-files'],

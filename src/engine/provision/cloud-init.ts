@@ -15,9 +15,11 @@ import type { EnginePorts } from '../runtime/ports.ts';
 
 /** User data can install as much as a step. Only a longer `vm_boot_timeout` replaces this limit. */
 const minTimeoutMs = 3_600_000;
+/** The guest reports the usual end of cloud-init at once. A check after this long also finds a run without a result. */
+const checkIntervalSeconds = 10;
+/** The least time between two checks, because each takes CPU time from cloud-init. */
 const minPollMs = 1000;
 const maxPollMs = 10_000;
-/** The pause as a fraction of the wait so far, because each check takes CPU time from cloud-init. */
 const pollFraction = 1 / 10;
 
 interface Wait {
@@ -105,12 +107,21 @@ async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<Guest
   while (info.ok && info.value.isCloudInitRunning) {
     const waitedMs = clock.monotonicMs() - startMs;
     if (waitedMs >= timeoutMs) return fail(failure('cloud_init_unfinished', { node, timeoutMs }));
-    await clock.sleep(Math.min(maxPollMs, Math.max(minPollMs, waitedMs * pollFraction)), signal);
+    await pause(ports, wait, Math.min(maxPollMs, Math.max(minPollMs, waitedMs * pollFraction)));
     if (signal.aborted) return info;
     info = await checkOrAwaitLogin(ports, login);
   }
   if (info.ok && record.guest?.stages.user_data === 'limited') await warnAboutErrors(ports, wait);
   return info;
+}
+
+/** Waits in the guest. If that fails early, as without sudo or during a reboot, it sleeps for the rest of `minMs`. */
+async function pause({ clock, guest }: EnginePorts, { target, signal }: Wait, minMs: number): Promise<void> {
+  const endMs = clock.monotonicMs() + minMs;
+  const request = { arguments: [String(checkIntervalSeconds)], timeoutMs: 3000 * checkIntervalSeconds, signal };
+  const result = await guest.runScript(target, { script: 'await-cloud-init', ...request });
+  if (!result.ok || !result.value.stdout.includes('finished'))
+    await clock.sleep(Math.max(0, endMs - clock.monotonicMs()), signal);
 }
 
 /** Guest setup ended too early to report these errors. The next setup records them. */

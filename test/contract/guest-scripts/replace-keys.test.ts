@@ -43,7 +43,7 @@ const source = (parts: readonly string[]) =>
   parts.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('\n');
 
 function inSetup(programs = '') {
-  const functions = source([...guestScripts.disown, 'system-identity', 'set-up-keys']);
+  const functions = source(['wait', ...guestScripts.disown, 'system-identity', 'set-up-keys']);
   const host = `host ${Buffer.from(hostKey.privateKey).toString('base64')} ${hostKey.publicKey}`;
   const input = [`login ${login}`, host, ...revokedKeys.map((key) => `revoked ${key}`), ''].join('\n');
   return run(`set -u\n${functions}\n${programs}\nreplace_keys dba`, input);

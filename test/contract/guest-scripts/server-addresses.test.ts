@@ -28,7 +28,7 @@ describe.each(['iproute2', 'BusyBox'])('with %s', (tool) => {
       'sys/class/dmi/id/chassis_asset_tag': `${tag}\n`,
     };
     writeProject(root, { ...files, ...(tool === 'iproute2' && { 'run/systemd/system/unit': '' }) });
-    const functions = ['set-up-system', 'boot-route', 'boot-addresses', 'system-addresses'].map((name) =>
+    const functions = ['wait', 'set-up-system', 'boot-route', 'boot-addresses', 'system-addresses'].map((name) =>
       readFileSync(join(checkout, 'qemu/guest', `${name}.sh`), 'utf8').replaceAll(
         /(?<!proc)\/(etc|run|sys)\//gu,
         `${root}/$1/`,

@@ -44,6 +44,7 @@ describe('a data disk', needs('root and loop devices', present), () => {
   it('that is empty is formatted once, mounted, and named by its serial for the next boot', () => {
     expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
     expect([bench.formats(), bench.isMounted()]).toEqual([1, true]);
+    expect(readFileSync(join(bench.root, 'formats'), 'utf8')).toContain('mkfs.ext4 -q -Enodiscard /');
     expect(readFileSync(join(bench.root, 'etc/fstab'), 'utf8')).toBe(
       `# paddock begin\n/dev/disk/by-id/virtio-serial ${bench.path} paddock discard,nofail 0 0\n# paddock end\n`,
     );

@@ -44,6 +44,6 @@ test('the first boot disables the timers of package and firmware upgrades', () =
   });
   const hook = Buffer.from(files.find(({ name }) => name === 'vendor-data').bytes).toString();
   const [timers] = /^stamp=\/var\/lib\/cloud\/instance\/paddock-timers$[^]*/mu.exec(hook);
-  expect(run(timers, 'echo "$@"')).toContain('disable apt-daily.timer fwupd-refresh.timer\n');
+  expect(run(timers, 'echo "$@"')).toContain('--no-reload disable apt-daily.timer fwupd-refresh.timer\n');
   expect(run(timers, 'echo "$@"')).toBe('');
 });

@@ -147,10 +147,14 @@ function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
     'node-name': 'firmware-vars',
     file: { driver: 'file', filename: firmware.vars, locking: 'on' },
   };
-  return [...jsonOption('-blockdev', code), ...jsonOption('-blockdev', vars)];
+  // edk2 takes its timeout from this option, and otherwise waits 5 s on arm64. `menu=off` keeps that wait.
+  return [...jsonOption('-blockdev', code), ...jsonOption('-blockdev', vars), '-boot', 'menu=on,splash-time=0'];
 }
 
-/** systemd 256 and later read drop-ins for their units from SMBIOS, from the first boot on. Other guests ignore them. */
+/**
+ * systemd reads credentials from SMBIOS, from the first boot on: kernel settings since version 252, and drop-ins for its
+ * units since 256. Other guests ignore them.
+ */
 function systemdArgv(config: VmConfig): readonly string[] {
   // systemd does not label credentials, so SELinux denies reading them.
   if (findCatalogImage(config.image)?.family.publisher.hasSelinux === true) return [];
@@ -166,8 +170,15 @@ function systemdArgv(config: VmConfig): readonly string[] {
     const command = '/usr/lib/systemd/systemd-networkd-wait-online --any';
     dropIns.set('systemd-networkd-wait-online.service', `[Service]\nExecStart=\nExecStart=${command}\n`);
   }
-  return [...dropIns].flatMap(([unit, text]) => {
-    const credential = `systemd.unit-dropin.${unit}=${Buffer.from(text).toString('base64')}`;
+  const credentials = new Map([...dropIns].map(([unit, text]) => [`systemd.unit-dropin.${unit}`, text]));
+  // qemu/guest/boot-dad.sh undoes this, and replaces it in later boots.
+  if (config.hasSystemFiles !== true)
+    credentials.set(
+      'sysctl.extra',
+      ['default', 'e*'].map((name) => `-net.ipv6.conf.${name}.accept_dad = 0\n`).join(''),
+    );
+  return [...credentials].flatMap(([name, text]) => {
+    const credential = `${name}=${Buffer.from(text).toString('base64')}`;
     return ['-smbios', `type=11,value=io.systemd.credential.binary:${credential}`];
   });
 }

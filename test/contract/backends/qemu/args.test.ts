@@ -23,6 +23,9 @@ const dropIn = (unit: string, text: string) =>
   `-smbios type=11,value=io.systemd.credential.binary:systemd.unit-dropin.${unit}=${btoa(text)}`;
 const emergencyShell = dropIn('emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n');
 const deviceTimeout = dropIn('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+const suspendedDad = `-smbios type=11,value=io.systemd.credential.binary:sysctl.extra=${btoa(
+  '-net.ipv6.conf.default.accept_dad = 0\n-net.ipv6.conf.e*.accept_dad = 0\n',
+)}`;
 
 test('builds the exact arguments for an amd64 node without firmware', () => {
   expect(lines(vmArgv(sampleVm, machineProfiles.amd64))).toEqual([
@@ -40,6 +43,7 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-m size=1024M',
     emergencyShell,
     deviceTimeout,
+    suspendedDad,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
     '-mon chardev=monitor,mode=control',
@@ -131,6 +135,7 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-trace qemu_system_shutdown_request',
     '-blockdev {"driver":"raw","node-name":"firmware-code","read-only":true,"file":{"driver":"file","filename":"/usr/share/AAVMF/AAVMF_CODE.fd","read-only":true}}',
     '-blockdev {"driver":"raw","node-name":"firmware-vars","file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/firmware-vars","locking":"on"}}',
+    '-boot menu=on,splash-time=0',
     '-machine virt-7.2,gic-version=max,pflash0=firmware-code,pflash1=firmware-vars',
     '-accel tcg',
     '-cpu max,pauth-impdef=on,lpa2=off',
@@ -139,6 +144,7 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-object {"qom-type":"memory-backend-ram","id":"growth","size":2147483648,"reserve":false}',
     emergencyShell,
     deviceTimeout,
+    suspendedDad,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
     '-mon chardev=monitor,mode=control',

@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { waitForCloudInit } from '../../../../src/engine/provision/cloud-init.ts';
 import { cachedUp } from '../cached-lab.ts';
 import { lab, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from './steps-lab.ts';
@@ -102,4 +103,21 @@ test('provision --script runs only after cloud-init', async () => {
   };
   expect(valueOf(await runScript(ports, request)).nodes).toMatchObject([{ failure: expired[0].failure }]);
   expect(valueOf(await runScript(ports, request)).status).toBe('complete');
+});
+
+test('the wait ends without a pause once the guest reports the result', async () => {
+  let finishedAtMs;
+  const it = labWithCloudInit(() => finishedAtMs === undefined);
+  const sleep = vi.spyOn(it.ports.clock, 'sleep');
+  const guestScript = async (target, request) => {
+    if (request.script !== 'await-cloud-init') return it.ports.guest.runScript(target, request);
+    finishedAtMs = it.ports.clock.monotonicMs();
+    return ok({ exitStatus: 0, stdout: 'finished\n', stderr: '' });
+  };
+  valueOf(await apply(it.ports, withSteps([])));
+  sleep.mockClear();
+  const ports = { ...it.ports, guest: { ...it.ports.guest, runScript: guestScript } };
+  const records = Object.values(valueOf(await ports.store.read()).nodes);
+  valueOf(await waitForCloudInit(ports, records, new AbortController().signal));
+  expect([finishedAtMs, sleep.mock.calls]).toEqual([it.ports.clock.monotonicMs(), []]);
 });
