@@ -170,20 +170,22 @@ format_when_blank() {
 
 # Checks both ends of the disk, where signatures are stored, and samples in between. A read error fails the check.
 reads_as_zero() {
-  local device="$1" size_kib sample=1
-  size_kib=$(($(cat "/sys/block/${device##*/}/size") / 2))
-  [ "$size_kib" -ge 1 ] || return 1
-  is_zero_range "$device" 0 64 || return 1
-  is_zero_range "$device" "$((size_kib > 4096 ? size_kib / 64 - 64 : 0))" 65 || return 1
+  local device="$1" sectors nonzero_bytes
+  read -r sectors <"/sys/block/${device##*/}/size" && [ "$sectors" -ge 2 ] || return 1
+  nonzero_bytes=$(print_samples "$device" $((sectors / 2)) | tr -d '\000' | head -c 1 | wc -c)
+  [ "$nonzero_bytes" -eq 0 ]
+}
+
+# print_samples DEVICE SIZE_KIB
+print_samples() {
+  local device="$1" size_kib="$2" sample=1
+  print_range "$device" 0 64
+  print_range "$device" "$((size_kib > 4096 ? size_kib / 64 - 64 : 0))" 65
   while [ "$sample" -lt 16 ]; do
-    is_zero_range "$device" "$((size_kib * sample / 1024))" 1 || return 1
+    print_range "$device" "$((size_kib * sample / 1024))" 1
     sample=$((sample + 1))
   done
 }
 
-# is_zero_range DEVICE START COUNT, in units of 64 KiB
-is_zero_range() {
-  local device="$1" start="$2" count="$3" nonzero_bytes
-  nonzero_bytes=$({ dd if="$device" bs=65536 skip="$start" count="$count" 2>/dev/null || echo unreadable; } | tr -d '\000' | head -c 1 | wc -c)
-  [ "$nonzero_bytes" -eq 0 ]
-}
+# print_range DEVICE START COUNT, in units of 64 KiB
+print_range() { dd if="$1" bs=65536 skip="$2" count="$3" 2>/dev/null || echo unreadable 2>/dev/null; }
