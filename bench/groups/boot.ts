@@ -93,9 +93,13 @@ async function timeBoot(subject: Subject, lab: Lab, command: 'up' | 'start', gue
   const { totalMs, idleMs } = await readUptime(lab, node);
   subject.record(command, totalMs);
   subject.record(`${command} idle`, idleMs);
+  await saveJournal(subject, lab, `${guest}-${command}`);
+}
+
+async function saveJournal({ build }: Subject, lab: Lab, name: string): Promise<void> {
   const journal = await lab.guest(node, 'sudo journalctl --boot --output=short-monotonic');
   mkdirSync(journals, { recursive: true });
-  writeFileSync(join(journals, `${guest}-${command}-${subject.build.name.replace(' ', '-')}.log`), journal);
+  writeFileSync(join(journals, `${name}-${build.name.replace(' ', '-')}.log`), journal);
 }
 
 /** Ends with the kernel's last message. The guest has finished its boot before. */
@@ -113,6 +117,7 @@ async function timeResize(subject: Subject, lab: Lab): Promise<void> {
   await lab.guest(node, 'systemctl is-system-running --wait');
   writeFileSync(lab.manifest, manifest('local-debian', 'vm_cpu: 2, vm_mem: 2GiB, vm_disk: 80GiB'));
   const before = await readUptime(lab, node);
-  await run(lab, ['resize']);
+  await run(lab, ['resize', node]);
   subject.record('resize', (await readUptime(lab, node)).totalMs - before.totalMs);
+  await saveJournal(subject, lab, 'debian-resize');
 }
