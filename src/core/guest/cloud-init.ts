@@ -264,10 +264,10 @@ if [ ! -e $stamp ] && ! grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready; then
     esac
   done
   if [ -n "$units" ]; then
-    # The installation of Paddock's units follows, and reloads systemd.
-    systemctl --no-reload disable $units
     # This also cancels the start jobs of this boot. Waiting for a job here could deadlock the boot.
     systemctl --no-block stop $units
+    # The installation of Paddock's units follows, and reloads systemd.
+    systemctl --no-reload disable $units
   fi
   touch $stamp
 fi
