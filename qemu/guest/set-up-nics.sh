@@ -276,7 +276,10 @@ configure_network_manager() {
   # profile lacks, NetworkManager by default treats it as configured by another program, and ignores the profile.
   [ -z "$addressed" ] || text="$text${NL}[device-paddock]${NL}match-device=$addressed${NL}keep-configuration=no$NL"
   write_file /etc/NetworkManager/conf.d/60-paddock-nics.conf 644 0:0 "$text" || return 1
-  systemctl -q is-active NetworkManager || return 0
+  if ! systemctl -q is-active NetworkManager; then
+    nics_add_addresses
+    return 0
+  fi
   rm -f /run/NetworkManager/system-connections/'Wired connection '*.nmconnection
   nmcli general reload conf && nmcli connection reload || return 1
   for id in $changed; do nmcli connection up "$id" >/dev/null || return 1; done

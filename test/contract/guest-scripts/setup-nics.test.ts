@@ -178,6 +178,18 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     expect(guest.configure(nics)).toEqual([]);
   });
 
+  it('adds the addresses without a pause if NetworkManager has not started', () => {
+    const guest = openGuest('NetworkManager');
+    guest.write('bin/systemctl', '#!/bin/sh\n[ "$2" != is-active ]\n');
+    guest.write('addresses', '');
+    const ip = guest.read('bin/ip');
+    const [, addresses] = /exec cat (\S+)/u.exec(ip);
+    guest.write('bin/ip', ip.replace('\n', `\n[ "$1 $2" != 'addr add' ] || echo " $3 " >>${addresses}\n`));
+    guest.write('bin/sleep', `#!/bin/sh\ntouch ${addresses}.paused\n`);
+    expect(guest.configure(nics)).toContain('ip addr add 192.168.1.1/28 dev ens1');
+    expect(guest.has('addresses.paused')).toBe(false);
+  });
+
   it('makes NetworkManager take over the NICs that get their addresses before it starts', () => {
     const guest = openGuest('NetworkManager');
     guest.configure(nics);
