@@ -124,6 +124,7 @@ test.each([
     { files: ubuntuState('b') },
     [],
   ],
+  ["an upgrade of Paddock's boot script", file('a', '/etc/paddock/route.sh'), file('b', '/etc/paddock/route.sh'), []],
   ['a new snap', {}, file('', '/var/lib/snapd/snaps/a_1.snap'), ['files added /var/lib/snapd/snaps/a_1.snap']],
   [
     'new alternatives',
