@@ -4,10 +4,10 @@ import { gatewayAddress } from '../../core/network/gateway.ts';
 import { prefixBytes } from './port.ts';
 
 const gatewayIp = Buffer.from(gatewayAddress.split('.').map(Number));
-const gatewayMac = Buffer.from([0x52, 0x55, ...gatewayIp]);
+export const gatewayMac = Buffer.from([0x52, 0x55, ...gatewayIp]);
 const gatewayMacNumber = gatewayMac.readUIntBE(0, 6);
 
-const etherTypes = { ipv4: 0x08_00, arp: 0x08_06, ipv6: 0x86_dd };
+export const etherTypes = { ipv4: 0x08_00, arp: 0x08_06, ipv6: 0x86_dd };
 /** Offsets in an untagged frame. */
 const ethernet = { source: 6, type: 12, end: 14 };
 const arp = { operation: 20, senderMac: 22, senderIp: 28, targetIp: 38, end: 42 };

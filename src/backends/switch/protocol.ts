@@ -15,7 +15,8 @@ export function controlSocket(directory: string): string {
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
  * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
  * Level 6 adds login links and the lab's own names, and changes the filter's DNS answers and log. Level 7 adds the
- * blocked addresses and the empty router advertisement. A switch has its own copy of `packageHosts`, so an edit of those also needs a new level.
+ * blocked addresses and the empty router advertisement. A switch has its own copy of `packageHosts`, so an edit of
+ * those also needs a new level.
  */
 export const featureLevel = 7;
 export const captureLevel = 2;
