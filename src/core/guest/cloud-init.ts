@@ -53,6 +53,10 @@ export interface GuestSeed {
   readonly nics?: ScriptWithInput;
   /** The guest script `system` and its input. */
   readonly system?: ScriptWithInput;
+  /** The guest script `head-start`. */
+  readonly headStartScript?: string;
+  /** A data disk will probably be formatted or mounted as XFS. */
+  readonly needsXfs?: boolean;
   /** The contents of the `vm_user_data` file, if any. */
   readonly userData: Uint8Array | null;
   /** Set for a copy: the login keys of earlier labs. */
@@ -185,7 +189,7 @@ share_taken_uid ${login.user} '${login.uid ?? ''}'
 ${ownLoginKeyScript(seed)}
 ${ownHostKeyScript(seed)})
 [ "$1" != keys-only ] || exit 0
-${oldReleasesHook(seed)}${firstBootScript(seed, 'configure_nics', seed.nics)}
+${headStartHook(seed)}${oldReleasesHook(seed)}${firstBootScript(seed, 'configure_nics', seed.nics)}
 ${disableUpgradesScript(seed)}${firstBootScript(seed, 'install_system_files', seed.system)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
@@ -207,6 +211,13 @@ if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties
 fi
 exit 0
 `;
+}
+
+/** User data may enable passwords, or leave them as the image has them. */
+function headStartHook(seed: GuestSeed): string {
+  if (seed.headStartScript === undefined) return '';
+  const lines = [...(seed.needsXfs === true ? ['xfs'] : []), ...(seed.userData === null ? ['no-passwords'] : [])];
+  return firstBootScript(seed, 'head_start', { script: seed.headStartScript, lines });
 }
 
 /** Runs only until the first setup, so that a copy or a new seed leaves the files of an existing node alone. */

@@ -62,6 +62,7 @@ export const guestScripts = {
   ],
   // Only functions, for the boot hook.
   disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
+  'head-start': ['head-start'],
   'old-releases': ['set-up-report', 'old-releases'],
   nics: ['wait', 'set-up-report', 'boot-nics', 'set-up-nics'],
   system: ['wait', 'set-up-report', ...systemScripts],

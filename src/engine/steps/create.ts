@@ -106,6 +106,8 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     hostKey: hostKey.value,
     disownScript: await guest.readScript('disown'),
     oldReleasesScript: await guest.readScript('old-releases'),
+    headStartScript: await guest.readScript('head-start'),
+    needsXfs: record.spec.disks.some(({ fs }) => fs === 'auto' || fs === 'xfs'),
     managementMac: macOf(context, record, 'management'),
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
