@@ -17,10 +17,20 @@ dad_resume() {
   [ -e /run/paddock-dad-suspended ] || grep -qs accept_dad /run/credentials/@system/sysctl.extra || return 0
   : >/run/paddock-dad-resumed
   dad_replace 0 1
+  dad_delete_credential
   grep -qs accept_dad /etc/sysctl.conf /etc/sysctl.d/* /run/sysctl.d/* /usr/lib/sysctl.d/* || return 0
   for file in /proc/sys/net/ipv6/conf/*/accept_dad; do prefixes="$prefixes --prefix=${file#/proc/sys}"; done
   # shellcheck disable=SC2086 # a list of options
   /lib/systemd/systemd-sysctl $prefixes || :
+}
+
+# A restart of systemd-sysctl would apply the credential again. SELinux denies it that file.
+dad_delete_credential() {
+  local directory=/run/credentials/@system
+  [ ! -e /sys/fs/selinux/enforce ] && grep -qs accept_dad $directory/sysctl.extra || return 0
+  rm -f $directory/sysctl.extra 2>/dev/null && return 0
+  mount -o remount,rw $directory && rm -f $directory/sysctl.extra
+  mount -o remount,ro $directory
 }
 
 # dad_replace OLD NEW: changes the default and the interfaces. The shell reads only the first character of a setting.

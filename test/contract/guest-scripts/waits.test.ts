@@ -13,7 +13,7 @@ function run(script: string, files = {}): string[] {
   const functions = ['wait', 'set-up-report', 'set-up-system', 'boot-dad'].map((name) =>
     readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'),
   );
-  const text = [...functions, script].join('\n').replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|usr)\//gu, `${root}$&`);
+  const text = [...functions, script].join('\n').replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|sys|usr)\//gu, `${root}$&`);
   const output = execFileSync('sh', ['-uc', text.replace('/lib/systemd/systemd-sysctl', 'echo sysctl')]);
   return output.toString().replaceAll(root, '').trim().split('\n');
 }
@@ -48,6 +48,11 @@ test.each([
 ])('with %j, the boot hook leaves the detection at %s', (files, expected) => {
   const suspended = detection({ all: 0, default: 0, eth0: 0, lo: -1 });
   expect(run(`install_boot_waits; ${show}`, { ...suspended, ...files })).toEqual([expected]);
+});
+
+test('the credential that suspended the detection is deleted', () => {
+  const files = { ...detection({ default: 0 }), 'run/credentials/@system/sysctl.extra': 'accept_dad' };
+  expect(run('dad_resume; echo /run/credentials/*/*', files)).toEqual(['/run/credentials/*/*']);
 });
 
 test("the guest's own setting of the detection is applied again", () => {

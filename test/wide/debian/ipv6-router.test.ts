@@ -30,6 +30,7 @@ test('a node takes its address from a router in the lab, also after a restart', 
   await lab.check('up');
   expect(await lab.guest('peer', 'ip -6 route show default dev private0')).toBe('');
   expect(await lab.guest('peer', detection)).toBe('1\n1\n');
+  expect(await lab.guest('peer', `sudo systemctl restart systemd-sysctl; ${detection}`)).toBe('1\n1\n');
   await lab.guest('router', becomeRouter);
   await expectAdvertised();
 
