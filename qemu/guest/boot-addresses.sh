@@ -70,7 +70,9 @@ route_add_own() {
     # The rest of a server's subnet is outside the lab. BusyBox may lack these options, and then gets no prefix.
     case $address in *:*) options='noprefixroute nodad' ;; *) options=noprefixroute ;; esac
     # shellcheck disable=SC2086 # a list of words
-    ip addr add "$address" dev "$device" $options || ip addr add "${address%/*}" dev "$device"
+    ip addr add "$address" dev "$device" $options && continue
+    # Both services of the route run this function at once, so the other service may have added the address.
+    case $(ip -o addr show dev "$device") in *" ${address%/*}/"*) ;; *) ip addr add "${address%/*}" dev "$device" ;; esac
   done
   # A tentative address cannot be the source of a route.
   wait_until 5 route_has_settled "$device"

@@ -62,6 +62,15 @@ describe.each(['iproute2', 'BusyBox'])('with %s', (tool) => {
     expect(run(`${first}; install_addresses ''; route_main add; ${state}`)).toEqual(run(`route_main add; ${state}`));
   });
 
+  test('an address that another service adds at the same moment keeps its prefix', () => {
+    const race = `ip() {
+      case $* in 'addr add 203.0.113.11/26'*) command ip "$@" ;; esac
+      ${tool === 'BusyBox' ? 'busybox' : 'command'} ip "$@"
+    }`;
+    const list = "command ip -o address show to 203.0.113.11 | awk '{ print $4 }'";
+    expect(run(`${race}; ${apply('203.0.113.11/26', '')}; ${list}`)).toEqual(['203.0.113.11/26']);
+  });
+
   test('outside Paddock, a disk claims no address', () => {
     expect(run(`${first}; addresses`, { serial: 'other', tag: '' })).toEqual(['10.10.10.10']);
   });
