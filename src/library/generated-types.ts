@@ -74,7 +74,7 @@ export interface ManifestVariables {
     /** identifies the disk, which is /dev/disk/by-id/virtio-NAME */
     readonly name: string;
   }>;
-  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache). Default: none. */
+  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), workdir (ssh and exec start in the matching directory of the guest), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache). Default: none. */
   readonly vm_shares?: OneOrMany<{
     /** host directory: absolute, relative to the manifest, or ~/... */
     readonly host: string;
@@ -86,6 +86,8 @@ export interface ManifestVariables {
     readonly transport?: string;
     /** lets the guest cache a virtiofs share for one second; default false */
     readonly cache?: boolean | string;
+    /** ssh and exec start in the matching guest directory; default false */
+    readonly workdir?: boolean | string;
     /** paths in the directory that steps read, for the cache */
     readonly inputs?: OneOrMany<string>;
   }>;
@@ -110,6 +112,8 @@ export interface ManifestVariables {
     /** default tcp */
     readonly protocol?: string;
   }>;
+  /** Forward your SSH agent in ssh, exec, the installed SSH configuration and the Ansible commands. Default: false. */
+  readonly vm_forward_agent?: boolean | string;
   /** Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete. Default: false. */
   readonly vm_protect?: boolean | string;
   /** Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars. Default: none. */

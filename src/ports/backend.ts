@@ -1,6 +1,7 @@
 // The interfaces through which the engine runs and saves VMs, manages their disks and attaches to their consoles.
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
+import type { SshConnection } from '../core/guest/ssh.ts';
 import type { ImageInfo } from '../core/image/facts.ts';
 import type { Action, ActionOf } from '../core/plan/actions.ts';
 import type { Evidence } from '../core/recovery/evidence.ts';
@@ -205,7 +206,14 @@ export interface SshRoute {
   readonly fallbackAddresses?: readonly string[] | undefined;
 }
 
+/** How the forwards to a guest's loopback interface log in. */
+export interface ForwardLogin extends Pick<SshConnection, 'uuid' | 'user' | 'port' | 'inheritedKey'> {
+  readonly keysDirectory: string;
+}
+
 export interface WantedForwards {
+  /** Needed only for a forward to the loopback interface. */
+  readonly login?: ForwardLogin | undefined;
   readonly sshPort: number;
   /** Without a route, `sshPort` leads to port 22. */
   readonly sshRoute?: SshRoute | undefined;
@@ -235,6 +243,7 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
     readonly mac: string;
     readonly sshPort: number;
     readonly sshRoute?: SshRoute | undefined;
+    readonly login?: ForwardLogin | undefined;
     readonly forwards: readonly PortForward[];
     /** The NIC carries no IPv6, which would bypass the switch on its way to a real server. */
     readonly blocksIpv6?: boolean;

@@ -5,6 +5,8 @@ import type { GuestScript } from '../core/guest/scripts.ts';
 import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
+import type { SshConnection } from '../core/guest/ssh.ts';
+import type { WorkdirShare } from '../core/guest/workdir.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
@@ -124,7 +126,7 @@ export interface ScriptResult {
   readonly stderr: string;
 }
 
-export interface GuestTarget {
+export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory'> {
   /** For messages only. */
   readonly name: NodeName;
   readonly uuid: Uuid;
@@ -136,6 +138,8 @@ export interface GuestTarget {
   readonly inheritedKey?: string;
   /** The public host key of a copy's source, which is pinned only until the guest has its own. */
   readonly inheritedHostKey?: string;
+  /** What the node wants for a user's session. `agent` and `enterDirectory` put that into effect. */
+  readonly sessions?: { readonly forwardAgent: boolean; readonly workdirs: readonly WorkdirShare[] };
   /** Present for a closed node. */
   readonly internet?: false;
   /** Leads to the port if it is on a server. */

@@ -13,6 +13,7 @@ import type { GuestAccess, LabOverview } from '../../engine/commands/guests/acce
 import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import { forUserSession, withAgent } from '../user-session.ts';
 import type { ChangeRequest } from './changes.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
@@ -91,9 +92,15 @@ export function exec(
   context: OperationContext,
 ): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
+    const target = options.cwd === undefined ? forUserSession(guest, context) : ok(withAgent(guest, context));
+    if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
-    return captureCommand(ports, guest, { ...input, argv: withExecOptions(argv, options), signal: context.signal });
+    return captureCommand(ports, target.value, {
+      ...input,
+      argv: withExecOptions(argv, options),
+      signal: context.signal,
+    });
   });
 }
 
@@ -101,10 +108,13 @@ export function exec(
 export function runSession(request: SessionRequest, context: OperationContext): Promise<Result<number>> {
   const { node, argv, command, ...session } = request;
   const { signal, env } = context;
-  return withGuest({ node, command }, context, async (ports, guest) => {
+  return withGuest({ node, command }, context, async (ports, found) => {
+    const target = session.forwarding?.forwardOnly === true ? ok(found) : forUserSession(found, context);
+    if (!target.ok) return target;
+    const guest = target.value;
     if (session.forwarding?.forwardAgent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
       ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
-    for (const option of guest.internet === false ? outwardOptions(session.forwarding) : [])
+    for (const option of guest.internet === false ? outwardOptions(session.forwarding, guest) : [])
       ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });
     const startMs = ports.clock.monotonicMs();
     const terminal = command === 'ssh' ? 'auto' : 'never';
@@ -165,9 +175,12 @@ export async function execOnNodes(
   if (!scope.ok) return scope;
   const engine = await import('../../engine/commands/guests/exec.ts');
   const { argv, parallel } = request;
-  return withPorts(context, (ports) =>
-    engine.execOnNodes(ports, { scope: scope.value, argv, parallel, ...outputOptions(context) }),
-  );
+  return withPorts(context, (ports) => {
+    // A server has neither the agent nor the directory of its client.
+    const prepare = (target: GuestTarget): Result<GuestTarget> =>
+      ports.client === undefined ? forUserSession(target, context) : ok(target);
+    return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
+  });
 }
 
 export async function provision(

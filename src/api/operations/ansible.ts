@@ -1,11 +1,13 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { inventoriesInArguments } from '../../core/provision/playbook-arguments.ts';
 import type { PlaybookReport } from '../../core/provision/playbook-report.ts';
+import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
@@ -14,6 +16,7 @@ import { userHome } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
 import { readMarker } from '../rehearsal.ts';
+import { findAgent } from '../user-session.ts';
 import type { ManifestRequest } from './apply.ts';
 import { findManifestPath } from './inspect.ts';
 import { type NetworkLog, readNetworkLog } from './network-log.ts';
@@ -98,6 +101,7 @@ export async function runAnsible(
   const ended = await lab.stepHost.runAnsible({
     ...{ program, arguments: args, cwd, signal, inventory, policy, guestsReady },
     ...targets,
+    hosts: targets.hosts.map((host) => withForwardedAgent(host, manifest, context)),
     blockedHosts: desired.skipped.map(({ hostKey }) => hostKey),
     inventories: convertedInventories(manifest, context),
     output: terminal ? 'terminal' : capture,
@@ -120,6 +124,12 @@ export async function runAnsible(
     ...(failedUnits.length > 0 && { failedUnits }),
     ...tail.finish(),
   });
+}
+
+function withForwardedAgent(host: AnsibleHost, { desired }: LoadedManifest, context: OperationContext): AnsibleHost {
+  const node = desired.nodes.find(({ hostKey }) => hostKey === host.hostKey);
+  if (host.connection === null || !forwardsAgent(node)) return host;
+  return { ...host, connection: { ...host.connection, agent: findAgent(context) } };
 }
 
 async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Promise<readonly FailedUnitOnNode[]> {

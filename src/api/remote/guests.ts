@@ -2,9 +2,11 @@
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, rehearsalName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
+import { forwardsAgent } from '../../core/spec/sessions.ts';
 import type { GuestAccess } from '../../engine/commands/guests/access.ts';
 import { composeState } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
+import { loadManifest } from '../manifest.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../operations/ansible.ts';
 import type { LabSshConfig } from '../operations/connections.ts';
@@ -35,10 +37,13 @@ export async function withRemoteGuests<T>(
       // A session needs no worker, and sshd allows only a few on one connection.
       connection.close();
       if (!inheritedKey.ok) return inheritedKey;
-      const { name, instanceId, internet } = guest.value;
+      const { name, instanceId, internet, sessions } = guest.value;
+      const forwardAgent = sessions?.forwardAgent === true && (await nodesWithAgent(lab, context)).includes(name);
       return ok({
         name,
         ...throughServer(lab, guest.value),
+        // The shares are directories of the server.
+        sessions: { forwardAgent, workdirs: [] },
         ...(instanceId !== undefined && { instanceId }),
         ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),
@@ -50,6 +55,14 @@ export async function withRemoteGuests<T>(
     },
   };
   return run({ ...context, guestAccess });
+}
+
+/** The server's word is not enough to hand it the agent. The manifest on this machine must also ask for that. */
+async function nodesWithAgent({ record }: RemoteLab, context: OperationContext): Promise<readonly string[]> {
+  const ports = context.readOnlyPorts();
+  const location = { file: null, cwd: context.cwd };
+  const manifest = ports.ok ? await loadManifest(ports.value, location, { name: record.server, home: null }) : ports;
+  return manifest.ok ? manifest.value.desired.nodes.filter(forwardsAgent).map(({ spec }) => spec.name) : [];
 }
 
 export async function readConfigToInstall(lab: RemoteLab, context: OperationContext): Promise<Result<LabSshConfig>> {
@@ -69,6 +82,7 @@ export async function readSshConfig(
   if (!listed.ok) return listed;
   const keys = await fetchKeys(lab);
   if (!keys.ok) return keys;
+  const withAgent = listed.value.some(({ forwardAgent }) => forwardAgent) ? await nodesWithAgent(lab, context) : [];
   const hosts = listed.value.map((host) => {
     const [node = ''] = host.names;
     const qualified = layout.name === undefined ? [] : [`${node}.${layout.name}`];
@@ -76,7 +90,8 @@ export async function readSshConfig(
     const names = (isRehearsal ? [rehearsalName(node, layout.name)] : [...host.names, ...qualified]).filter(
       (name) => /^[\w.-]+$/u.test(name) && name !== hostOf(lab.record.server),
     );
-    return { ...throughServer(lab, host), names };
+    const forwardAgent = host.forwardAgent === true && withAgent.includes(node);
+    return { ...throughServer(lab, host), names, ...(forwardAgent && { forwardAgent }) };
   });
   const text = renderSshConfig(hosts, { home: layout.home, ...absoluteSshFiles(layout) });
   return text.ok ? ok({ text: text.value, hosts }) : text;

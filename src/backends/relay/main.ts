@@ -6,6 +6,7 @@ import { encodeMessage, readMessage } from '../control-socket.ts';
 import { openQmp } from '../qemu/monitor/qmp.ts';
 import { GuestDialer } from './guest-dialer.ts';
 import { InventoryDialer } from './inventory-dialer.ts';
+import { LoopbackTunnel } from './loopback-tunnel.ts';
 import { PortRelay } from './port-relay.ts';
 import { parseRelayMessage, relayFlag } from './protocol.ts';
 import { SshRouter } from './ssh-router.ts';
@@ -17,7 +18,8 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
   if (!monitor.ok) exitWith(monitor.error.detail);
   monitor.value.onClose(() => process.exit(0));
   const dialer = new GuestDialer(monitor.value);
-  const relay = new PortRelay(dialer);
+  const tunnel = new LoopbackTunnel();
+  const relay = new PortRelay(dialer, tunnel);
   let router: SshRouter | null = null;
   let inventory: InventoryDialer | undefined;
   const serialize = pLimit(1);
@@ -25,13 +27,19 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
     const request = parseRelayMessage(await readMessage(client, timeoutMs));
     await serialize(async () => {
       if (request?.forwards !== undefined) {
+        tunnel.configure(request);
         await relay.configure(request.forwards);
         router?.close();
         inventory ??= request.inventory && new InventoryDialer(request.inventory);
         router = request.ssh ? new SshRouter({ management: dialer, inventory }, request.ssh, router) : null;
         if ((await router?.open()) === false) router = null;
       }
-      const reply = { forwards: relay.forwards, ssh: router?.route ?? null, usesFallback: router?.usesFallback };
+      const reply = {
+        forwards: relay.forwards,
+        ssh: router?.route ?? null,
+        login: request?.login,
+        usesFallback: router?.usesFallback,
+      };
       client.end(request === null ? '' : encodeMessage(reply));
     });
   };

@@ -2,9 +2,10 @@
 // QEMU's user network listens with a backlog of 1, so the kernel drops most connections of a burst that reaches it.
 import { createServer, type Socket } from 'node:net';
 import pLimit, { type LimitFunction } from 'p-limit';
-import type { PortForward } from '../../core/spec/spec.ts';
+import { leadsToLoopback, type PortForward } from '../../core/spec/spec.ts';
 import { forwardRule } from '../qemu/monitor/replies.ts';
 import { abort, type GuestDialer, type DialTarget, join, listen } from './guest-dialer.ts';
+import type { LoopbackTunnel } from './loopback-tunnel.ts';
 
 /** Connections that follow each other within this time form a burst. */
 const burstGapMs = 1_000;
@@ -21,10 +22,12 @@ interface Listener extends DialTarget {
 
 export class PortRelay {
   readonly #dialer: GuestDialer;
+  readonly #tunnel: LoopbackTunnel;
   /** By forward rule. */
   readonly #listeners = new Map<string, Listener>();
 
-  constructor(dialer: GuestDialer) {
+  constructor(dialer: GuestDialer, tunnel: LoopbackTunnel) {
+    this.#tunnel = tunnel;
     this.#dialer = dialer;
   }
 
@@ -61,7 +64,8 @@ export class PortRelay {
     };
     server.on('connection', (client) => {
       client.on('error', () => undefined);
-      void listener.enqueue(() => this.#pass(client, listener));
+      if (leadsToLoopback(forward)) void this.#tunnel.pass(client, forward);
+      else void listener.enqueue(() => this.#pass(client, listener));
     });
     return (await listen(server, forward.hostAddress, forward.hostPort)) ? listener : null;
   }

@@ -1,6 +1,7 @@
 // The messages on the control socket of a relay. A relay can outlive an upgrade of Paddock, so fields may be added but
 // not changed.
 import * as z from 'zod';
+import { uuid } from '../../core/base/schema.ts';
 import { portForwardSchema } from '../../core/spec/spec.ts';
 
 /** The relay's bundle, which is beside Paddock's own. */
@@ -8,6 +9,11 @@ export const relayScript = 'relay.cjs';
 
 /** Precedes the control socket on the relay's command line. The pair identifies the process. */
 export const relayFlag = '--paddock-relay';
+
+/** This link beside the control socket leads to the key directory. */
+export function keysLink(tunnelSocket: string): string {
+  return `${tunnelSocket}k`;
+}
 
 /** How the relay reaches the VM's inventory NIC. It stays the same for as long as the VM runs. */
 export type InventoryAccess = z.infer<typeof inventoryAccessSchema>;
@@ -32,6 +38,18 @@ const messageSchema = z.object({
     .nullable()
     .optional(),
   inventory: inventoryAccessSchema.optional(),
+  /** For the forwards to the guest's loopback interface. A reply repeats it, unless the relay is of Paddock 0.8 or older. */
+  login: z
+    .object({
+      uuid,
+      user: z.string(),
+      port: z.number(),
+      inheritedKey: z.string().exactOptional(),
+      keysDirectory: z.string(),
+    })
+    .optional(),
+  /** The control socket for that login. */
+  tunnelSocket: z.string().optional(),
   /** In a reply: logins currently go through the inventory NIC. */
   usesFallback: z.boolean().optional(),
 });

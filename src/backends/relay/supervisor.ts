@@ -8,14 +8,21 @@ import type { PortForward } from '../../core/spec/spec.ts';
 import { relaySockets } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
-import type { SshRoute, VmTarget } from '../../ports/backend.ts';
+import type { ForwardLogin, SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { controlSocket } from '../switch/protocol.ts';
-import { type InventoryAccess, parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
+import {
+  type InventoryAccess,
+  keysLink,
+  parseRelayMessage,
+  relayFlag,
+  type RelayMessage,
+  relayScript,
+} from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 5_000;
@@ -24,6 +31,7 @@ const exitTimeoutMs = 5_000;
 export interface RelayConfig {
   readonly forwards: readonly PortForward[];
   readonly ssh?: SshRoute | null | undefined;
+  readonly login?: ForwardLogin | undefined;
 }
 
 /** Null if the relay does not serve the SSH port. */
@@ -51,9 +59,14 @@ export async function configureRelay(
   host: QemuHost,
 ): Promise<Result<RelayConfig>> {
   const isUnused = config.forwards.length === 0 && !config.ssh;
-  const message = { ...config, inventory: inventoryAccess(target, config, host) };
+  const message = {
+    ...config,
+    inventory: inventoryAccess(target, config, host),
+    tunnelSocket: relaySockets(target.sockets).tunnel,
+  };
   const served = isUnused ? null : await request(target, message);
-  if (served !== null && (!config.ssh || served.ssh !== undefined)) return ok(served);
+  const isTooOld = (['ssh', 'login'] as const).some((key) => config[key] && served?.[key] === undefined);
+  if (served !== null && !isTooOld) return ok(served);
   const stopped = await killRelays(target, lock, host);
   if (!stopped.ok) return stopped;
   return isUnused ? ok(config) : runIfLockHeld(lock, () => launchRelay(target, message));
@@ -104,7 +117,7 @@ async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Resu
 }
 
 async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<void>> {
-  const { control, login } = relaySockets(target.sockets);
+  const { control, login, tunnel } = relaySockets(target.sockets);
   const found = processes
     .findByArguments([relayFlag, control])
     .filter(({ argv }) => argv.some((arg) => basename(arg) === relayScript));
@@ -118,7 +131,7 @@ async function killRelays(target: VmTarget, lock: LockCheck, { processes }: Qemu
       return fail(failure('relay_left', { node: target.name, pid: identity.pid }));
   }
   // A socket that cannot be deleted matters only to the next launch, which reports it.
-  await Promise.allSettled([rm(login), rm(control)]);
+  await Promise.allSettled([login, tunnel, keysLink(tunnel), control].map((path) => rm(path)));
   return ok(undefined);
 }
 

@@ -20,11 +20,7 @@ const settingRules: readonly Rule[] = [
   [/^vm\.box_version$/u, 'note', 'images have other version numbers. To pin one, set vm_version'],
   [/^vm\.box_url$/u, 'note', 'was left out, because Paddock does not import boxes'],
   [/^vm\.boot_timeout$/u, 'note', 'was left out. Paddock adapts the limit to the host; vm_boot_timeout overrides it'],
-  [
-    /^ssh\.forward_(?:agent|x11)$/u,
-    'note',
-    'steps get no forwarding. For a login, use ssh -A or -X with paddock ssh-config',
-  ],
+  [/^ssh\.forward_x11$/u, 'note', 'steps get no forwarding. For a login, use ssh -X with paddock ssh-config'],
   [
     /^ssh\.(?:forward_env|shell|sudo_command|export_command_template)$/u,
     'behavior',

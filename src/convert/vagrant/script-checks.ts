@@ -92,7 +92,6 @@ function explainSynchronize({ line }: Match): Verdict {
   return ['behavior', "rsync dials the node's address on your real network. Use the copy module, or run_on: control"];
 }
 
-/** The setting is not taken here, so that it still gets its own note. */
 function explainAgent({ context: { machine } }: Match): Verdict {
   if (!isTruthy(machine.settings.peek('ssh.forward_agent'))) return null;
   return ['behavior', 'steps get no forwarded SSH agent. Use HTTPS, or pass a key as a secret with from_file'];

@@ -113,6 +113,7 @@ function translateMachines(
       ...otherNames.get(context)?.variables,
       ...network.variables,
       ...(ports.length > 0 && { vm_ports: ports }),
+      ...(context.machine.settings.flag('ssh.forward_agent') && { vm_forward_agent: true }),
       ...(shares.length > 0 && { vm_shares: shares }),
     };
     const nameSteps = [

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { type Infer, matching, nodeName, parseJson, positiveInt, text, validate } from '../base/schema.ts';
 import { frozenFiles, type FrozenLab, frozenLabSchema, type FrozenNode, hasServerAddresses } from '../copy/model.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { hasSessionsOrLoopback } from '../state/model.ts';
 import { findLabProblem } from './lab-checks.ts';
 
 export const descriptionName = 'paddock-lab.json';
@@ -15,13 +16,15 @@ export const maxTextBytes = 4 * 2 ** 20;
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
  * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route, SSH settings
- * and the mark of `--image`. Version 5 adds the lists of `vm_internet`, and version 6 server addresses.
+ * and the mark of `--image`. Version 5 adds the lists of `vm_internet`, version 6 server addresses, and version 7
+ * forwards to a guest's loopback interface.
  */
-export const archiveFormat = { format: 'paddock-lab', version: 6 } as const;
+export const archiveFormat = { format: 'paddock-lab', version: 7 } as const;
 
 /** The oldest version that can describe the lab. */
 export function archiveVersionFor(lab: FrozenLab): number {
   const { nodes } = lab;
+  if (nodes.some(({ applied }) => hasSessionsOrLoopback(applied))) return 7;
   if (hasServerAddresses(lab)) return 6;
   if (nodes.some(({ applied }) => applied.spec.destinations !== undefined)) return 5;
   if (nodes.some(needsVersion4)) return 4;

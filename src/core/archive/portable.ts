@@ -20,7 +20,9 @@ export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
 }
 
 function nodeWithoutHost({ bootTimeoutSeconds: _, ...node }: FrozenNode): FrozenNode {
-  const { applied, machine, disks } = node;
+  const { machine, disks } = node;
+  // An archive must not gain access to the SSH agent of the user who imports it.
+  const { sessions: _sessions, ...applied } = node.applied;
   return {
     ...node,
     applied: { ...withHostPorts(applied, {}), spec: { ...applied.spec, shares: [] } },

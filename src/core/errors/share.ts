@@ -62,7 +62,8 @@ export const shareTexts = {
   /** `next` comes before the `up` that mounts the share. */
   share_not_mounted: defineError<{
     node: NodeName;
-    step: string;
+    /** Absent for a session in a work directory. */
+    step?: string;
     guest: string;
     problem: string | null;
     next: readonly NextCommand[];
@@ -70,10 +71,13 @@ export const shareTexts = {
     class: 'conflict',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: step ${f.step} was not started, because the share ${f.guest} is not mounted${f.problem === null ? '' : ` (${f.problem})`}`,
-    next: (f) => [...f.next, ['up', f.node]],
+      `node ${f.node}: ${f.step === undefined ? 'the command' : `step ${f.step}`} was not started, because the share ${f.guest} is not mounted${f.problem === null ? '' : ` (${f.problem})`}`,
+    next: (f) => (f.step === undefined ? f.next : [...f.next, ['up', f.node]]),
     explanation:
       "Steps do not run on a node until all of its shares are mounted, because they would use the guest's own disk instead. Fix the cause and run up, or skip the steps with --no-provision.",
+    details: [
+      'Inside a share with workdir: true, ssh and exec also need that share. They still work from other directories.',
+    ],
     commands: ['up', 'doctor'],
   }),
   /** Neither share transport is available. `next` installs virtiofsd. */

@@ -135,8 +135,8 @@ export function controlPath(connection: SshConnection): string {
   return `%(directory)s/${controlSocketPrefix(connection)}%%r`;
 }
 
-export function controlSocketPrefix({ uuid }: SshConnection): string {
-  return `${uuid.slice(-10)}-`;
+export function controlSocketPrefix({ uuid, agent }: SshConnection): string {
+  return `${uuid.slice(-10)}${agent?.id ?? ''}-`;
 }
 
 const routeOptions: ReadonlySet<string> = new Set([

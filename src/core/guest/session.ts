@@ -1,4 +1,5 @@
 // The OpenSSH conventions of `paddock ssh`: shell command lines and forwarding.
+import { agentArgv, type SshConnection } from './ssh.ts';
 
 /** Each forward is in the syntax of the OpenSSH option. */
 export interface Forwarding {
@@ -29,7 +30,7 @@ export function forwardingArgv({ forwardAgent, local, remote, dynamic, forwardOn
     ...dynamic.flatMap((forward) => ['-D', forward]),
   ];
   return [
-    ...(forwardAgent ? ['-o', 'ForwardAgent=yes', '-o', 'IdentityAgent=SSH_AUTH_SOCK'] : []),
+    ...(forwardAgent ? agentArgv : []),
     ...(forwards.length === 0 ? [] : ['-o', 'ExitOnForwardFailure=yes', ...forwards]),
     ...(forwardOnly ? ['-N'] : []),
   ];
@@ -42,9 +43,9 @@ export function findRelativeSocket({ local, remote }: Forwarding): string | unde
 }
 
 /** The options that let the guest connect to something outside it. */
-export function outwardOptions(forwarding: Forwarding | undefined): readonly ('-A' | '-R')[] {
+export function outwardOptions(forwarding: Forwarding | undefined, { agent }: SshConnection): readonly ('-A' | '-R')[] {
   const options: ('-A' | '-R')[] = [];
-  if (forwarding?.forwardAgent === true) options.push('-A');
+  if (forwarding?.forwardAgent === true || agent !== undefined) options.push('-A');
   if (forwarding !== undefined && forwarding.remote.length > 0) options.push('-R');
   return options;
 }

@@ -8,7 +8,7 @@ import { isIpv6, serverAddressesOf } from '../spec/addresses.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { withNicLayout } from '../spec/nics.ts';
 import { isRawDisk, withMountOptions } from '../spec/disks.ts';
-import { shareTag } from '../spec/shares.ts';
+import { escapeMountPath, shareTag } from '../spec/shares.ts';
 import {
   type Envelope,
   fullName,
@@ -240,8 +240,7 @@ export function missingMounts(lines: readonly string[], { mounts }: Pick<Observe
     // `disk SERIAL FS[,OPTION...] PATH` or `share TAG MODE PATH`.
     const [keyword, tag = '', , ...rest] = line.split(' ');
     const path = rest.join(' ');
-    // /proc/mounts escapes backslashes and spaces in octal.
-    const source = mounts[path.replaceAll('\\', '\\134').replaceAll(' ', '\\040')];
+    const source = mounts[escapeMountPath(path)];
     const isMounted =
       keyword === 'share'
         ? isShareMounted(tag, source, mounts)

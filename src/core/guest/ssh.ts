@@ -18,9 +18,22 @@ export interface SshConnection {
   readonly inheritedKey?: string;
   /** Leads to the port if it is on a server. Contains no character that a shell or OpenSSH expands. */
   readonly proxyCommand?: string;
+  /** The agent to forward. */
+  readonly agent?: SshAgent | undefined;
+  /** Shell text that changes to the directory of a user's command or shell. */
+  readonly enterDirectory?: string | undefined;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
   readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' };
 }
+
+export interface SshAgent {
+  readonly socket: string;
+  /** A short digest of the path. A connection keeps the agent of its login, so it is reused only for the same ID. */
+  readonly id: string;
+}
+
+/** They must precede the default options, because OpenSSH uses the first value of each option. */
+export const agentArgv = ['-o', 'ForwardAgent=yes', '-o', 'IdentityAgent=SSH_AUTH_SOCK'] as const;
 
 /** Paths of the login key and the pinned host keys, which may be relative to ssh's working directory. */
 export interface SshFiles {
@@ -70,8 +83,8 @@ export const quietKeyExchange = ['KexAlgorithms', '+curve25519-sha256@libssh.org
  * connection, but login shells do not.
  */
 export function sshArgv(connection: SshConnection, files: SshFiles, session: SshSession): readonly string[] {
-  const prefix = session.isInternal === true ? `${endStartup}; exec ` : (session.prelude ?? '');
   return [
+    ...(connection.agent === undefined ? [] : agentArgv),
     ...connectionArgs(connection, files),
     '-o',
     `ConnectTimeout=${session.connectTimeoutSeconds}`,
@@ -83,8 +96,16 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
     String(connection.port),
     '--',
     '127.0.0.1',
-    ...(session.command === null ? [] : [prefix + remoteCommand(session.command)]),
+    ...commandArgs(connection, session),
   ];
+}
+
+function commandArgs(
+  { enterDirectory = '' }: SshConnection,
+  { command, isInternal, prelude = '' }: SshSession,
+): readonly string[] {
+  if (command === null) return enterDirectory === '' ? [] : [`${enterDirectory}exec "$SHELL" -l`];
+  return [(isInternal === true ? `${endStartup}; exec ` : prelude + enterDirectory) + remoteCommand(command)];
 }
 
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {
@@ -101,6 +122,17 @@ function controlArgs({ control }: Pick<SshConnection, 'control'>): readonly stri
   return [`ControlPath="${control.socket}"`, ...options].flatMap((option) => ['-o', option]);
 }
 
+/** Arguments for ssh to hold a connection without a session in the foreground, and to offer it on a control socket. */
+export function sshMasterArgv(connection: SshConnection, files: SshFiles, socket: string): readonly string[] {
+  const session = { command: null, terminal: false, connectTimeoutSeconds: 30 };
+  return ['-N', '-M', '-S', socket, ...keepAlive, ...sshArgv(connection, files, session)];
+}
+
+/** Arguments for ssh to join its stdin and stdout to `HOST:PORT` in the guest, over a reusable connection. */
+export function sshStreamArgv(socket: string, destination: string): readonly string[] {
+  return ['-F', 'none', ...controlArgs({ control: { socket, mode: 'reuse' } }), '-W', destination, '127.0.0.1'];
+}
+
 /** Arguments for ssh to test or close a reusable connection. Neither request contacts the guest. */
 export function sshControlArgv(socket: string, request: 'check' | 'exit'): readonly string[] {
   return ['-F', 'none', '-S', socket, '-O', request, '127.0.0.1'];
@@ -110,7 +142,10 @@ export function sshControlArgv(socket: string, request: 'check' | 'exit'): reado
  * The ssh_config options that pin the host key and isolate the connection from the user's settings. Every build of
  * OpenSSH must support them: it warns about an option that was not compiled in, even in the block of another host.
  */
-export function sshOptions(connection: SshConnection, files: SshFiles): readonly (readonly [string, string])[] {
+export function sshOptions(
+  connection: Omit<SshConfigHost, 'names'>,
+  files: SshFiles,
+): readonly (readonly [string, string])[] {
   const { proxyCommand } = connection;
   return [
     ...(proxyCommand === undefined ? [] : [['ProxyCommand', proxyCommand] as const]),
@@ -130,7 +165,7 @@ export function sshOptions(connection: SshConnection, files: SshFiles): readonly
     ['BatchMode', 'yes'],
     ['ControlMaster', 'no'],
     ['ControlPath', 'none'],
-    ['ForwardAgent', 'no'],
+    ['ForwardAgent', connection.forwardAgent === true ? 'yes' : 'no'],
     ['ForwardX11', 'no'],
     ['LogLevel', 'ERROR'],
   ];
@@ -232,6 +267,8 @@ export function absoluteGuestPath(path: string, home: string): string {
 export interface SshConfigHost extends SshConnection {
   /** Its name first, then aliases and the fixed address. */
   readonly names: readonly string[];
+  /** Forwards whichever agent the client has. */
+  readonly forwardAgent?: true;
 }
 
 /**

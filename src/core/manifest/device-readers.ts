@@ -6,6 +6,7 @@ import { isRawDisk } from '../spec/disks.ts';
 import {
   automaticPort,
   type DiskSpec,
+  guestLocalhost,
   managementAddress,
   type PortForward,
   type Protocol,
@@ -210,8 +211,8 @@ export const sharesLimit = 8;
 
 const shareExample = '{host: /home/me/src, guest: /src}';
 
-/** `inputs` are relative to the shared directory, and are no part of the spec. */
-type DeclaredShare = ShareSpec & { readonly inputs?: readonly string[] };
+/** `inputs` are relative to the shared directory. Neither key is part of the spec. */
+type DeclaredShare = ShareSpec & { readonly inputs?: readonly string[]; readonly workdir?: true };
 
 /** The shared directories of one node, sorted by guest path. */
 export function readShares(node: YamlNode, context: ReadContext): readonly DeclaredShare[] | undefined {
@@ -247,7 +248,7 @@ const transportSynonyms = { 'virtio-fs': 'virtiofs', 'virtio-9p': '9p', '9pfs': 
 
 function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefined {
   const fields = readFields(node, context, {
-    fields: ['host', 'guest', 'readonly', 'transport', 'cache', 'inputs'],
+    fields: ['host', 'guest', 'readonly', 'transport', 'cache', 'inputs', 'workdir'],
     required: ['host', 'guest'],
     example: shareExample,
   });
@@ -261,18 +262,20 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
       ? null
       : readChoice(fields.transport, childContext(context, '.transport'), shareTransports, transportSynonyms);
   const cache = fields.cache === undefined ? false : readBoolean(fields.cache, childContext(context, '.cache'));
+  const workdir = fields.workdir === undefined ? false : readBoolean(fields.workdir, childContext(context, '.workdir'));
   const inputs =
     fields.inputs === undefined
       ? null
       : readList(fields.inputs, childContext(context, '.inputs'), { example: '[scripts, app.conf]', item: readInput });
   if (host === undefined || guest === undefined || readonly === undefined || inputs === undefined) return undefined;
-  if (transport === undefined || cache === undefined) return undefined;
+  if (transport === undefined || cache === undefined || workdir === undefined) return undefined;
   return {
     host,
     guest,
     readonly,
     ...(transport !== null && { transport }),
     ...(cache && { cache }),
+    ...(workdir && { workdir }),
     ...(inputs !== null && { inputs }),
   };
 }
@@ -290,14 +293,15 @@ function readInput(node: YamlNode, context: ReadContext): string | undefined {
  * It has no flags, because the JSON Schema shares it.
  */
 export const forwardPattern =
-  /^(?:(?:([0-9.]+):)?([0-9-]*|[Aa][Uu][Tt][Oo]):(?:([0-9]+\.[0-9.]+):)?)?([0-9-]+)(?:\/([Tt][Cc][Pp]|[Uu][Dd][Pp]))?$/;
+  /^(?:(?:([0-9.]+|localhost):)?([0-9-]*|[Aa][Uu][Tt][Oo]):(?:([0-9]+\.[0-9.]+|localhost|\[::1\]):)?)?([0-9-]+)(?:\/([Tt][Cc][Pp]|[Uu][Dd][Pp]))?$/;
 export const portRangePattern = /^([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?$/;
 
 /** All forwards of a node go into one QEMU argument, which Linux limits to 128 KiB. */
 const maxForwards = 2048;
 const loopback = '127.0.0.1';
+export const localhostNames: readonly string[] = ['localhost', '::1', '[::1]'];
 const syntaxRule =
-  'expected "[ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp]" with ports 1–65535 or ranges of ports, for example "8080:80", or "80" for a free host port';
+  'expected "[ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp]" with ports 1–65535 or ranges of ports, for example "8080:80", "3000:localhost:3000", or "80" for a free host port';
 const limitRule = `a node can forward at most ${maxForwards} ports`;
 
 /** One item of `vm_ports`, before its ranges are expanded. */
@@ -343,8 +347,14 @@ function readPortShorthand(node: YamlNode, context: ReadContext): PortEntry | un
   if (text === undefined) return undefined;
   // Without a match the guest port is empty, which expandPorts rejects.
   const [, address = loopback, host = '', guestAddress = managementAddress, guest = '', protocol] =
-    forwardPattern.exec(text) ?? [];
-  return { address, host, guestAddress, guest, protocol: protocol?.toLowerCase() === 'udp' ? 'udp' : 'tcp' };
+    forwardPattern.exec(text.toLowerCase()) ?? [];
+  return {
+    address: address === 'localhost' ? loopback : address,
+    host,
+    guestAddress: localhostNames.includes(guestAddress) ? guestLocalhost : guestAddress,
+    guest,
+    protocol: protocol === 'udp' ? 'udp' : 'tcp',
+  };
 }
 
 function readPortMapping(node: YamlNode, context: ReadContext): PortEntry | undefined {
@@ -365,9 +375,14 @@ function readPortMapping(node: YamlNode, context: ReadContext): PortEntry | unde
   const guestAddress =
     fields.guest_address === undefined
       ? managementAddress
-      : readAddress(fields.guest_address, childContext(context, '.guest_address'));
+      : readGuestAddress(fields.guest_address, childContext(context, '.guest_address'));
   if (host === undefined || guest === undefined || address === undefined || protocol === undefined) return undefined;
   return guestAddress === undefined ? undefined : { address, host, guestAddress, guest, protocol };
+}
+
+function readGuestAddress(node: YamlNode, context: ReadContext): string | undefined {
+  const isLocalhost = node.kind === 'scalar' && localhostNames.includes(node.text.toLowerCase());
+  return isLocalhost ? guestLocalhost : readAddress(node, context);
 }
 
 function readDigitsOrText(node: YamlNode, context: ReadContext): string | undefined {
@@ -383,7 +398,8 @@ function expandPorts(entry: PortEntry, limit: number): readonly PortForward[] | 
   const host = isFixed ? parseRange(entry.host) : guest;
   if (host === null || guest === null || ipv4Octets(entry.address) === null) return { rule: syntaxRule };
   const [network = 0] = ipv4Octets(entry.guestAddress) ?? [];
-  if (network === 127) return { rule: "a forward cannot reach the guest's loopback interface; use paddock ssh -L" };
+  if (network === 127 && entry.protocol === 'udp')
+    return { rule: "only a TCP forward can reach the guest's loopback interface" };
   if (network === 0 || network >= 224)
     return { rule: 'the guest address must be an IPv4 address of the node, for example "8080:10.10.10.10:80"' };
   if (host.length !== guest.length)

@@ -3,6 +3,7 @@ import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
 import type { AnsibleOptions, GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
 import type { ImageUrls } from '../image/selector.ts';
+import type { WithSessions } from '../spec/sessions.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { Notice } from './diagnostics.ts';
@@ -43,7 +44,7 @@ export interface ResolvedLab {
 }
 
 /** "Unhashed" fields are not part of the spec hash, so changing them never needs a recreate. */
-export interface ResolvedNode {
+export interface ResolvedNode extends WithSessions {
   /** Omits `control`, which the planner assigns because it depends on the state. */
   readonly spec: Omit<NodeSpec, 'control'>;
   /** Unhashed: the host's name in the inventory (Ansible's `inventory_hostname`), with ranges expanded. */

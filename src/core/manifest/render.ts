@@ -1,5 +1,6 @@
 // Writes the saved manifest, from which an interrupted operation can be resumed.
 import { hasInternet, writeAccess } from '../spec/nics.ts';
+import { forwardsAgent, isWorkdir } from '../spec/sessions.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
@@ -87,8 +88,9 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     ...Object.fromEntries([...Object.values(derived).flatMap((vars) => Object.entries(vars)), ...direct]),
     vm_shares: spec.shares.map((share) => {
       const inputs = node.shareInputs?.[share.guest];
-      return inputs === undefined ? share : { ...share, inputs };
+      return { ...share, ...(inputs && { inputs }), ...(isWorkdir(node, share.guest) && { workdir: true }) };
     }),
+    ...(forwardsAgent(node) && { vm_forward_agent: true }),
     ...(node.isStandIn && { vm_address: spec.address }),
     ...(node.isHidden && { vm_hidden: true }),
     vm_ports: ports.map(formatForward),

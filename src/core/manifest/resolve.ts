@@ -3,6 +3,7 @@ import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { collectImageUrls, type ImageSelector, normalizeImage } from '../image/selector.ts';
 import { withoutPrefix } from '../spec/addresses.ts';
+import type { WithSessions } from '../spec/sessions.ts';
 import { canonicalJson, type NodeSpec } from '../spec/spec.ts';
 import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
@@ -134,7 +135,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       ...fields,
       ...resolveInternet(named.name, vars, report),
       ...resolveServerAddresses(named.name, address, vars, report),
-      shares: shares.map(({ inputs: _inputs, ...share }) => share),
+      shares: shares.map(({ inputs: _inputs, workdir: _workdir, ...share }) => share),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
       userDataSha256: null,
@@ -150,12 +151,20 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ...(extraHosts === undefined ? {} : { extraHosts }),
     ...(settings && { settings }),
     ...resolveEnvironment(vars),
+    ...resolveSessions(vars),
     ...(shareInputs.length > 0 && { shareInputs: Object.fromEntries(shareInputs) }),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,
     at,
   };
+}
+
+function resolveSessions(vars: HostVariables): WithSessions {
+  const forwardAgent = vars.get('vm_forward_agent')?.value === true;
+  const workdirs = (vars.get('vm_shares')?.value ?? []).filter(({ workdir }) => workdir).map(({ guest }) => guest);
+  if (!forwardAgent && workdirs.length === 0) return {};
+  return { sessions: { ...(forwardAgent && { forwardAgent }), ...(workdirs.length > 0 && { workdirs }) } };
 }
 
 function resolveServerAddresses(

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { shareTransports } from '../spec/devices.ts';
 import { sizePattern } from '../spec/units.ts';
 import { modePattern, ownerPattern } from './step-options.ts';
-import { diskNamePattern, forwardPattern, portRangePattern } from './device-readers.ts';
+import { diskNamePattern, forwardPattern, localhostNames, portRangePattern } from './device-readers.ts';
 import { retryRange, rerunChoices } from './step-readers.ts';
 import { falseWords, trueWords } from './value-readers.ts';
 
@@ -47,6 +47,7 @@ const share = z.strictObject({
   readonly: boolean.describe('default true').optional(),
   transport: choice(shareTransports).describe('for all shares of the node; default virtiofs, or else 9p').optional(),
   cache: boolean.describe('lets the guest cache a virtiofs share for one second; default false').optional(),
+  workdir: boolean.describe('ssh and exec start in the matching guest directory; default false').optional(),
   inputs: oneOrMany(z.string().min(1)).describe('paths in the directory that steps read, for the cache').optional(),
 });
 
@@ -64,7 +65,10 @@ const forward = z.union([
       .optional(),
     guest: portRange,
     address: z.ipv4().describe('host address to listen on; default 127.0.0.1').optional(),
-    guest_address: z.ipv4().describe('guest address to connect to; default 10.0.2.15').optional(),
+    guest_address: z
+      .union([z.ipv4(), z.enum(localhostNames)])
+      .describe('guest address to connect to; default 10.0.2.15')
+      .optional(),
     protocol: choice(['tcp', 'udp']).describe('default tcp').optional(),
   }),
 ]);

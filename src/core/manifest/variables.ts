@@ -233,11 +233,12 @@ export const variables = {
     field: 'disks',
   }),
   vm_shares: variable(shares, {
-    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache).`,
+    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), workdir (ssh and exec start in the matching directory of the guest), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache).`,
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',
-    changeHelp: 'reload --shares restarts the node and keeps its disks; recreate NODE erases the root disk',
+    changeHelp:
+      'reload --shares restarts the node and keeps its disks; recreate NODE erases the root disk; up applies workdir',
     field: 'shares',
   }),
   vm_user_data: variable(filePath, {
@@ -267,12 +268,23 @@ export const variables = {
     details: [
       'Each port of a range such as "7000-7009" gets its own host port. To let Paddock pick the port in the long form, omit host.',
       'An empty host port also means auto, as in "0.0.0.0::80".',
+      'With localhost as the guest address, a TCP forward reaches a server on 127.0.0.1 or ::1. It passes through the SSH server of the guest, which must allow TCP forwarding.',
       'The node itself must hold the guest address. To follow a floating IP between nodes, use paddock proxy.',
     ],
     example: '["8080:80", "5432"]',
     default: [],
     change: 'record',
     changeHelp: 'plan lists the change and up applies it, live where QEMU can',
+  }),
+  vm_forward_agent: variable(boolean, {
+    help: 'Forward your SSH agent in ssh, exec, the installed SSH configuration and the Ansible commands.',
+    details: [
+      'Root in the guest can use your keys while a connection is open, which is up to ten minutes after an exec.',
+      'Steps and provision --script get no agent. Neither does exec with a group or --all in a remote lab.',
+    ],
+    example: 'true',
+    default: false,
+    change: 'record',
   }),
   vm_protect: variable(boolean, {
     help: 'Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete.',

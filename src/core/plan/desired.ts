@@ -5,6 +5,7 @@ import { compareText, nearestName } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { withMountOptions } from '../spec/disks.ts';
+import { sessionsOf } from '../spec/sessions.ts';
 import { type Envelope, hashSpec, type RuntimePolicy, type SharedPolicy, sizesOf, withSizes } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
@@ -63,6 +64,7 @@ function assignControl(
       protect: node.protect,
       removesProtection: node.removesProtection,
       ports: node.ports,
+      ...sessionsOf(node),
       userDataFile: node.userDataFile,
       ...(node.settings?.dns !== undefined && { hasOwnDns: true as const }),
       order,
@@ -98,7 +100,13 @@ function fromApplied(
   record: NodeRecord | undefined,
   { lab, sha256 }: { readonly lab: LabRecord; readonly sha256: Sha256 },
 ): UnorderedNode {
-  const unhashed = { protect: applied.protect, removesProtection: false, ports: applied.ports, userDataFile: null };
+  const unhashed = {
+    protect: applied.protect,
+    removesProtection: false,
+    ports: applied.ports,
+    userDataFile: null,
+    ...sessionsOf(applied),
+  };
   const isResizing = record !== undefined && isResizeOpen(record);
   const control = applied.spec.name === lab.control;
   if (!isResizing && applied.spec.control === control) {
@@ -161,6 +169,7 @@ export function appliedNode(desired: DesiredNode): AppliedNode {
     specHash: desired.specHash,
     protect: desired.protect,
     ports: desired.ports,
+    ...sessionsOf(desired),
     order: desired.order,
   };
 }

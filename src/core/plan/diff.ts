@@ -11,6 +11,7 @@ import {
 } from '../manifest/variables.ts';
 import { compareAccess, describeNic, type NicSpec, writeAccess } from '../spec/nics.ts';
 import { isRawDisk, sharedRawDiskOrder } from '../spec/disks.ts';
+import { forwardsAgent, isWorkdir, sessionsOf, type WithSessions } from '../spec/sessions.ts';
 import {
   canonicalJson,
   type DiskSpec,
@@ -51,6 +52,7 @@ export function existingNodes(state: LabState | null): ReadonlyMap<string, Exist
       spec: finished ? applied.spec : record.spec,
       protect: applied?.protect ?? false,
       ports: finished ? applied.ports : [],
+      ...sessionsOf(applied),
     };
     const retainedPaths = state === null ? [] : retainedDisksOf(state, record.name).map(({ path }) => path);
     const hasPendingUpdates = state !== null && pendingGuestUpdates(record, state).length > 0;
@@ -90,7 +92,7 @@ export function compareExisting(
 }
 
 /** The hashed spec and the unhashed fields that are also compared. */
-interface ComparedNode {
+interface ComparedNode extends WithSessions {
   readonly spec: NodeSpec;
   readonly protect: boolean;
   readonly ports: readonly PortForward[];
@@ -118,11 +120,19 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
+    sessions: value('setting', 'vm_forward_agent', forwardsAgent(from), forwardsAgent(to)),
     control: value('control_role', 'control', a.control, b.control),
   };
   const byName = new Map(Object.values(derived));
   for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b, retainedPaths));
-  return ['address', ...variableNames, 'control'].flatMap((name) => byName.get(name) ?? []);
+  const changes = ['address', ...variableNames, 'control'].flatMap((name) => byName.get(name) ?? []);
+  return [...changes, ...compareWorkdirs(from, to)];
+}
+
+function compareWorkdirs(from: ComparedNode, to: ComparedNode): readonly NodeChange[] {
+  return to.spec.shares.flatMap(({ guest }) =>
+    compareValue('setting', `vm_shares[${guest}].workdir`, isWorkdir(from, guest), isWorkdir(to, guest)),
+  );
 }
 
 function compareVariable(

@@ -4,6 +4,7 @@ import { compareText } from '../base/text.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { PlanChangedFields } from '../errors/plan.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
+import { sessionsOf } from '../spec/sessions.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type { AffectedDisk, Destruction } from './destroy.ts';
 import type { CommittedNode, LabPlan, PlanNode } from './model.ts';
@@ -17,7 +18,9 @@ export function planHash(plan: LabPlan, sha256: Sha256): string {
 
 function hashedNodeFields({ released: { outcome, changes, effects }, committed, desired, steps }: PlanNode): unknown {
   const wanted =
-    desired === null ? null : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports };
+    desired === null
+      ? null
+      : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports, ...sessionsOf(desired) };
   // `needs` is omitted, because the outcome and effects already cover it.
   const hashedChanges = changes.map(({ path, from, to }) => ({ path, from, to }));
   return {

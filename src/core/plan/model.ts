@@ -5,6 +5,7 @@ import type { Infer } from '../base/schema.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
+import type { WithSessions } from '../spec/sessions.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
 import type { Change, ChangeRule, NodeChange } from './changes.ts';
@@ -26,7 +27,7 @@ export type PlanSource =
   | { readonly kind: 'applied' };
 
 /** A desired node with its control role assigned and its spec hashed. */
-export interface DesiredNode {
+export interface DesiredNode extends WithSessions {
   readonly spec: NodeSpec;
   readonly specHash: SpecHash;
   readonly protect: boolean;

@@ -16,7 +16,7 @@ export function renderHostRoutes(hosts: readonly AnsibleHost[], files: SshFiles)
   const key = shellQuote(['-o', `IdentityFile="${files.loginKey}"`]);
   return renderRoutes(hosts, (_host, connection) => ({
     names: [],
-    options: `${sshRoute(connection, files)} ${key}`,
+    options: `${sshRoute(connection, files)} ${key}${connection.agent === undefined ? '' : ' -o ForwardAgent=yes'}`,
     port: connection.port,
   }));
 }

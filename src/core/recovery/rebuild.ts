@@ -7,6 +7,7 @@ import { resolveManifest } from '../manifest/resolve.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
 import { withMountOptions } from '../spec/disks.ts';
 import { withNicLayout } from '../spec/nics.ts';
+import { sessionsOf } from '../spec/sessions.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import {
@@ -105,9 +106,10 @@ function rebuildLab(
   const start = Math.max(-1, ...orders) + 1;
   const applied = Object.fromEntries(
     missing.map(({ file }, index): [NodeName, AppliedNode] => {
-      const { spec, protect, ports } = appliedConfigs.get(file.uuid) ?? { spec: file.spec, protect: false, ports: [] };
+      const recovered = appliedConfigs.get(file.uuid);
+      const { spec, protect, ports } = recovered ?? { spec: file.spec, protect: false, ports: [] };
       const specHash = hashSpec({ envelope: file.madeFor.envelope, node: spec }, sha256);
-      return [file.name, { spec, specHash, protect, ports, order: start + index }];
+      return [file.name, { spec, specHash, protect, ports, ...sessionsOf(recovered), order: start + index }];
     }),
   );
   const originalHolder = missing.find(({ file }) => file.spec.control)?.file.name ?? first.file.name;
@@ -136,7 +138,7 @@ function mergeRecoveredConfig(
     const specHash = hashSpec({ envelope: labSettings.envelope, node: spec }, sha256);
     applied[name] =
       before === undefined
-        ? { spec, specHash, protect, ports, order: (order += 1) }
+        ? { spec, specHash, protect, ports, ...sessionsOf(recovered), order: (order += 1) }
         : { ...before, protect: before.protect || protect };
   }
   return { ...lab, applied };
@@ -241,7 +243,7 @@ export interface OperationWithManifest {
 }
 
 /** A node's applied configuration according to the archive, with node.json as the fallback. */
-export interface RecoveredConfig extends Pick<AppliedNode, 'spec' | 'protect' | 'ports'> {
+export interface RecoveredConfig extends Pick<AppliedNode, 'spec' | 'protect' | 'ports' | 'sessions'> {
   /** False if no archived operation applied the node's protection and ports. */
   readonly isArchived: boolean;
 }
@@ -267,6 +269,7 @@ export function recoverNodeConfig(file: NodeFile, history: readonly OperationWit
       .reduceRight((spec, { node }) => applyInPlaceChanges(spec, node), file.spec),
     protect: (last?.node.protect ?? file.origin?.wasProtected) === true || newer.some(({ node }) => node.protect),
     ports: last?.node.ports ?? [],
+    ...sessionsOf(last?.node),
     isArchived: last !== undefined,
   };
 }

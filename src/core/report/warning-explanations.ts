@@ -97,6 +97,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   forwards_not_open: 'The node is not running, so its port forwards are closed. To open them, run paddock start NODE.',
   forwards_closed:
     'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',
+  server_on_loopback:
+    'A forward leads to a port on which the guest listens only on 127.0.0.1 or ::1. Name localhost in the entry of vm_ports, as in "3000:localhost:3000".',
   no_memory_headroom:
     'QEMU started only without the address space that it reserves for adding memory. The node works, but a change of vm_mem will restart it.',
   machine_type_replaced:
@@ -233,7 +235,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   way_out_host_link:
     'Closed nodes reach the host through the host link. To remove the link, run paddock network disconnect.',
   way_out_ssh:
-    'With ssh -A or -R, a closed node reaches your SSH agent or the outside. End the session to close that path.',
+    'With ssh -A, vm_forward_agent or ssh -R, a closed node reaches your SSH agent or the outside. End the session to close that path.',
   udp_replies_dropped:
     'A closed node receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
   closed_node_open:

@@ -168,3 +168,8 @@ export function has9pShares(record: Pick<NodeRecord, 'spec' | 'shareServers'>): 
 export function recordedShareTransport({ shareServers }: Pick<NodeRecord, 'shareServers'>): ShareTransport {
   return shareServers?.outputs.transport ?? 'virtiofs';
 }
+
+/** /proc/mounts escapes backslashes and spaces in octal. */
+export function escapeMountPath(path: string): string {
+  return path.replaceAll('\\', '\\134').replaceAll(' ', '\\040');
+}

@@ -126,6 +126,14 @@ export const automaticPort = 0;
 /** The address that every guest has on its management NIC. */
 export const managementAddress = '10.0.2.15';
 
+/** The guest address of a forward to `localhost`. It also stands for ::1. */
+export const guestLocalhost = '127.0.0.1';
+
+/** Only a connection from inside the guest reaches such an address, so the forward passes through the SSH server. */
+export function leadsToLoopback({ guestAddress }: Pick<PortForward, 'guestAddress'>): boolean {
+  return guestAddress?.startsWith('127.') === true;
+}
+
 export type Protocol = 'tcp' | 'udp';
 
 /** The fields that `resize` can change. */

@@ -13,8 +13,10 @@ export interface VmSockets {
 }
 
 /** The sockets of a VM's port relay. They are no longer than its other socket paths, which preflight has checked. */
-export function relaySockets({ monitor }: VmSockets): Readonly<Record<'control' | 'monitor' | 'login', string>> {
-  return { control: `${monitor}.c`, monitor: `${monitor}.r`, login: `${monitor}.l` };
+export function relaySockets({
+  monitor,
+}: VmSockets): Readonly<Record<'control' | 'monitor' | 'login' | 'tunnel', string>> {
+  return { control: `${monitor}.c`, monitor: `${monitor}.r`, login: `${monitor}.l`, tunnel: `${monitor}.t` };
 }
 
 /** The socket on which an added NIC listens for the switch. It is no longer than the VM's other socket paths. */

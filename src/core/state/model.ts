@@ -18,13 +18,15 @@ import {
   uuid,
 } from '../base/schema.ts';
 import { actionSchema, mutatingCommandSchema } from '../plan/actions.ts';
+import { sessionOptionsSchema } from '../spec/sessions.ts';
 import {
   diskSpecSchema,
+  leadsToLoopback,
+  type NodeSpec,
   nodeSpecSchema,
   portForwardSchema,
-  sharedPolicySchema,
-  type NodeSpec,
   type SharedPolicy,
+  sharedPolicySchema,
 } from '../spec/spec.ts';
 import { networkFaultSchema } from './network-faults.ts';
 import type { Origin } from './origin.ts';
@@ -42,8 +44,12 @@ import type { VmFaultRecord } from './vm-faults.ts';
  */
 export const stateSchemaVersion = 6;
 
-/** Replaces `stateSchemaVersion` in a file that holds server addresses, so that Paddock 0.7 still reads all others. */
-export const newestStateSchema = 7;
+/**
+ * A file has the oldest of these schemas that can describe it, so that earlier releases still read most labs. Schema 7
+ * adds server addresses, and schema 8 session options and forwards to a guest's loopback interface.
+ */
+export const writtenStateSchemas = [stateSchemaVersion, 7, 8] as const;
+export const newestStateSchema = Math.max(...writtenStateSchemas);
 
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;
@@ -239,9 +245,15 @@ export const appliedNodeSchema = z.strictObject({
   ports: z.array(portForwardSchema),
   /** The host ports that Paddock chose, by the formatted entry of `ports`. Absent if it chose none. */
   hostPorts: recordOf(/^[\d.]+:(?:auto|\d+):[\d.:]+(?:\/udp)?$/u, positiveInt).exactOptional(),
+  sessions: sessionOptionsSchema.exactOptional(),
   /** Position in the manifest, from 0. The control role passes to the first remaining node. */
   order: nonNegativeInt,
 });
+
+/** Paddock 0.8 cannot read or serve such a node, in any format. */
+export function hasSessionsOrLoopback({ sessions, ports }: AppliedNode): boolean {
+  return sessions !== undefined || ports.some(leadsToLoopback);
+}
 
 /** A replacement under construction. Once its VM has run, it becomes current and owns the persistent disks. */
 export interface ReplacementInstance {

@@ -16,13 +16,14 @@ import {
 } from '../base/schema.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import {
+  type LabState,
   machineRecordSchema,
   newestStateSchema,
   type NodeRecord,
   type Operation,
   operationSchema,
-  type LabState,
   stateSchemaVersion,
+  writtenStateSchemas,
 } from './model.ts';
 import type { NodeIdentity } from './orphans.ts';
 import { nonCurrentInstances } from './queries.ts';
@@ -75,11 +76,8 @@ export function decodeStateFile(
   if (expected.sha256(`{${text.slice(prefix.length).trimEnd()}`) !== checksum)
     return damaged('the checksum does not match');
   const { checksum: _, ...stored } = value;
-  const { schema } = stored;
-  if (
-    (schema === stateSchemaVersion || schema === newestStateSchema) &&
-    expected.validHead?.startsWith(prefix) === true
-  )
+  const schema = writtenStateSchemas.find((each) => each === stored['schema']);
+  if (schema !== undefined && expected.validHead?.startsWith(prefix) === true)
     return checkConsistency(stored as StoredState, expected.version, schema);
   return validateState(stored, expected.version);
 }

@@ -18,18 +18,19 @@ import {
   appliedNodeSchema,
   fenceSchema,
   guestRecordSchema,
-  nodeImageSchema,
+  hasSessionsOrLoopback,
   labPath,
   labRecordSchema,
   type LabState,
   machineRecordSchema,
-  newestStateSchema,
+  nodeImageSchema,
   type NodeRecord,
   operationSchema,
   recordedEventSchema,
   type Recreation,
   retainedDiskSchema,
   stateSchemaVersion,
+  writtenStateSchemas,
 } from './model.ts';
 import { originSchema } from './origin.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
@@ -107,7 +108,7 @@ const storedRecreationSchema = z.strictObject({
 
 export type StoredState = Infer<typeof storedStateSchema>;
 export const storedStateSchema = z.strictObject({
-  schema: z.literal([stateSchemaVersion, newestStateSchema]),
+  schema: z.literal(writtenStateSchemas),
   version: positiveInt,
   writtenBy: text,
   fence: fenceSchema,
@@ -134,11 +135,17 @@ export function toStored(state: LabState): StoredState {
   const { lab, nodes, replacements, ...rest } = state;
   return {
     ...rest,
-    ...(holdsServerAddresses(state) && { schema: newestStateSchema }),
+    ...(holdsServerAddresses(state) && { schema: 7 }),
+    ...(holdsSessionsOrLoopback(state) && { schema: 8 }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
   };
+}
+
+function holdsSessionsOrLoopback({ lab, replacements }: LabState): boolean {
+  const pending = Object.values(replacements).flatMap(({ replacement }) => replacement?.applied ?? []);
+  return [...Object.values(lab?.applied ?? {}), ...pending].some(hasSessionsOrLoopback);
 }
 
 function holdsServerAddresses(state: LabState): boolean {

@@ -20,7 +20,9 @@ export const internetWarningTexts = {
   way_out_host_link: (_: object, run: CommandFormatter) =>
     `closed nodes reach the host through the host link. To remove it, run ${run(['network', 'disconnect'])}`,
   way_out_ssh: (f: { option: '-A' | '-R' }) =>
-    `ssh ${f.option} lets this closed node reach ${f.option === '-A' ? 'your SSH agent' : 'the outside'} until the session ends`,
+    f.option === '-A'
+      ? 'ssh -A or vm_forward_agent lets this closed node reach your SSH agent until the connection ends'
+      : 'ssh -R lets this closed node reach the outside until the session ends',
   udp_replies_dropped: (f: OnNodes) =>
     `the UDP forwards of ${f.nodes.join(', ')} deliver datagrams, but a closed node cannot send replies through them`,
   closed_node_open: (f: OnNode, run: CommandFormatter) =>

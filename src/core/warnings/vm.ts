@@ -22,6 +22,8 @@ export const vmWarningTexts = {
     `not running, so its port forwards are closed. To open them, run ${run(['start', f.node])}`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
     `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
+  server_on_loopback: (f: OnNode & { port: number; entry: string }, run: CommandFormatter) =>
+    `the server on port ${f.port} listens only on localhost, which its forward does not reach. Write "${f.entry}" for that port in vm_ports, and run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>
     `QEMU started only without memory headroom, so a change of vm_mem will restart the node. The first attempt failed with: ${f.output || 'no message'}`,
   machine_type_replaced: (f: { from: string; to: string }) =>

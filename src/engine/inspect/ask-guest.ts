@@ -4,6 +4,7 @@ import type { GuestTarget } from '../../ports/guest.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 const guestCheckTimeoutMs = 60_000;
+const maxOutputLength = 64 * 1024;
 
 /** `status` is null if the guest did not answer. `detail` is the end of the command's output. */
 export async function askGuest(
@@ -22,4 +23,26 @@ export async function askGuest(
     },
   });
   return { status: status.ok ? status.value : null, detail: sanitizeGuestMessage(output) || 'no answer' };
+}
+
+/** Returns the end of the command's stdout, which is empty if the guest did not answer. */
+export async function readFromGuest(
+  { guest }: Pick<EnginePorts, 'guest'>,
+  target: GuestTarget,
+  command: readonly string[],
+  signal?: AbortSignal,
+): Promise<string> {
+  const timeout = AbortSignal.timeout(guestCheckTimeoutMs);
+  let stdout = '';
+  await guest.capture(target, {
+    command,
+    isInternal: true,
+    stdin: 'none',
+    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+    onOutput({ from, text }) {
+      if (from === 'stdout') stdout = (stdout + text).slice(-maxOutputLength);
+      return Promise.resolve();
+    },
+  });
+  return stdout;
 }

@@ -1,15 +1,18 @@
 // A read-only check that the recorded port forwards of a running VM still work. The process that serves them can die.
+import { listListenersCommand, loopbackEntry, loopbackOnlyPorts } from '../../core/guest/listeners.ts';
 import { withoutComment } from '../../core/guest/ssh.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
 import { isIpv6, serverAddressesOf } from '../../core/spec/addresses.ts';
-import type { NodeSpec } from '../../core/spec/spec.ts';
-import type { NodeRecord } from '../../core/state/model.ts';
+import { leadsToLoopback, type NodeSpec } from '../../core/spec/spec.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { labDirectories } from '../../core/state/paths.ts';
 import { activeForwards, formatForwards } from '../../core/state/queries.ts';
 import { guestSshPorts, standardSshPort } from '../../core/state/ssh-ports.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import type { SshRoute } from '../../ports/backend.ts';
-import { type NodeContext, vmTarget } from '../runtime/context.ts';
+import type { ForwardLogin, SshRoute } from '../../ports/backend.ts';
+import { guestTarget, type NodeContext, sshEndpoint, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { readFromGuest } from './ask-guest.ts';
 
 type ForwardPorts = Pick<EnginePorts, 'hypervisor' | 'layout'>;
 
@@ -30,6 +33,33 @@ export async function forwardWarnings(ports: ForwardPorts, record: NodeRecord): 
   if (await lacksSshRoute(ports, record))
     forwards.push(['127.0.0.1', record.sshPort, guestSshPorts(record)[0] ?? standardSshPort].join(':'));
   return forwards.length === 0 ? [] : [warning('forwards_closed', { node: record.name, forwards })];
+}
+
+/** Undefined unless a forward leads to the guest's loopback interface. */
+export function forwardLogin({ ports, forwards }: NodeContext, record: NodeRecord): ForwardLogin | undefined {
+  const target = sshEndpoint(record);
+  if (!target.ok || !forwards.some(leadsToLoopback)) return undefined;
+  const { uuid, user, port, inheritedKey } = target.value;
+  const keysDirectory = ports.layout.absolute(labDirectories.keys);
+  return { uuid, user, port, keysDirectory, ...(inheritedKey !== undefined && { inheritedKey }) };
+}
+
+/** Warns about the ordinary forwards whose server listens only on the guest's loopback interface. */
+export async function loopbackServerWarnings(
+  ports: EnginePorts,
+  record: NodeRecord,
+  { state, signal }: { readonly state: LabState | null; readonly signal: AbortSignal },
+): Promise<readonly Warning[]> {
+  const forwards = state?.lab?.applied[record.name]?.ports ?? [];
+  const ordinary = forwards.filter((forward) => forward.protocol !== 'udp' && !leadsToLoopback(forward));
+  const target = guestTarget(record, 'login');
+  if (ordinary.length === 0 || !target.ok) return [];
+  const hidden = loopbackOnlyPorts(await readFromGuest(ports, target.value, listListenersCommand, signal));
+  return ordinary
+    .filter(({ guestPort }) => hidden.has(guestPort))
+    .map((forward) =>
+      warning('server_on_loopback', { node: record.name, port: forward.guestPort, entry: loopbackEntry(forward) }),
+    );
 }
 
 /** Covers the server addresses that the guest has, and those that it gets later in the same command. */

@@ -7,6 +7,7 @@ import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning, type WarningReason } from '../../core/warnings/catalog.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findFailedUnits } from './failed-units.ts';
+import { loopbackServerWarnings } from './forwards.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
 import { probeFileSystems } from './unwritable.ts';
@@ -69,6 +70,7 @@ async function checkNode(
   const { unwritable, full } = await probeFileSystems(ports, record, query.signal);
   if (unwritable.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths: unwritable }));
   if (full.length > 0) warnings.push(warning('file_system_full', { paths: full }));
+  warnings.push(...(await loopbackServerWarnings(ports, record, query)));
   const { units, warnings: unitWarnings } = await findFailedUnits(ports, record, query.signal);
   return { ...node, guest, warnings: [...warnings, ...unitWarnings], ...(units.length > 0 && { failedUnits: units }) };
 }

@@ -1,20 +1,23 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { WorkdirShare } from '../../core/guest/workdir.ts';
 import { findCatalogImage, lacksShareTransport } from '../../core/image/catalog.ts';
 import { shortImageName } from '../../core/image/selector.ts';
 import { wasNeverStarted } from '../../core/plan/step-sequences.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
+import { isWorkdir, type WithSessions } from '../../core/spec/sessions.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { cachesAllShares, canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
   has9pShares,
   loginIds,
   recordedServer,
+  recordedShareTransport,
   requestedShareTransport,
   type ShareServer,
+  shareTag,
   sourceOutput,
-  recordedShareTransport,
 } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -181,11 +184,13 @@ export function shareServerWarnings(
   const sockets = shareSockets(layout, record);
   // 9p shares have no separate server.
   if (sockets.length === 0 || recordedShareTransport(record) === '9p') return [];
-  const served = hypervisor.servedShares(sockets);
+  let served: readonly string[] | undefined;
   const isServed = (index: number): boolean => {
-    // Check the process too, because the socket path changes when the lab directory is moved.
+    // The recorded process is quicker to check, and the socket path changes when the lab directory is moved.
     const server = recordedServer(record, index);
-    return served.includes(sockets[index] ?? '') || (server !== null && processes.checkLiveness(server) === 'alive');
+    if (server !== null && processes.checkLiveness(server) === 'alive') return true;
+    served ??= hypervisor.servedShares(sockets);
+    return served.includes(sockets[index] ?? '');
   };
   return record.spec.shares
     .filter((_share, index) => !isServed(index))
@@ -209,4 +214,26 @@ export async function replacedSourceWarnings(
     }),
   );
   return warnings.flat();
+}
+
+/** The shares with `workdir: true`, each with any problem that its guest cannot see. */
+export async function findWorkdirShares(
+  ports: EnginePorts,
+  record: NodeRecord,
+  applied: WithSessions,
+): Promise<readonly WorkdirShare[]> {
+  const problems = new Map<string, string>();
+  for (const each of await replacedSourceWarnings(ports, record))
+    if (each.reason === 'share_source_replaced') problems.set(each.guest, 'its directory on the host was replaced');
+  for (const { guest } of shareServerWarnings(ports, record)) problems.set(guest, 'its server on the host has exited');
+  const shares = record.spec.shares.map(({ host, guest }, index) => {
+    const problem = problems.get(guest);
+    return {
+      host,
+      guest,
+      tag: shareTag((record.firstShareTag ?? 0) + index),
+      ...(problem !== undefined && { problem }),
+    };
+  });
+  return shares.filter(({ guest }) => isWorkdir(applied, guest));
 }

@@ -11,15 +11,13 @@ import { vmFaults } from '../../core/plan/vm-faults.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { readFromGuest } from './ask-guest.ts';
 
 type ProbePorts = Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>;
 
-const probeTimeoutMs = 60_000;
-const maxOutputLength = 64 * 1024;
-
 /** Skips a disk with an active fault, because a write would hang or abort its journal. */
 export async function probeFileSystems(
-  { guest }: ProbePorts,
+  ports: ProbePorts,
   record: NodeRecord,
   signal?: AbortSignal,
 ): Promise<WriteProbe> {
@@ -29,19 +27,7 @@ export async function probeFileSystems(
   const paths = ['/', ...record.spec.disks.map(({ path }) => path)].filter(
     (path) => path.startsWith('/') && !faults.some((fault) => 'disk' in fault && fault.disk === path),
   );
-  const timeout = AbortSignal.timeout(probeTimeoutMs);
-  let stdout = '';
-  await guest.capture(target.value, {
-    command: writeProbeCommand(paths),
-    isInternal: true,
-    stdin: 'none',
-    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
-    onOutput({ from, text }) {
-      if (from === 'stdout') stdout = (stdout + text).slice(-maxOutputLength);
-      return Promise.resolve();
-    },
-  });
-  return parseWriteProbe(paths, stdout);
+  return parseWriteProbe(paths, await readFromGuest(ports, target.value, writeProbeCommand(paths), signal));
 }
 
 /** Returns the mount points. Spares a guest without signs of disk errors the extra session. */

@@ -19,7 +19,7 @@ import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { isStuckBeforeKernel } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
-import { lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
+import { forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchConfig } from '../inspect/network.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
@@ -187,7 +187,12 @@ async function finishForwards(
   const { hypervisor, layout } = context.ports;
   const ports = await settleForwards(context, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const wanted = { sshPort, sshRoute: wantedSshRoute(context, record), ports: ports.value };
+  const wanted = {
+    sshPort,
+    sshRoute: wantedSshRoute(context, record),
+    login: forwardLogin(context, record),
+    ports: ports.value,
+  };
   const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), wanted);
   return opened.ok ? ok({ forwards: formatForwards(ports.value).join(' ') }) : opened;
 }
@@ -381,7 +386,12 @@ const forwardPorts: Effect<'forward_ports'> = async (context, permit, recordUpda
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
   const ports = await settleForwards({ ...context, forwards: permit.ports }, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const wanted = { sshPort: record.sshPort, sshRoute: wantedSshRoute(context, record), ports: ports.value };
+  const wanted = {
+    sshPort: record.sshPort,
+    sshRoute: wantedSshRoute(context, record),
+    login: forwardLogin(context, record),
+    ports: ports.value,
+  };
   const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
   const forwards = formatForwards(ports.value).join(' ');

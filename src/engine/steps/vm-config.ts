@@ -14,7 +14,7 @@ import { labServerAddresses } from '../../core/state/server-addresses.ts';
 import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
-import { wantedSshRoute } from '../inspect/forwards.ts';
+import { forwardLogin, wantedSshRoute } from '../inspect/forwards.ts';
 import { readNodeFile } from '../inspect/node-file.ts';
 import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
@@ -55,6 +55,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
       sshPort,
       // The relay needs the human monitor. Without it, a node can still run on port 22 of the management NIC.
       sshRoute: features.humanMonitor || guestSshPorts(record).length > 0 ? wantedSshRoute(context, record) : undefined,
+      login: forwardLogin(context, record),
       forwards: context.forwards,
       ...(labServerAddresses(context.session.state).some(isIpv6) && { blocksIpv6: true }),
     },

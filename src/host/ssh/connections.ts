@@ -507,6 +507,7 @@ function loginFingerprint(deps: GuestDependencies, target: GuestTarget, listing:
   const pinned = knownHosts?.lines.filter((line) => line.startsWith(uuid) && line !== `${uuid} ${inheritedHostKey}`);
   return createHash('sha256')
     .update(JSON.stringify([uuid, user, port, loginKey, knownHosts?.mode, pinned, listing]))
+    .update(target.agent?.id ?? '')
     .digest('hex')
     .slice(0, 12);
 }

@@ -145,7 +145,7 @@ async function checkCommandLength(
   target: GuestTarget,
   command: readonly string[],
 ): Promise<Result<void>> {
-  const bytes = Buffer.byteLength(remoteCommand(command));
+  const bytes = Buffer.byteLength((target.enterDirectory ?? '') + remoteCommand(command));
   if (bytes <= safeCommandBytes) return ok(undefined);
   const limit =
     bytes > maxArgumentBytes
@@ -356,7 +356,7 @@ export function sshRequest(
   target: GuestTarget,
   command: readonly string[],
   { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true, prelude = '', isFast = false } = {},
-): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'accept'> {
+): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'env' | 'accept'> {
   return {
     executable: 'ssh',
     arguments: [
@@ -365,6 +365,7 @@ export function sshRequest(
     ],
     packages: 'openssh-client',
     cwd: deps.keysDirectory,
+    ...(target.agent && { env: { SSH_AUTH_SOCK: target.agent.socket } }),
     accept: anyExitStatus,
   };
 }

@@ -20,10 +20,14 @@ interface Gate {
 export type GatedRun = (target: GuestTarget, gate: Gate) => Promise<Result<number> | null>;
 
 /** Returns null for a command that needs a separate probe. */
-export function gatedCapture(deps: GuestDependencies, request: CaptureRequest): GatedRun | null {
+export function gatedCapture(
+  deps: GuestDependencies,
+  { enterDirectory = '' }: GuestTarget,
+  request: CaptureRequest,
+): GatedRun | null {
   const { command, stdin, isInternal, onOutput } = request;
   if (typeof stdin !== 'object' || isInternal === true) return null;
-  if (Buffer.byteLength(loginGate + remoteCommand(command)) > safeCommandBytes) return null;
+  if (Buffer.byteLength(loginGate + enterDirectory + remoteCommand(command)) > safeCommandBytes) return null;
   return async (target, gate) => {
     const session = { hasListed: false, hasStarted: false, stdout: '', stderr: '' };
     let sendInput: (bytes: Uint8Array) => void;

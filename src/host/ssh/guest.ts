@@ -53,7 +53,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
           return run.onOutput({ from: 'stderr', text });
         },
         run: (connected) => captureInGuest(deps, connected, run),
-        runGated: gatedCapture(deps, run),
+        runGated: gatedCapture(deps, target, run),
       }),
     disconnect: (uuid) => disconnect(deps, uuid),
     runScript: (target, run) => runScriptAfterCheck(deps, target, run),

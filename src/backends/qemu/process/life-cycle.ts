@@ -20,14 +20,14 @@ export async function launchWithRelay(
 ): Promise<Result<ProcessIdentity>> {
   const { processes } = host;
   const launched = await launchVm(vmProcess(config, readResolverConfig().searchDomains), { lock, canKill, processes });
-  const { sshPort, sshRoute, forwards: ports } = config.management;
+  const { sshPort, sshRoute, login, forwards: ports } = config.management;
   const forwards = ports.filter(isTcp);
   if (!launched.ok || (forwards.length === 0 && sshRoute === undefined)) return launched;
   const target = { ...config, process: launched.value };
   const relayed =
     sshRoute === undefined
-      ? await relayPorts(target, { forwards }, lock, host)
-      : await forwardPorts(target, { sshPort, sshRoute, ports }, lock, host);
+      ? await relayPorts(target, { forwards, login }, lock, host)
+      : await forwardPorts(target, { sshPort, sshRoute, login, ports }, lock, host);
   if (relayed.ok) return launched;
   if (await canKill(launched.value)) {
     await discardVm(target, processes);

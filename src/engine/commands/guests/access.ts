@@ -7,6 +7,7 @@ import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
+import { forwardsAgent } from '../../../core/spec/sessions.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
@@ -84,7 +85,16 @@ export async function findGuest(
   const failures = vmRefusals(found.value, 'login');
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
-  return sshEndpoint(found.value.record);
+  return sessionEndpoint(ports, found.value.lab, found.value.record);
+}
+
+async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeRecord): Promise<Result<GuestTarget>> {
+  const target = sshEndpoint(record);
+  const applied = lab.applied[record.name];
+  if (!target.ok || applied?.sessions === undefined) return target;
+  const { findWorkdirShares } = await import('../../inspect/shares.ts');
+  const workdirs = await findWorkdirShares(ports, record, applied);
+  return ok({ ...target.value, sessions: { forwardAgent: forwardsAgent(applied), workdirs } });
 }
 
 /**
@@ -148,7 +158,7 @@ export async function findGuests(
   });
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, lab.value.state, records, query.signal);
-  return all(records.map(sshEndpoint));
+  return all(await Promise.all(records.map((record) => sessionEndpoint(ports, lab.value.lab, record))));
 }
 
 export async function finishSkippedWork(
@@ -239,7 +249,10 @@ export function sshConfigHosts(state: LabState | null, lab?: string): readonly S
     // The login user comes from the lab-wide settings that the node was created with.
     const { user } = labSettings.envelope;
     const qualified = lab === undefined ? [] : [`${name}.${lab}`];
-    return [{ names: [name, ...(hosts.get(name)?.aliases ?? []), address, ...qualified], uuid, user, port: sshPort }];
+    const names = [name, ...(hosts.get(name)?.aliases ?? []), address, ...qualified];
+    return [
+      { names, uuid, user, port: sshPort, ...(forwardsAgent(state.lab?.applied[name]) && { forwardAgent: true }) },
+    ];
   });
 }
 

@@ -37,6 +37,8 @@ export interface ProvisionRequest extends ParallelRequest, ProvisionCommand {
 
 interface ExecRequest extends ParallelRequest {
   readonly argv: readonly string[];
+  /** Adapts each target to the caller's session. */
+  readonly prepare?: (target: GuestTarget) => Result<GuestTarget>;
 }
 
 type NodeExit = Pick<ProvisionedNode, 'exitStatus' | 'timedOut' | 'failure'>;
@@ -53,7 +55,10 @@ export interface NodeOutput extends GuestOutput {
 export function execOnNodes(ports: EnginePorts, request: ExecRequest): Promise<Result<ProvisionReport>> {
   const { argv, signal } = request;
   return runOnNodes(ports, { ...request, command: 'exec' }, async (target, onOutput) => {
-    const exit = await runCommand(ports, target, { command: argv, stdin: 'none', signal, onOutput });
+    const prepared = request.prepare?.(target) ?? ok(target);
+    const exit = prepared.ok
+      ? await runCommand(ports, prepared.value, { command: argv, stdin: 'none', signal, onOutput })
+      : prepared;
     if (!exit.ok) return { exitStatus: null, timedOut: false, failure: exit.failures[0] ?? null };
     const exitStatus = exit.value;
     const problem = exitStatus === 0 ? null : failure('exec_failed', { node: target.name, exitStatus });

@@ -1,0 +1,39 @@
+// Starts a user's session in the guest directory that matches the host's working directory.
+import { escapeMountPath } from '../spec/shares.ts';
+import { remoteCommand } from './ssh.ts';
+
+/** A share with `workdir: true`. */
+export interface WorkdirShare {
+  readonly host: string;
+  readonly guest: string;
+  readonly tag: string;
+  /** Why the guest's mount does not lead to the host directory until the node restarts. */
+  readonly problem?: string;
+}
+
+/** That of `env --chdir` for an unusable directory. */
+const failureStatus = 125;
+
+/** Finds the innermost share that contains a directory. No path may contain a link. */
+export function findWorkdirShare(shares: readonly WorkdirShare[], directory: string): WorkdirShare | undefined {
+  const enclosing = shares.filter(({ host }) => `${directory}/`.startsWith(`${host}/`));
+  return enclosing.sort((a, b) => b.host.length - a.host.length)[0];
+}
+
+/**
+ * Text for any login shell, including fish. It enters the directory or ends the session. Bash checks the mount itself,
+ * because a new process would add a quarter to the time of a short command in an emulated guest.
+ */
+export function enterWorkdir({ host, guest, tag }: WorkdirShare, directory: string): string {
+  const quote = (text: string): string => remoteCommand([text]);
+  const mountPoint = quote(escapeMountPath(guest));
+  const message = quote(`paddock: the share ${guest} is not mounted. To mount it, run up in this lab`);
+  // The last mount at a path hides the others.
+  const check = quote(
+    `_top=; while read -r _tag _path _; do [ "$_path" != ${mountPoint} ] || _top=$_tag; done </proc/self/mounts; [ "$_top" = ${tag} ]`,
+  );
+  return [
+    `test -n "$BASH_VERSION" && eval ${check} || sh -c ${check} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
+    `cd ${quote(guest + directory.slice(host.length))} || exit ${failureStatus}; `,
+  ].join('');
+}
