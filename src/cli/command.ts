@@ -56,9 +56,13 @@ export interface Invocation extends OperationContext {
   readonly arguments: readonly string[];
   /** Camel-cased option values; absent options are absent. */
   readonly options: { readonly [name: string]: string | boolean | readonly string[] | undefined };
+  /** Set if `--` precedes the first argument of a command that takes a guest command. */
+  readonly mayOmitNode?: true;
   readonly global: GlobalOptions;
   /** The options that suggested commands must repeat. */
   readonly commandOptions: InvocationOptions;
+  /** The user has accepted an offer to run this command before another, so it need not name a next step. */
+  readonly isRemedy?: true;
   /** Whether stdout may use color. */
   readonly color: boolean;
   /** For commands that open several labs. */

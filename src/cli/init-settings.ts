@@ -3,7 +3,7 @@ import { defaultImage } from '../api/default-image.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
-import { miniImage, presetManifest, presetNames, settingsFor } from '../core/manifest/presets.ts';
+import { miniImage, presetManifest, presetNames, type PresetSettings, settingsFor } from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { parseImageSelector } from '../core/image/selector.ts';
@@ -38,6 +38,23 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${presetNames.join(', ')}`);
+  const settings = await readSettings(invocation, () => defaultImage(invocation.env, invocation.readOnlyPorts));
+  if (!settings.ok) return settings;
+  return ok({
+    text: presetManifest(name, settings.value),
+    origin: name,
+    exit: 0,
+    json: { template: name },
+    lines: settings.value.image === miniImage ? [miniImageNote] : [],
+  });
+}
+
+/** The options outrank `preferred`, which outranks the defaults of every image except the mini image. */
+export async function readSettings(
+  invocation: Invocation,
+  chooseImage: () => Result<string> | Promise<Result<string>>,
+  preferred: Partial<PresetSettings> = {},
+): Promise<Result<PresetSettings>> {
   const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
   if (invocation.options['rehearsal'] === true)
@@ -45,26 +62,19 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   if (invocation.options['internet'] !== undefined)
     return usageError('--internet needs --from with an inventory. For a preset, set vm_internet in the new manifest');
   const requested = listOption(invocation, 'image').at(-1) ?? null;
-  const selected = requested === null ? await defaultImage(invocation.env, invocation.readOnlyPorts) : ok(requested);
+  const selected = requested === null ? await chooseImage() : ok(requested);
   if (!selected.ok) return selected;
   const image = selected.value.toLowerCase();
   const imageBytes = await checkImage(invocation, image);
   if (!imageBytes.ok) return imageBytes;
   const sizes = sizeOptions(invocation);
   if (!sizes.ok) return sizes;
-  const defaults = settingsFor(image, imageBytes.value);
-  const text = presetManifest(name, {
+  const defaults = { ...settingsFor(image, imageBytes.value), ...(image !== miniImage && preferred) };
+  return ok({
     ...defaults,
     cpus: sizes.value.cpus ?? defaults.cpus,
     memoryBytes: sizes.value.memoryBytes ?? defaults.memoryBytes,
     network: sizes.value.network ?? defaults.network,
-  });
-  return ok({
-    text,
-    origin: name,
-    exit: 0,
-    json: { template: name },
-    lines: image === miniImage ? [miniImageNote] : [],
   });
 }
 

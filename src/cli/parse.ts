@@ -17,7 +17,7 @@ export type CommandLine =
   /** `commandName` is the first operand, if there is one. */
   | { readonly kind: 'invalid'; readonly failures: readonly Failure[]; readonly commandName: string | null };
 
-export type CommandInput = Pick<Invocation, 'arguments' | 'options'>;
+export type CommandInput = Pick<Invocation, 'arguments' | 'options' | 'mayOmitNode'>;
 
 interface Selection {
   readonly command: Command;
@@ -49,7 +49,17 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
   if (selected === undefined) return { kind: 'help', text: root.helpInformation() + commandOverview(commands) };
   const empty = emptyArguments(selected);
   if (empty.length > 0) return { kind: 'invalid', failures: empty, commandName: selected.command.name };
-  return { kind: 'run', ...selected, global: readGlobalOptions(root) };
+  return {
+    kind: 'run',
+    command: selected.command,
+    input: markOptionalNode(selected, argv),
+    global: readGlobalOptions(root),
+  };
+}
+
+function markOptionalNode({ command, input }: Selection, argv: readonly string[]): CommandInput {
+  const followsSeparator = argv.indexOf('--') === argv.length - input.arguments.length - 1;
+  return command.takesGuestCommand === true && followsSeparator ? { ...input, mayOmitNode: true } : input;
 }
 
 /** Inserts `--` before the arguments of another program, such as the `-a` in `exec meta uname -a`. */

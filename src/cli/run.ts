@@ -1,5 +1,5 @@
 // Runs one command line, from parsing to output and exit status.
-import { composeNewFiles } from '../api/compose.ts';
+import { askUser, composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
 import { chooseLab, type LabChoice, withUnknownLab } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
@@ -12,6 +12,7 @@ import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
 import { type CallName, readsManifest, traits } from '../core/traits.ts';
+import { commandArguments } from '../ui/errors.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failureOptions, success, type Output } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
@@ -29,6 +30,7 @@ import {
 } from './command.ts';
 import { versionCommand } from './commands/setup.ts';
 import { type EventView, openEventView, withInterruptNotice } from './event-view.ts';
+import type { Offer } from './offers.ts';
 import { flag, textOption } from './options.ts';
 import { present, type Presentation, writeAll } from './output.ts';
 import {
@@ -46,6 +48,14 @@ interface CliHost {
 
 interface Execution extends Pick<Presentation, 'commandOptions'> {
   readonly outcome: CommandOutcome;
+  readonly offer: Offer | null;
+}
+
+interface Attempt extends Pick<Invocation, 'isRemedy'> {
+  /** The advice that has been offered for this command, and is not offered again. */
+  readonly offered?: readonly string[];
+  /** The user has declined an offer, so the command runs as it would in a script. */
+  readonly isDeclined?: true;
 }
 
 interface Call {
@@ -60,6 +70,7 @@ interface CliPresentation extends Presentation {
 }
 
 interface Context {
+  readonly attempt: Attempt;
   readonly host: CliHost;
   readonly presentation: CliPresentation;
   /** Open progress views, which must be closed before the result is printed. */
@@ -69,7 +80,7 @@ interface Context {
 }
 
 /** Runs a command line and returns its exit status. An exception or a stall becomes `internal_error`. */
-export async function runCli(argv: readonly string[], host: CliHost): Promise<number> {
+export async function runCli(argv: readonly string[], host: CliHost, attempt: Attempt = {}): Promise<number> {
   const line = readCommandLine(argv);
   const presentation = createPresentation(line, argv, host);
   const views: EventView[] = [];
@@ -80,7 +91,14 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
       return await present({ kind: 'failed', failures: line.failures, report: null }, presentation);
     const { command, input } =
       line.kind === 'run' ? line : { command: versionCommand, input: { arguments: [], options: {} } };
-    const { outcome, commandOptions } = await rejectOnStall(execute(command, input, { host, presentation, views }));
+    const context = { host, presentation, views, attempt };
+    const { outcome, commandOptions, offer } = await rejectOnStall(execute(command, input, context));
+    if (offer !== null && attempt.offered?.includes(offer.advice) !== true)
+      return await followOffer(
+        offer,
+        { argv, name: command.name },
+        { ...context, presentation: { ...presentation, commandOptions } },
+      );
     return await rejectOnStall(present(outcome, { ...presentation, commandOptions }));
   } catch (error) {
     closeViews(views);
@@ -96,6 +114,26 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
   }
 }
 
+/** Asks, runs the remedy, and repeats the command line. */
+async function followOffer(
+  { advice, question, remedy, file }: Offer,
+  { argv, name }: { readonly argv: readonly string[]; readonly name: CallName },
+  { host, presentation, attempt }: Omit<Context, 'choice'>,
+): Promise<number> {
+  const answer = question === undefined || (await askUser({ streams: host.process, signal: host.signal }, question));
+  if (answer === null) {
+    const failures = [failure('declined', { command: name, typed: null, expected: 'y' })];
+    return present({ kind: 'failed', failures, report: null }, presentation);
+  }
+  if (!answer) return runCli(argv, host, { ...attempt, isDeclined: true });
+  if (remedy !== undefined) {
+    const exit = await runCli(commandArguments(remedy, presentation.commandOptions), host, { isRemedy: true });
+    if (exit !== 0) return presentation.failureExit ?? exit;
+  }
+  const offered = [...(attempt.offered ?? []), advice];
+  return runCli(file === undefined ? argv : [...argv, '-f', file], host, { ...attempt, offered });
+}
+
 async function execute(command: Command, typed: CommandInput, context: Omit<Context, 'choice'>): Promise<Execution> {
   const { host, presentation, views } = context;
   const { global, streams } = presentation;
@@ -106,6 +144,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   const location = { ...processContext(host, presentation), home: global.home, lab: global.lab ?? null };
   const { input, lab } = await splitQualifiedNode(command, typed, location);
   const isDryRun = flag(input, 'dryRun');
+  const interactive = isInteractive(input, presentation) && context.attempt.isDeclined !== true;
   const choice = await chooseLab({
     ...location,
     lab,
@@ -114,7 +153,8 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     file: textOption(input, 'file'),
     needsManifest: needsManifest(command, input),
     dryRun: isDryRun,
-    interactive: isInteractive(input, presentation),
+    interactive,
+    mayStartProject: interactive && input.arguments.length === 0,
     streams,
     notify,
   });
@@ -124,7 +164,15 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   closeViews(views);
   if (!isDryRun) for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
-  return { outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome, commandOptions };
+  const mayOffer = interactive && outcome.kind === 'failed' && !host.signal.aborted;
+  const offer = mayOffer
+    ? await (await import('./offers.ts')).findOffer(command.name, outcome.failures, invocation)
+    : null;
+  return {
+    outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome,
+    commandOptions,
+    offer,
+  };
 }
 
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
@@ -246,7 +294,7 @@ function scanGlobalOptions(argv: readonly string[]): GlobalOptions {
 function createInvocation(
   command: Command,
   input: CommandInput,
-  { host, presentation, views, choice }: Context,
+  { host, presentation, views, choice, attempt }: Context,
 ): Invocation {
   const { color, global, streams } = presentation;
   // Suggested commands repeat `--remote` until the lab remembers its server.
@@ -281,6 +329,7 @@ function createInvocation(
     color,
     environment,
     newFiles: composeNewFiles,
+    ...(attempt.isRemedy && { isRemedy: true }),
   };
 }
 

@@ -168,10 +168,15 @@ export function formatSuggestion(next: NextCommand, options: InvocationOptions):
 
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab`, `-f` and `--image`. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
+  return shellQuote(['paddock', ...commandArguments(next, options)]);
+}
+
+/** The words of `formatCommand` after the program's name. */
+export function commandArguments(next: NextCommand, options: InvocationOptions): readonly string[] {
   const nameLength = commandOf(next)?.split(' ').length ?? 1;
   const own = next.includes('--') ? next.slice(0, next.indexOf('--')) : next;
   // A command that names its own lab needs no other.
-  const program = own.includes('--lab') || own.includes('--home') ? ['paddock'] : programArgv(options);
+  const program = own.includes('--lab') || own.includes('--home') ? [] : labArguments(options);
   const { remote = null } = options;
   if (remote !== null && !own.includes('--remote')) program.push('--remote', remote);
   const argv = [...program, ...next.slice(0, nameLength)];
@@ -180,12 +185,12 @@ export function formatCommand(next: NextCommand, options: InvocationOptions): st
     argv.push('-f', options.file === '-' ? 'FILE' : options.file);
   if (options.image !== undefined && takesManifest(next) && !own.includes('--image'))
     argv.push('--image', options.image);
-  return shellQuote([...argv, ...next.slice(nameLength)]);
+  return [...argv, ...next.slice(nameLength)];
 }
 
-function programArgv({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab'>): string[] {
-  if (home !== null) return ['paddock', '--home', home];
-  return lab === null ? ['paddock'] : ['paddock', '--lab', lab];
+function labArguments({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab'>): string[] {
+  if (home !== null) return ['--home', home];
+  return lab === null ? [] : ['--lab', lab];
 }
 
 /** Whether the command accepts `-f`. Other commands work from the state alone. */

@@ -41,12 +41,13 @@ export const sshCommand: Command = {
   ],
   takesGuestCommand: true,
   failureExit: sshErrorStatus,
-  run(invocation) {
-    const forwarding = readForwarding(invocation);
+  async run(invocation) {
+    const context = readingStateOnce(invocation);
+    const { node, argv: words } = await splitNode(invocation, context);
+    const forwarding = readForwarding(invocation, words);
     if (!forwarding.ok) return forwarding;
-    if (invocation.global.format !== 'text') return interactiveOnly('ssh', invocation);
-    const [node = null, ...words] = invocation.arguments;
-    return runSession({ command: 'ssh', node, argv: shellCommand(words), forwarding: forwarding.value }, invocation);
+    if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
+    return runSession({ command: 'ssh', node, argv: shellCommand(words), forwarding: forwarding.value }, context);
   },
 };
 
@@ -56,11 +57,12 @@ export const execCommand: Command = {
   details:
     'With a group or --all, gives the command no input, labels the output by node and returns the highest exit status.',
   arguments: [
-    { ...nodeArgument, required: false, description: 'Node or group name; required without --all' },
+    { ...nodeArgument, required: false, description: 'Node or group name (default before --: the control node)' },
     { name: 'command', required: false, variadic: true, description: 'Command and arguments, passed unchanged' },
   ],
   options: [{ flags: '--all', description: 'Run the command on every node, without input' }, parallelOption],
   examples: [
+    'paddock exec -- make test',
     'paddock exec meta -- uname -a',
     "paddock exec meta -- sh -c 'echo $HOME'",
     'paddock exec --all -- uptime',
@@ -69,15 +71,17 @@ export const execCommand: Command = {
   failureExit: sshErrorStatus,
   async run(invocation) {
     const all = flag(invocation, 'all');
-    if (invocation.arguments.length < (all ? 1 : 2)) {
-      return usageError('missing required argument. Usage: exec <node> -- <command...>, or exec --all -- <command...>');
-    }
-    if (all) return execOnSeveral({ nodes: null, argv: invocation.arguments }, invocation);
-    const [node = '', ...argv] = invocation.arguments;
     const context = readingStateOnce(invocation);
-    const members = await operations['group members']({ name: node }, context);
-    if (!members.ok) return members;
-    if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
+    const { node, argv } = all ? { node: null, argv: invocation.arguments } : await splitNode(invocation, context);
+    if (argv.length === 0) {
+      return usageError('missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>');
+    }
+    if (all) return execOnSeveral({ nodes: null, argv }, invocation);
+    if (node !== null) {
+      const members = await operations['group members']({ name: node }, context);
+      if (!members.ok) return members;
+      if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
+    }
     if (invocation.options['parallel'] !== undefined) return usageError('--parallel requires a group or --all');
     if (invocation.global.format === 'text') return runSession({ command: 'exec', node, argv }, context);
     const result = await operations.exec({ node, argv }, context);
@@ -97,8 +101,8 @@ export const consoleCommand: Command = {
   ],
   examples: ['paddock console meta', 'paddock console meta --root'],
   async run(invocation) {
-    if (invocation.global.format !== 'text') return interactiveOnly('console', invocation);
     const node = invocation.arguments[0] ?? '';
+    if (invocation.global.format !== 'text') return interactiveOnly({ command: 'console', node }, invocation);
     if (textOption(invocation, 'run') !== null && !flag(invocation, 'root')) return usageError('--run requires --root');
     const request = flag(invocation, 'root') ? rootShellRequest(node, invocation) : { node };
     const exit = await operations.console(request, invocation);
@@ -135,6 +139,20 @@ export const cpCommand: Command = {
   },
 };
 
+/** After `--`, the first word selects the nodes only if the lab has a node or a group of that name. */
+async function splitNode(
+  { arguments: words, mayOmitNode }: Invocation,
+  context: OperationContext,
+): Promise<Pick<RequestOf<'exec'>, 'node' | 'argv'>> {
+  const [node = null, ...argv] = words;
+  if (node === null || mayOmitNode !== true) return { node, argv };
+  const nodes = await operations['node names']({}, context);
+  // A lab whose state is damaged can still have running nodes.
+  if (!nodes.ok || nodes.value.includes(node)) return { node, argv };
+  const groups = await operations.groups({}, context);
+  return groups.ok && groups.value.some(({ name }) => name === node) ? { node, argv } : { node: null, argv: words };
+}
+
 function rootShellRequest(node: string, { environment, env, options }: Invocation): RequestOf<'console'> {
   const text = textOption({ options }, 'run');
   if (text !== null) return { node, root: { kind: 'script', text } };
@@ -144,7 +162,7 @@ function rootShellRequest(node: string, { environment, env, options }: Invocatio
   return { node, root: { kind: 'terminal', rows, columns, type: env['TERM'] ?? '' } };
 }
 
-function readForwarding(invocation: Invocation): Result<Forwarding> {
+function readForwarding(invocation: Invocation, command: readonly string[]): Result<Forwarding> {
   const forwarding = {
     forwardAgent: flag(invocation, 'forwardAgent'),
     local: listOption(invocation, 'local'),
@@ -152,8 +170,7 @@ function readForwarding(invocation: Invocation): Result<Forwarding> {
     dynamic: listOption(invocation, 'dynamic'),
     forwardOnly: invocation.options['forwardOnly'] === true,
   };
-  if (forwarding.forwardOnly && invocation.arguments.length > 1)
-    return usageError('ssh takes a command or -N, not both');
+  if (forwarding.forwardOnly && command.length > 0) return usageError('ssh takes a command or -N, not both');
   const socket = findRelativeSocket(forwarding);
   return socket === undefined ? ok(forwarding) : usageError(`cannot forward socket ${socket}; use an absolute path`);
 }
@@ -179,8 +196,11 @@ async function runSession(request: RequestOf<'session'>, context: OperationConte
 }
 
 /** Refuses structured output. A problem with the node takes precedence. */
-async function interactiveOnly(command: 'ssh' | 'console', invocation: Invocation): Promise<CommandResult> {
-  const available = await operations['check access']({ node: invocation.arguments[0] ?? null, command }, invocation);
+async function interactiveOnly(
+  { command, node }: RequestOf<'check access'>,
+  invocation: Invocation,
+): Promise<CommandResult> {
+  const available = await operations['check access']({ node, command }, invocation);
   if (!available.ok) return available;
   const alternative = command === 'ssh' ? 'exec NODE COMMAND' : 'logs NODE';
   return usageError(`${command} is interactive and does not support --json or --yaml; use ${alternative} with --json`);

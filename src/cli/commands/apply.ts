@@ -78,7 +78,7 @@ export const upCommand: Command = {
   name: 'up',
   summary: 'Create, start and provision the nodes in the manifest',
   details:
-    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command.',
+    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command. Without a manifest, up on a terminal offers to write that of init --share.',
   arguments: [nodesArgument],
   options: [
     fileOption,
@@ -199,7 +199,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   if (!applied.ok) return applied;
   const outcome = await changeOutcome(command, request, applied.value, suggestionContext(invocation));
   const createsNodes = command === 'up' || command === 'recreate';
-  if (!createsNodes || outcome.kind !== 'result') return outcome;
+  if (!createsNodes || invocation.isRemedy || outcome.kind !== 'result') return outcome;
   return { ...outcome, text: [outcome.text, ...accessHints(applied.value, invocation)].join('\n') };
 }
 

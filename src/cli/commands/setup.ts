@@ -1,16 +1,20 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
-import { dirname } from 'node:path';
+import { dirname, join, relative } from 'node:path';
+import { directories } from '../../api/compose.ts';
+import { findCheckout } from '../../api/selection/checkout.ts';
 import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { oneLine } from '../../core/base/text.ts';
+import type { Result } from '../../core/errors/result.ts';
 import { presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, usageError } from '../command.ts';
+import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import type { Companion } from '../init-companions.ts';
+import type { NewManifest } from '../init-settings.ts';
 import {
   fileOption,
   flag,
@@ -42,6 +46,11 @@ export const initCommand: Command = {
   ],
   options: [
     { flags: '-f, --file <path>', description: `File to create (default: ./${defaultFile})` },
+    {
+      flags: '--share',
+      description:
+        'Write one node that works in this Git checkout, with your user name, up to half of this host, and $PADDOCK_IMAGE or u24. The manifest goes to the root of the checkout',
+    },
     {
       flags: '--image <name>',
       description:
@@ -96,6 +105,7 @@ export const initCommand: Command = {
   ],
   examples: [
     'paddock init',
+    'paddock init --share',
     'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
@@ -103,15 +113,11 @@ export const initCommand: Command = {
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {
-    const file = textOption(invocation, 'file') ?? defaultFile;
+    const file = textOption(invocation, 'file') ?? (flag(invocation, 'share') ? projectFile(invocation) : defaultFile);
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
     if (!path.ok) return path;
-    const from = textOption(invocation, 'from');
-    const manifest =
-      from === null
-        ? await (await import('../init-settings.ts')).manifestOfPreset(invocation)
-        : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
+    const manifest = await buildManifest(invocation, path.value);
     if (!manifest.ok) return manifest;
     const { text, origin, exit, json, lines, afterUp = [], replaces = false, warnings = [] } = manifest.value;
     const warn = (messages: readonly string[]): void => {
@@ -166,11 +172,24 @@ export const initCommand: Command = {
         ...beside.lines,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
         ...lines,
-        ...next.map((line) => `next: ${line}`),
+        ...(invocation.isRemedy ? [] : next.map((line) => `next: ${line}`)),
       ].join('\n'),
     };
   },
 };
+
+/** The manifest of `init --share`, relative to the working directory. */
+export function projectFile(invocation: Invocation): string {
+  const root = findCheckout(invocation);
+  return root === null ? defaultFile : join(relative(directories.realPath(invocation.cwd ?? root), root), defaultFile);
+}
+
+async function buildManifest(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
+  if (flag(invocation, 'share')) return (await import('../init-share.ts')).manifestOfProject(invocation, path);
+  const from = textOption(invocation, 'from');
+  if (from === null) return (await import('../init-settings.ts')).manifestOfPreset(invocation);
+  return (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path });
+}
 
 export const doctorCommand: Command = {
   name: 'doctor',

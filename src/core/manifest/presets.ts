@@ -1,5 +1,6 @@
 // The starter manifests that `paddock init` writes.
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
+import { userNamePattern } from './value-readers.ts';
 
 const presets = { single, meta: single, dual, trio, full } as const;
 
@@ -33,6 +34,42 @@ export function settingsFor(image: string, imageBytes = 0): PresetSettings {
     return { ...common, cpus: 1, memoryBytes: 256 * MiB, rootDiskBytes: GiB, dataDiskBytes: GiB };
   const rootDiskBytes = Math.max(64, Math.ceil(imageBytes / GiB)) * GiB;
   return { ...common, cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes, dataDiskBytes: 128 * GiB };
+}
+
+/** Half of the host, up to 4 CPUs and 4 GiB. */
+export function sizesForHost(cpus: number, memoryBytes: number): Pick<PresetSettings, 'cpus' | 'memoryBytes'> {
+  const halve = (value: number, max: number): number => Math.min(max, Math.max(1, Math.floor(value / 2)));
+  const stepBytes = 512 * MiB;
+  return { cpus: halve(cpus, 4), memoryBytes: halve(memoryBytes / stepBytes, 8) * stepBytes };
+}
+
+export interface ProjectSettings extends PresetSettings {
+  /** The name of the host's user, which may be unusable in a guest. */
+  readonly user: string;
+  /** Relative to the manifest. Null to share nothing. */
+  readonly sharedDirectory: string | null;
+}
+
+/** Images have these accounts, with a home or a shell that allows no login. */
+const systemAccountPattern =
+  /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
+
+/** The manifest of `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
+export function projectManifest({ user, sharedDirectory, ...settings }: ProjectSettings): string {
+  const vars = [machineVars(settings)];
+  if (userNamePattern.test(user) && !systemAccountPattern.test(user))
+    vars.push(`node_admin_username: ${JSON.stringify(user)}`);
+  if (sharedDirectory !== null)
+    vars.push(`vm_shares: [{ host: ${JSON.stringify(sharedDirectory)}, guest: /src, readonly: false, workdir: true }]`);
+  return `# One node for this project. After a change, run: paddock plan
+all:
+  vars:
+    ${vars.join('\n    ')}
+    # vm_ports: ["3000:localhost:3000"]
+    # vm_forward_agent: true
+  hosts:
+    ${settings.network}.10: { nodename: dev }
+`;
 }
 
 function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings): string {

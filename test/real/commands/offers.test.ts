@@ -1,0 +1,82 @@
+// The questions of `up` and `ssh` on a terminal.
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { inTerminal } from '../../lab/in-terminal.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+let lab: Lab;
+const from = (directory) => lab.with({ cwd: join(lab.folder, directory) });
+const files = () => readdirSync(lab.folder, { recursive: true });
+
+async function answer(line, keys) {
+  const terminal = inTerminal(lab, line);
+  await terminal.shows(/\[Y\/n\]/u);
+  terminal.type(keys);
+  return terminal;
+}
+
+async function expectShell(terminal) {
+  await terminal.shows(/\$ $/u, 300_000);
+  terminal.type('exit 7\n');
+  expect(await terminal.ended).toBe(7);
+}
+
+withRealQemu(() => {
+  beforeAll(() => {
+    lab = openLab({ manifest: '' }).with({ env: { PADDOCK_HOME: undefined, PADDOCK_IMAGE: 'local-mini' } });
+    rmSync(lab.manifest);
+    for (const path of ['shop/.git', 'shop/api', 'blog/.git', 'wiki/.git', 'wiki/api'])
+      mkdirSync(join(lab.folder, path), { recursive: true });
+  });
+  afterAll(() => lab.close());
+
+  test.each([
+    ['n\n', 2],
+    ['\u0003', 130],
+    ['\u0004', 130],
+  ])('the answer %j writes nothing', async (keys, exit) => {
+    const before = files();
+    expect(await (await answer('cd shop && paddock up', keys)).ended).toBe(exit);
+    expect(files()).toEqual(before);
+  });
+
+  test.each(['up --yes', 'up --json', 'up </dev/null', 'up dev'])('%s asks nothing', async (command) => {
+    const terminal = inTerminal(lab, `cd shop && paddock ${command}`);
+    expect([await terminal.ended, terminal.screen()]).toEqual([2, expect.not.stringContaining('[Y/n]')]);
+  });
+
+  test('one answer in a subdirectory gives a node that edits the checkout', async () => {
+    const terminal = await answer('cd shop/api && paddock up', '\n');
+    expect(await terminal.ended, terminal.screen()).toBe(0);
+    await from('shop/api').check(['ssh', '--', 'hostname >made']);
+    expect(readFileSync(join(lab.folder, 'shop/api/made'), 'utf8')).toBe('dev\n');
+    await from('shop/api').check('plan --exit-code', { env: { PADDOCK_IMAGE: undefined } });
+  });
+
+  test('a second checkout uses the default lab if the user declines, and otherwise gets its own', async () => {
+    expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(0);
+    expect(readdirSync(join(lab.folder, 'blog'))).toEqual(['.git']);
+    expect(await (await answer('cd blog && paddock up', 'y\n')).ended).toBe(0);
+    expect(await from('blog').output('--lab blog exec -- ls')).toBe('paddock.yml\n');
+  });
+
+  test('init --share writes the same manifest, and ssh offers to create its lab', async () => {
+    await from('wiki/api').check('init --share');
+    const [offered, written] = ['shop', 'wiki'].map((name) =>
+      readFileSync(join(lab.folder, name, 'paddock.yml'), 'utf8'),
+    );
+    expect(written).toBe(offered);
+    // The virtiofs of older hosts cannot be suspended.
+    writeFileSync(join(lab.folder, 'wiki/paddock.yml'), written.replace(/ *vm_shares.*\n/u, ''));
+    await expectShell(await answer('cd wiki/api && paddock ssh', '\n'));
+  });
+
+  test.each(['stop', 'suspend'])('after %s, only ssh without a command offers to continue', async (command) => {
+    await from('wiki').check(command);
+    for (const line of ['ssh -- true', 'ssh dev true', 'exec -- true'])
+      expect(await inTerminal(lab, `cd wiki && paddock ${line}`).ended).toBe(255);
+    await expectShell(await answer('cd wiki && paddock ssh', '\n'));
+  });
+});
