@@ -64,7 +64,7 @@ export async function openReader({ images = {}, directories = {}, install, isola
 
   /** Runs a line, which must succeed unless its comment says that it fails. */
   async function run(line: string) {
-    const result = await shell({ reject: false })`${lab.enterNetwork} ${lab.enterHost} sh -ec ${line}`;
+    const result = await shell({ reject: false, env })`${lab.enterNetwork} ${lab.enterHost} sh -ec ${line}`;
     expect(result.exitCode, `${line}\n${result.all}`).toBe(line.endsWith('# fails') ? 1 : 0);
     return result;
   }
@@ -90,7 +90,7 @@ export async function openReader({ images = {}, directories = {}, install, isola
     return output;
   }
 
-  return { lab, cwd, run, follow };
+  return { lab, cwd, env, run, follow };
 }
 
 /** Each entry is a command, followed by its quoted output. */

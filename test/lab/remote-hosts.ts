@@ -156,7 +156,7 @@ function installPackage(folder) {
   return (name) => join(prefix, 'bin', name);
 }
 
-function unpackSshd() {
+export function unpackSshd() {
   const root = join(dirname(imageCache), 'sshd');
   const script = join(import.meta.dirname, '..', 'lab', 'unpack-sshd.sh');
   if (!fs.existsSync(root)) execFileSync('flock', [`${root}.lock`, 'sh', script, root], { stdio: 'inherit' });

@@ -1,7 +1,6 @@
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { buildSync } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { BootReport } from '../../src/core/report/boot-check.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
@@ -11,10 +10,10 @@ import { buildCommand } from '../lab/build-command.ts';
 import { debianSkipReason } from '../lab/debian-image.ts';
 import { type Lab, openLab } from '../lab/open-lab.ts';
 import { causedDenials } from '../lab/root-shell.ts';
-import { spawnCommand } from '../lab/run-command.ts';
 import { stockImage } from '../lab/stock-image.ts';
 import { vmProcesses } from '../lab/vm-processes.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
+import { publishImage } from './publish.ts';
 
 const timeoutMs = 60 * 60_000;
 
@@ -42,16 +41,10 @@ async function expectBootToPass(lab: Lab, image: string, env = {}): Promise<Boot
   return report;
 }
 
-/** Publishes the image on a mirror in the lab's network namespace, and checks it under the publisher's name. */
+/** Checks the image under the publisher's name. */
 async function expectPublishedBootToPass(family: string, image: string): Promise<BootReport> {
   const lab = isolatedLab(emptyCache());
-  const outfile = join(lab.folder, 'mirror.cjs');
-  buildSync({ entryPoints: [join(import.meta.dirname, 'mirror.program.ts')], outfile, bundle: true, platform: 'node' });
-  const argv = [...lab.enterNetwork, process.execPath, outfile, image, family];
-  const mirror = spawnCommand(argv, { cwd: lab.folder, env: process.env, timeoutMs });
-  onTestFinished(() => void mirror.child.kill());
-  await expect.poll(mirror.stdout, { timeout: 60_000 }).toMatch(/^http:/u);
-  return expectBootToPass(lab, family, { PADDOCK_MIRROR: mirror.stdout() });
+  return expectBootToPass(lab, family, { PADDOCK_MIRROR: await publishImage(lab, family, image) });
 }
 
 /** Returns a function that runs a shell command, in which `$0` is the image as a raw disk. */

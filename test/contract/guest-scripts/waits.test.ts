@@ -13,7 +13,9 @@ function run(script: string, files = {}): string[] {
   const functions = ['wait', 'set-up-report', 'set-up-system', 'boot-dad'].map((name) =>
     readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'),
   );
-  const text = [...functions, script].join('\n').replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|sys|usr)\//gu, `${root}$&`);
+  const text = [...functions, script]
+    .join('\n')
+    .replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|sys|usr)\//gu, `${root}$&`);
   const output = execFileSync('sh', ['-uc', text.replace('/lib/systemd/systemd-sysctl', 'echo sysctl')]);
   return output.toString().replaceAll(root, '').trim().split('\n');
 }
