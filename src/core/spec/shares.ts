@@ -169,7 +169,7 @@ export function recordedShareTransport({ shareServers }: Pick<NodeRecord, 'share
   return shareServers?.outputs.transport ?? 'virtiofs';
 }
 
-/** /proc/mounts escapes backslashes and spaces in octal. */
+/** A guest's mount table escapes backslashes and spaces in octal. */
 export function escapeMountPath(path: string): string {
   return path.replaceAll('\\', '\\134').replaceAll(' ', '\\040');
 }
