@@ -1,9 +1,10 @@
 /** @module-tag root */
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { writeProject } from '../lab/ansible-project.ts';
 import { openProduction, servers } from '../lab/server-addresses.ts';
+import { oneNode } from '../lab/two-nodes.ts';
 import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
@@ -118,4 +119,18 @@ test('a node that 0.8 loaded from a template keeps its password, and is adopted 
   expect((await lab.json('status')).nodes).toMatchObject([{ pid }]);
   expect(lab.state().nodes.running.spec.serverAddresses).toEqual(spec.serverAddresses);
   expect(spec.serverAddresses).toHaveLength(2);
+});
+
+test('a running node of 0.8 gets a forward to localhost, after which 0.8 leaves the lab alone', {
+  timeout,
+}, async () => {
+  const manifest = (entry) => oneNode.replace('nodename: meta', `$&, vm_ports: ["${entry}"]`);
+  const { lab, released, current } = openUpgradeLab('0.8.0', manifest('3000'));
+  await released('up');
+  await lab.guest('meta', 'busybox httpd -p 127.0.0.1:3000 -h /etc');
+  writeFileSync(lab.manifest, manifest('auto:localhost:3000'));
+  await current('up');
+  const { hostPort } = await lab.json('port meta 3000');
+  expect(await (await fetch(`http://127.0.0.1:${hostPort}/hostname`)).text()).toBe('meta\n');
+  await expect(released('restart', '--json')).rejects.toThrow('newer');
 });

@@ -36,6 +36,11 @@ test.each([
   expect((await convert(body, { 'cache/a': '' }, { env: { VALUE: 'cache' } })).differences).toEqual([]);
 });
 
+test.each([true, false])('ssh.forward_agent = %s is translated', async (value) => {
+  const { text, differences } = await convert(`config.ssh.forward_agent = ${value}`);
+  expect([text.includes('vm_forward_agent: true'), differences]).toEqual([value, []]);
+});
+
 test('a clone in a shell step differs if it relied on the forwarded agent', async () => {
   const clone = shell('inline: "git clone git@git.test:app"');
   expect((await convert(`config.ssh.forward_agent = true\n${clone}`)).differences).toEqual(['git@git.test:4']);

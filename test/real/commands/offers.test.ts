@@ -10,8 +10,8 @@ let lab: Lab;
 const from = (directory) => lab.with({ cwd: join(lab.folder, directory) });
 const files = () => readdirSync(lab.folder, { recursive: true });
 
-async function answer(line, keys) {
-  const terminal = inTerminal(lab, line);
+async function answer(line, keys, enter = []) {
+  const terminal = inTerminal(lab, line, enter);
   await terminal.shows(/\[Y\/n\]/u);
   terminal.type(keys);
   return terminal;
@@ -60,6 +60,20 @@ withRealQemu(() => {
     expect(readdirSync(join(lab.folder, 'blog'))).toEqual(['.git']);
     expect(await (await answer('cd blog && paddock up', 'y\n')).ended).toBe(0);
     expect(await from('blog').output('--lab blog exec -- ls')).toBe('paddock.yml\n');
+  });
+
+  test('up offers to install a missing QEMU, and then continues', { tags: ['root'] }, async () => {
+    const qemu = '/usr/bin/qemu-system-x86_64';
+    mkdirSync(join(lab.folder, 'bare'));
+    writeFileSync(join(lab.folder, 'bare/apt-get'), `#!/bin/sh\n[ "$1" != install ] || umount ${qemu}\n`, {
+      mode: 0o755,
+    });
+    const line = `mount --bind /dev/null ${qemu} && cd bare && PATH=$PWD:$PATH paddock up --lab bare`;
+    const terminal = await answer(line, '\n', ['unshare', '--mount']);
+    await terminal.shows(/Type yes/u);
+    terminal.type('yes\n');
+    expect(await terminal.ended, terminal.screen()).toBe(0);
+    expect(await lab.output('--lab bare exec -- hostname')).toBe('dev\n');
   });
 
   test('init --share writes the same manifest, and ssh offers to create its lab', async () => {

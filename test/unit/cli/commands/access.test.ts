@@ -80,3 +80,25 @@ test.each([
   await cli.run(`exec --all ${option} true`);
   expect(events.join(' ')).toBe(expected);
 });
+
+test.each([
+  ['exec -- uname -a', ['meta: uname -a']],
+  ['exec -- uptime', ['meta: uptime']],
+  ['exec -- git log -- file', ['meta: git log -- file']],
+  ['exec -- node-1 uptime', ['node-1: uptime']],
+  ['exec -- all uptime', ['meta: uptime', 'node-1: uptime']],
+  ['exec meta -- node-1', ['meta: node-1']],
+  ['exec -- node-1', []],
+  ['exec node-9 -- uptime', []],
+  ['exec node-9 uptime', []],
+])('%s runs %j', async (line, expected) => {
+  const ran = [];
+  const cli = await running({
+    capture({ name }, { command }) {
+      ran.push(`${name}: ${command.join(' ')}`);
+      return Promise.resolve(ok(0));
+    },
+  });
+  expect((await cli.run(line)).exit).toBe(expected.length > 0 ? 0 : 255);
+  expect(ran).toEqual(expected);
+});

@@ -18,9 +18,26 @@ test.each([
   expect(portsOf(shown)).toStrictEqual(portsOf(entry));
 });
 
-test.each(['127.0.0.1', '0.0.0.0', '224.0.0.1', '10.10.10', '10.10.10.256', '10.10.10.10'])(
+test.each(['0.0.0.0', '224.0.0.1', '10.10.10', '10.10.10.256', '10.10.10.10'])(
   'the guest address %s is rejected',
   (address) => {
     expect(() => portsOf(`8080:${address}:80`)).toThrow('bad_port_forward');
   },
 );
+
+test.each([
+  '8080:localhost:80',
+  '8080:LocalHost:80',
+  '8080:127.0.0.1:80',
+  '8080:[::1]:80',
+  'localhost:8080:localhost:80/tcp',
+  { host: 8080, guest: 80, guest_address: 'localhost' },
+])('%j leads to the loopback interface', (entry) => {
+  expect(portsOf(entry)).toEqual([
+    { hostAddress: '127.0.0.1', hostPort: 8080, guestAddress: '127.0.0.1', guestPort: 80 },
+  ]);
+});
+
+test('UDP cannot reach the loopback interface', () => {
+  expect(() => portsOf('8080:localhost:80/udp')).toThrow('bad_port_forward');
+});

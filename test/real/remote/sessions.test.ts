@@ -1,0 +1,33 @@
+/** @module-tag root */
+// Forwards to localhost, the agent and the optional node in a lab on a server.
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { remoteCli } from '../../lab/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+
+const manifest = (agent) =>
+  oneNode.replace('vars: {', `$& vm_forward_agent: ${agent}, vm_ports: ["3000:localhost:3000"],`);
+let hosts: RemoteHosts;
+const { start, check, output, shell } = remoteCli(() => hosts);
+
+beforeAll(async () => {
+  hosts = await openRemoteHosts();
+  hosts.write('paddock.yml', manifest(true));
+  await check('up --remote server');
+}, 900_000);
+afterAll(() => hosts.close());
+
+test("tunnel reaches a server on the guest's loopback interface", async () => {
+  await check('exec -- busybox httpd -p 127.0.0.1:3000 -h /etc');
+  const tunnel = start('tunnel --json');
+  onTestFinished(() => void tunnel.child.kill());
+  await expect.poll(tunnel.stdout).toContain('\n');
+  expect((await shell('curl -sS http://127.0.0.1:3000/hostname')).stdout).toBe('meta\n');
+});
+
+test("the agent is forwarded only while the client's manifest agrees with the server", async () => {
+  const probe = async () => (await shell(`ssh-agent paddock exec -- sh -c 'test -S "$SSH_AUTH_SOCK"'`)).exit;
+  expect([await probe(), await output('ssh-config')]).toEqual([0, expect.stringContaining('ForwardAgent yes')]);
+  hosts.write('paddock.yml', manifest(false));
+  expect([await probe(), await output('ssh-config')]).toEqual([1, expect.stringContaining('ForwardAgent no')]);
+});

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import { archiveVersionFor } from '../../../../src/core/archive/description.ts';
+import { withoutHost } from '../../../../src/core/archive/portable.ts';
+import { loopbackOnlyPorts } from '../../../../src/core/guest/listeners.ts';
+import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
+import { toStored } from '../../../../src/core/state/stored-format.ts';
+import { modelCli } from '../../cli/model-cli.ts';
+import { plainNodes } from '../../engine/lab.ts';
+import { readText } from '../manifest/resolve-text.ts';
+
+const twoNodes = plainNodes(2);
+const withVariable = (text) => twoNodes.replace('nodename: meta', `$&, ${text}`);
+
+test.each([
+  ['vm_forward_agent: true', 2],
+  ['vm_ports: ["3000:localhost:3000"]', 7],
+])('up applies %s in place, and only then needs state schema 8', async (variable, archiveVersion) => {
+  const cli = modelCli();
+  const apply = async (manifest) => {
+    cli.manifests.set('paddock.yml', manifest);
+    const exits = [];
+    for (const line of ['plan --exit-code', 'up', 'plan --exit-code']) exits.push((await cli.run(line)).exit);
+    expect(exits).toEqual([10, 0, 0]);
+    return toStored(cli.state());
+  };
+  const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
+  expect([before.schema, during.schema, after.schema]).toEqual([6, 8, 6]);
+  const applied = during.deployment.applied.meta;
+  expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
+
+  const { lab } = withoutHost({ ...during.deployment, nodes: [{ applied, disks: [] }] }, cli.ports.identifiers.sha256);
+  expect(lab.nodes[0].applied).not.toHaveProperty('sessions');
+  expect(archiveVersionFor(lab)).toBe(archiveVersion);
+});
+
+test('the saved manifest keeps the options of sessions', () => {
+  const text = withVariable(
+    'vm_forward_agent: yes, vm_shares: [{ host: /a, guest: /a }, { host: /b, guest: /b, workdir: true }]',
+  );
+  const [node] = readText(renderSavedManifest(readText(text).value)).value.nodes;
+  expect(node.sessions).toEqual({ forwardAgent: true, workdirs: ['/b'] });
+});
+
+test('a port counts as hidden only if all of its listeners are on localhost', () => {
+  const zeros = (count) => '0'.repeat(count);
+  const listeners = [
+    '0100007F:0001',
+    `${zeros(24)}01000000:0002`,
+    `${zeros(16)}FFFF00000100007F:0003`,
+    '0100007F:0004',
+    '0F02000A:0004',
+    `${zeros(32)}:0005`,
+  ];
+  const listing = listeners.map((each, index) => `   ${index}: ${each} 00000000:0000 0A 00000000:00000000`).join('\n');
+  expect([...loopbackOnlyPorts(listing)]).toEqual([1, 2, 3]);
+});
