@@ -60,7 +60,7 @@ function beforeShell(question: (node: string) => string): Rule {
 
 /** The advice to convert a Vagrantfile or an inventory stays an error, because a conversion has choices. */
 async function offerManifest(next: NextCommand, invocation: Invocation): Promise<Proposal> {
-  const { cwd } = invocation;
+  const { cwd, global } = invocation;
   const image = projectImage(invocation);
   if (next.length > 1 || invocation.arguments.length > 0 || cwd === null || !image.ok) return null;
   const existing = await findCheckoutManifest(invocation);
@@ -71,7 +71,13 @@ async function offerManifest(next: NextCommand, invocation: Invocation): Promise
   const access = shared === null ? '' : ` that can edit ${shared === cwd ? 'this directory' : oneLine(shared)}`;
   return {
     question: `There is no manifest here. Write ${file} with one ${system} node${access}, and start it?`,
-    remedy: ['init', '--share', '--image', image.value],
+    remedy: [
+      'init',
+      '--share',
+      '--image',
+      image.value,
+      ...(global.remote === undefined ? [] : ['--remote', global.remote]),
+    ],
     ...(file.includes('/') && { file }),
   };
 }

@@ -11,7 +11,7 @@ import { directories, labRegistry } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
 import { requireOneLab } from './ambiguity.ts';
-import { findCheckout } from './checkout.ts';
+import { isInOtherProject } from './checkout.ts';
 import { currentDirectory } from './ownership.ts';
 import {
   findManifestConflict,
@@ -21,7 +21,7 @@ import {
 } from './project-conflict.ts';
 import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
 import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
-import { isAtOrBelow, type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
+import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
 
 /** Their only purpose is to run steps, a script or Ansible. */
@@ -109,9 +109,12 @@ async function chooseForUp(
   request: LabRequest,
   locate: () => Promise<Result<SelectedLab>>,
 ): Promise<Result<LabChoice>> {
-  // The CLI answers this failure with the offer of a manifest. If the user declines, the default lab starts after all.
-  if (request.mayStartProject === true && (await isUnrelatedCheckout(lab, request)))
+  // The CLI answers this failure with the offer of a manifest.
+  if (await startsProject(lab, request)) {
+    const text = `note: if you answer no, up uses lab ${lab.name ?? ''}, which belongs to ${lab.project ?? ''}`;
+    await request.notify({ kind: 'note', text });
     return fail(failure('nothing_desired', { command: 'up' }));
+  }
   const conflict = await findManifestConflict(lab, query);
   const isNamed = lab.selectedBy === 'name' && query.file === null && lab.name !== defaultLabName;
   if (isNamed && conflict !== null && conflict.directory !== conflict.owner)
@@ -146,6 +149,11 @@ async function chooseForUp(
   const { project, identity = null } = claimed.value ?? lab;
   const chosen = await rememberServer({ ...located.value, project, identity }, query);
   return chosen.ok ? ok(await completeChoice(chosen.value, query, request)) : chosen;
+}
+
+async function startsProject(lab: SelectedLab, request: LabRequest): Promise<boolean> {
+  if (request.mayStartProject !== true || lab.manifest !== null || request.file !== null) return false;
+  return (await isInOtherProject(lab, request)) && conversionSourceIn(request.cwd) === undefined;
 }
 
 /** Precedes the first connection, so that a repeated `up` cannot create a local lab after that connection has failed. */
@@ -198,27 +206,16 @@ async function warnOfConflict(conflict: ProjectConflict, request: LabRequest): P
 
 /** Outside every project, a command falls back to the default lab, which the user may have forgotten. */
 async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promise<void> {
-  const { name, project } = lab;
-  if (name === null || project === null || !(await isOutsideProject(lab, request))) return;
-  const convertFrom = conversionSourceIn(request.cwd) ?? null;
+  const { name, project, manifest } = lab;
+  const { cwd, file } = request;
+  if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
+  if ((await ownershipOf(lab, request, { cwd, manifest })).kind === 'owner') return;
+  const convertFrom = conversionSourceIn(cwd) ?? null;
   await request.notify({
     kind: 'warning',
     node: null,
     warning: warning('outside_project', { lab: name, owner: project, convertFrom }),
   });
-}
-
-async function isOutsideProject(lab: SelectedLab, request: LabRequest): Promise<boolean> {
-  const { cwd, file } = request;
-  if (lab.selectedBy !== 'directory' || lab.manifest !== null || file !== null || cwd === null) return false;
-  return (await ownershipOf(lab, request, { cwd, manifest: null })).kind !== 'owner';
-}
-
-/** True in a Git checkout that has no manifest to use or convert, and does not hold the project of the selected lab. */
-async function isUnrelatedCheckout(lab: SelectedLab, request: LabRequest): Promise<boolean> {
-  const checkout = findCheckout(request);
-  if (checkout === null || lab.project === null || isAtOrBelow(lab.project, checkout)) return false;
-  return (await isOutsideProject(lab, request)) && conversionSourceIn(request.cwd) === undefined;
 }
 
 /** A new checkout with a separate lab would otherwise hide the labs of the directory that it has replaced. */

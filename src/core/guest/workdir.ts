@@ -27,7 +27,9 @@ export function findWorkdirShare(shares: readonly WorkdirShare[], directory: str
 export function enterWorkdir({ host, guest, tag }: WorkdirShare, directory: string): string {
   const quote = (text: string): string => remoteCommand([text]);
   const mountPoint = quote(escapeMountPath(guest));
-  const message = quote(`paddock: the share ${guest} is not mounted. To mount it, run up in this lab`);
+  const message = quote(
+    `paddock: the share ${guest} is not mounted. Run up in this lab. If that cannot mount it, doctor checks the host`,
+  );
   // The last mount at a path hides the others.
   const check = quote(
     `_top=; while read -r _tag _path _; do [ "$_path" != ${mountPoint} ] || _top=$_tag; done </proc/self/mounts; [ "$_top" = ${tag} ]`,

@@ -1,8 +1,8 @@
 // The questions of `up` and `ssh` on a terminal.
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { inTerminal } from '../../lab/in-terminal.ts';
+import { inTerminal, pasteNext } from '../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -55,11 +55,33 @@ withRealQemu(() => {
     await from('shop/api').check('plan --exit-code', { env: { PADDOCK_IMAGE: undefined } });
   });
 
+  test('a project without a lab runs a command in the default lab only if it names that lab or a node', async () => {
+    cpSync(join(lab.folder, 'shop'), join(lab.folder, 'fork'), { recursive: true });
+    for (const directory of ['blog', 'fork', 'fork/api']) {
+      for (const line of ['exec -- hostname', 'ssh -- hostname'])
+        expect(await from(directory).run(line), directory).toMatchObject({ exit: 255, stdout: '' });
+      for (const line of ['exec dev hostname', 'exec --lab default -- hostname'])
+        expect(await from(directory).check(line)).toMatchObject({ stdout: 'dev\n', stderr: '' });
+    }
+    expect(await lab.output('exec -- hostname')).toBe('dev\n');
+    const terminal = inTerminal(lab, 'cd fork && paddock ssh');
+    await terminal.shows(/lab default belongs to/u);
+    await expectShell(terminal);
+  });
+
   test('a second checkout uses the default lab if the user declines, and otherwise gets its own', async () => {
     expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(0);
     expect(readdirSync(join(lab.folder, 'blog'))).toEqual(['.git']);
     expect(await (await answer('cd blog && paddock up', 'y\n')).ended).toBe(0);
     expect(await from('blog').output('--lab blog exec -- ls')).toBe('paddock.yml\n');
+  });
+
+  test('a moved project runs no command until its share has followed', async () => {
+    renameSync(join(lab.folder, 'blog'), join(lab.folder, 'moved'));
+    await from('moved').check('attach blog');
+    const { next } = await from('moved').json('exec -- pwd', { exit: 255 });
+    await pasteNext(lab, `next: cd moved && ${next[0]}`);
+    expect(await from('moved').output('exec -- pwd')).toBe('/src\n');
   });
 
   test('up offers to install a missing QEMU, and then continues', { tags: ['root'] }, async () => {

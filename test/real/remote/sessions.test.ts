@@ -8,7 +8,7 @@ import { oneNode } from '../../lab/two-nodes.ts';
 const manifest = (agent) =>
   oneNode.replace('vars: {', `$& vm_forward_agent: ${agent}, vm_ports: ["3000:localhost:3000"],`);
 let hosts: RemoteHosts;
-const { start, check, output, shell } = remoteCli(() => hosts);
+const { start, check, output, shell, inTerminal } = remoteCli(() => hosts);
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
@@ -30,4 +30,14 @@ test("the agent is forwarded only while the client's manifest agrees with the se
   expect([await probe(), await output('ssh-config')]).toEqual([0, expect.stringContaining('ForwardAgent yes')]);
   hosts.write('paddock.yml', manifest(false));
   expect([await probe(), await output('ssh-config')]).toEqual([1, expect.stringContaining('ForwardAgent no')]);
+});
+
+test('up --remote in a new checkout writes a manifest without a share', async () => {
+  const terminal = inTerminal(
+    'mkdir -p ../second/.git && cd ../second && paddock up --remote server --image local-mini',
+  );
+  await terminal.shows(/\[Y\/n\]/u);
+  terminal.type('y\n');
+  expect(await terminal.ended, terminal.screen()).toBe(0);
+  expect((await shell('cd ../second && paddock exec -- hostname')).stdout).toBe('dev\n');
 });
