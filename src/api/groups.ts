@@ -28,7 +28,8 @@ export async function readLabGroups(ports: GroupPorts, { names, cwd }: GroupQuer
   const state = read.ok ? read.value.state : null;
   if (!state?.lab) return ok(null);
   const groups = recordedGroups(state);
-  const hasRecord = state.lab.groups !== undefined;
+  // The commit that applies session options also records any groups. Knowing that saves `exec` from reading the manifest.
+  const hasRecord = state.lab.groups !== undefined || Object.values(state.lab.applied).some(({ sessions }) => sessions);
   const known = new Set([...groups.keys(), ...(groups.get('all') ?? []), ...existingNodeNames(state)]);
   for (const { node } of state.retained) known.add(node);
   const unknown = names?.filter((name) => !known.has(name)) ?? [];

@@ -31,11 +31,10 @@ export function enterWorkdir({ host, guest, tag }: WorkdirShare, directory: stri
     `paddock: the share ${guest} is not mounted. Run up in this lab. If that cannot mount it, doctor checks the host`,
   );
   // The last mount at a path hides the others.
-  const check = quote(
-    `_top=; while read -r _tag _path _; do [ "$_path" != ${mountPoint} ] || _top=$_tag; done </proc/self/mounts; [ "$_top" = ${tag} ]`,
-  );
+  const check = (read: string): string =>
+    quote(`_mounts=$(${read} /proc/self/mounts); case \${_mounts% ${mountPoint} *} in *${tag}) ;; *) false ;; esac`);
   return [
-    `test -n "$BASH_VERSION" && eval ${check} || sh -c ${check} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
+    `test -n "$BASH_VERSION" && eval ${check('<')} || sh -c ${check('cat')} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
     `cd ${quote(guest + directory.slice(host.length))} || exit ${failureStatus}; `,
   ].join('');
 }

@@ -23,6 +23,6 @@ test.each(['bash', 'dash', 'mksh', 'fish'])('%s enters only a directory of the m
     const { status, stdout } = spawnSync(shell, ['-c', `${text}pwd`], { encoding: 'utf8', env });
     return [status, stdout];
   };
-  expect(run(['other', 'tag'], name)).toEqual([0, `${guest}/${name}\n`]);
+  expect(run(['tag', 'other', 'tag'], name)).toEqual([0, `${guest}/${name}\n`]);
   expect([run([], name), run(['tag', 'other'], name), run(['tag'], 'absent')]).toEqual(Array(3).fill([125, '']));
 });
