@@ -2,6 +2,7 @@ import { ansibleSuites } from './groups/ansible.ts';
 import { bootSuites } from './groups/boot.ts';
 import { cacheSuites } from './groups/cache.ts';
 import { changesSuites } from './groups/changes.ts';
+import { developSuites } from './groups/develop.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
 import { memorySuites } from './groups/memory.ts';
@@ -28,6 +29,7 @@ const withGuests = [
   debianSuites,
   changesSuites,
   cacheSuites,
+  developSuites,
   bootSuites,
 ];
 
