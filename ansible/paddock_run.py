@@ -39,7 +39,7 @@ class Step(TypedDict):
 
 
 class Lab(TypedDict):
-    """The contents of lab.yml, which src/core/provision/playbook-lab.ts describes."""
+    """The contents of lab.yml, which src/core/ansible/playbook-lab.ts describes."""
     nodes: list[Node]
     skipped: list[str]
     manifest: str
@@ -97,7 +97,7 @@ def mask(text: str) -> str:
 
 
 def report(kind: str, **fields: object) -> None:
-    """src/core/provision/playbook-report.ts reads these lines."""
+    """src/core/ansible/playbook-report.ts reads these lines."""
     append('report', 'paddock-report: %s\n' % json.dumps(dict(fields, kind=kind), ensure_ascii=False))
 
 

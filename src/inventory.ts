@@ -1,5 +1,5 @@
 // The entry point of dist/paddock-inventory.cjs, the inventory script for Ansible.
-import { blockedByDefault } from './core/guest/ansible-routes.ts';
+import { blockedByDefault } from './core/ansible/connection-routes.ts';
 import { exitAfter, loadProgram } from './load-program.ts';
 import { requireSupportedNode } from './require-node.ts';
 

@@ -37,7 +37,7 @@ export { copyPasswords } from '../host/provision/passwords.ts';
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
 export { readPipedInput } from '../host/files/piped-input.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
-export { describeAnsible } from '../host/provision/ansible.ts';
+export { describeAnsible } from '../host/ansible/run.ts';
 export { listLinks } from '../host/files/links.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';

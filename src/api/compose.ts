@@ -29,7 +29,7 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
-export { rehearsalMarker } from '../host/state/rehearsal-files.ts';
+export { rehearsalMarker } from '../host/ansible/rehearsal-files.ts';
 
 export { directories, isInstalled, labRegistry, userHome };
 

@@ -30,7 +30,7 @@ import { readHostsFile, rewriteScript } from './adapters.ts';
 import { directories } from './compose.ts';
 import type { LabPorts } from './environment.ts';
 import { loadManifestOrApplied, readExtraHosts, readServerNames } from './manifest.ts';
-import { readRehearsal } from './rehearsal.ts';
+import { readRehearsal } from './ansible/rehearsal.ts';
 
 interface HostChange {
   /** The commands or changed lines to show to the user. */

@@ -17,7 +17,7 @@ import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { ReadOnlyPorts } from './environment.ts';
-import { checkLocalPlays } from './local-plays.ts';
+import { checkLocalPlays } from './ansible/local-plays.ts';
 
 /** The machine whose directories the shares name. Without `home`, a path below `~` stays as it is. */
 interface ShareServer {

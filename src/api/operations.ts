@@ -9,7 +9,7 @@ import { attachConsole } from './operations/console.ts';
 import * as ansible from './operations/ansible.ts';
 import * as apply from './operations/apply.ts';
 import * as archive from './operations/archive.ts';
-import * as changes from './operations/changes.ts';
+import * as lifecycle from './operations/lifecycle.ts';
 import { clone, removeIfEmpty } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
 import { findGuestChanges } from './operations/guest-changes.ts';
@@ -22,7 +22,7 @@ import * as network from './operations/network.ts';
 import * as nodes from './operations/nodes.ts';
 import * as port from './operations/port.ts';
 import { provision } from './operations/provision.ts';
-import { findRehearsal, readMarker } from './rehearsal.ts';
+import { findRehearsal, readMarker } from './ansible/rehearsal.ts';
 
 const table = {
   validate: apply.validate,
@@ -32,32 +32,32 @@ const table = {
   recreate: apply.applyOperation('recreate'),
   'recreate preview': apply.previewRecreate,
   reload: apply.applyOperation('reload'),
-  start: changes.powerOperation('start'),
-  stop: changes.powerOperation('stop'),
-  'stop preview': changes.previewStop,
-  restart: changes.powerOperation('restart'),
-  suspend: changes.powerOperation('suspend'),
-  resume: changes.resume,
-  destroy: changes.destroyOperation('destroy'),
-  purge: changes.destroyOperation('purge'),
-  'destroy preview': changes.previewDestruction,
-  unprotect: changes.unprotect,
-  'snapshot save': changes.saveSnapshot,
+  start: lifecycle.powerOperation('start'),
+  stop: lifecycle.powerOperation('stop'),
+  'stop preview': lifecycle.previewStop,
+  restart: lifecycle.powerOperation('restart'),
+  suspend: lifecycle.powerOperation('suspend'),
+  resume: lifecycle.resume,
+  destroy: lifecycle.destroyOperation('destroy'),
+  purge: lifecycle.destroyOperation('purge'),
+  'destroy preview': lifecycle.previewDestruction,
+  unprotect: lifecycle.unprotect,
+  'snapshot save': lifecycle.saveSnapshot,
   'snapshot list': inspect.listSnapshots,
-  'snapshot restore': changes.restoreSnapshot,
-  'snapshot delete': changes.deleteSnapshot,
-  'snapshot preview': changes.previewSnapshotChange,
+  'snapshot restore': lifecycle.restoreSnapshot,
+  'snapshot delete': lifecycle.deleteSnapshot,
+  'snapshot preview': lifecycle.previewSnapshotChange,
   clone,
   export: archive.exportLab,
   import: archive.importLab,
   'disk list': inspect.listDisks,
   'disk export': inspect.exportDisk,
-  'disk import': changes.importDisk,
-  'disk restore': changes.diskOperation('disk restore', 'restoreDisk'),
-  'disk delete-snapshot': changes.diskOperation('disk delete-snapshot', 'deleteDiskSnapshot'),
-  'disk delete': changes.diskOperation('disk delete', 'deleteRetainedDisk'),
-  'disk preview': changes.previewDiskChange,
-  'disk import preview': changes.previewDiskImport,
+  'disk import': lifecycle.importDisk,
+  'disk restore': lifecycle.diskOperation('disk restore', 'restoreDisk'),
+  'disk delete-snapshot': lifecycle.diskOperation('disk delete-snapshot', 'deleteDiskSnapshot'),
+  'disk delete': lifecycle.diskOperation('disk delete', 'deleteRetainedDisk'),
+  'disk preview': lifecycle.previewDiskChange,
+  'disk import preview': lifecycle.previewDiskImport,
   'image list': images.listImages,
   'image info': images.describeImage,
   'image pull': images.pullImages,
@@ -74,8 +74,8 @@ const table = {
   'fault disk': faults.injectDiskFault,
   'fault pause': faults.pause,
   'fault heal': faults.heal,
-  recover: changes.recover,
-  adopt: changes.adopt,
+  recover: lifecycle.recover,
+  adopt: lifecycle.adopt,
   status: inspect.status,
   changes: findGuestChanges,
   history: inspect.history,

@@ -8,12 +8,12 @@ import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import type { Part } from '../core/provision/parts.ts';
-import { pathsInArguments, playbookSettings } from '../core/provision/playbook-arguments.ts';
+import { pathsInArguments, playbookSettings } from '../core/ansible/playbook-arguments.ts';
 import { filePart, prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, runsOnControl, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
-import { digestPolicy, readAnsiblePolicy } from './ansible-policy.ts';
+import { digestPolicy, readAnsiblePolicy } from './ansible/policy.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
 

@@ -1,8 +1,8 @@
 // The `paddock-inventory` executable, which implements Ansible's protocol for inventory scripts.
 import type { Writable } from 'node:stream';
-import { readDynamicInventory } from '../api/dynamic-inventory.ts';
+import { readDynamicInventory } from '../api/ansible/dynamic-inventory.ts';
 import { manifestVariable } from '../api/environment.ts';
-import { scriptHostVariables, scriptInventory } from '../core/guest/ansible.ts';
+import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 
 const usage = `Usage: paddock-inventory --list | --host NAME

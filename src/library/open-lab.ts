@@ -1,7 +1,7 @@
 // The library's entry point. Each method checks its arguments and sends a request for an operation to a worker.
 import type { RequestOf, ResultOf } from '../api/operations.ts';
 import type { WorkerOperation } from '../api/worker-protocol.ts';
-import type { ConnectionInventory } from '../core/guest/ansible.ts';
+import type { ConnectionInventory } from '../core/ansible/connections.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
 import { describeOldNode } from '../core/spec/node-version.ts';
 import type { NameWith } from '../core/traits.ts';

@@ -1,7 +1,7 @@
 // The interface through which provisioning steps use the host: their secrets, files and logs, and Ansible.
 import type { Result } from '../core/errors/result.ts';
-import type { AnsibleHost } from '../core/guest/ansible.ts';
-import type { FactScope } from '../core/provision/facts.ts';
+import type { AnsibleHost } from '../core/ansible/connections.ts';
+import type { FactScope } from '../core/ansible/facts.ts';
 import type { Payload, StepEnd } from '../core/provision/launch.ts';
 import type { AnsiblePolicy, InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
 import type { FileTree } from '../core/provision/trees.ts';

@@ -2,7 +2,7 @@
 import type { SelectedLab } from '../api/environment.ts';
 import type { LabChoice } from '../api/selection/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
-import type { ChangeResult } from '../api/operations/changes.ts';
+import type { ChangeResult } from '../api/operations/lifecycle.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import type { CommandRequest } from '../core/command-line.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';

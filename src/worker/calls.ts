@@ -2,7 +2,7 @@
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf, type ResultOf } from '../api/operations.ts';
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
-import { connectionInventory } from '../core/guest/ansible.ts';
+import { connectionInventory } from '../core/ansible/connections.ts';
 import { type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { changeOutcome, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
 

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readDynamicInventory } from '../../src/api/dynamic-inventory.ts';
+import { readDynamicInventory } from '../../src/api/ansible/dynamic-inventory.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk } from './projects.ts';
 import { openRig } from './run-sequence.ts';

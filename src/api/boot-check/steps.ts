@@ -7,7 +7,7 @@ import type { StoredImage } from '../../core/image/records.ts';
 import { miniImage } from '../../core/manifest/presets.ts';
 import { bytesPerUnit } from '../../core/spec/units.ts';
 import { applyOperation } from '../operations/apply.ts';
-import { destroyOperation, restoreSnapshot, saveSnapshot } from '../operations/changes.ts';
+import { destroyOperation, restoreSnapshot, saveSnapshot } from '../operations/lifecycle.ts';
 import { clone } from '../operations/clone.ts';
 import { provision } from '../operations/provision.ts';
 import type { LabName, TrialLab } from './trial-lab.ts';

@@ -15,7 +15,7 @@ import { isLeftover, newScratchPath, type ScratchLocation } from '../adapters.ts
 import type { OperationContext } from '../context.ts';
 import { labAt, type LabPorts } from '../environment.ts';
 import { execOnNodes } from '../operations/access.ts';
-import { destroyOperation } from '../operations/changes.ts';
+import { destroyOperation } from '../operations/lifecycle.ts';
 
 export type LabName = (typeof labNames)[number];
 

@@ -14,7 +14,7 @@ import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { forUserSession, withAgent } from '../user-session.ts';
-import type { ChangeRequest } from './changes.ts';
+import type { ChangeRequest } from './lifecycle.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
 /** A login has succeeded or timed out within this time, even under software emulation. */

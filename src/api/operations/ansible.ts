@@ -1,21 +1,21 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
-import { inventoriesInArguments } from '../../core/provision/playbook-arguments.ts';
-import type { PlaybookReport } from '../../core/provision/playbook-report.ts';
+import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
+import type { PlaybookReport } from '../../core/ansible/playbook-report.ts';
 import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
-import { findSubject, type LabQueries } from '../ansible-subject.ts';
+import { findSubject, type LabQueries } from '../ansible/subject.ts';
 import { userHome } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
-import { readMarker } from '../rehearsal.ts';
+import { readMarker } from '../ansible/rehearsal.ts';
 import { findAgent } from '../user-session.ts';
 import type { ManifestRequest } from './apply.ts';
 import { findManifestPath } from './inspect.ts';
@@ -115,7 +115,7 @@ export async function runAnsible(
   const hasFailed = exitCode !== 0;
   if (refused.length > 0)
     lab.events.emit({ kind: 'warning', node: null, warning: warning('destinations_refused', { refused, hasFailed }) });
-  const { describeRehearsal } = await import('../../core/provision/rehearsal-report.ts');
+  const { describeRehearsal } = await import('../../core/ansible/rehearsal-report.ts');
   for (const text of describeRehearsal(report, policy)) lab.events.emit({ kind: 'note', text });
   return ok({
     exitCode,
@@ -155,7 +155,7 @@ async function readReport(
   hosts: AnsibleCommand['hosts'],
   { events }: LabAccess,
 ): Promise<PlaybookReport> {
-  const { noNodeReached, ReportReader } = await import('../../core/provision/playbook-report.ts');
+  const { noNodeReached, ReportReader } = await import('../../core/ansible/playbook-report.ts');
   const reader = new ReportReader();
   for (const line of text.split('\n'))
     if (line !== '' && reader.read(line) === null) events.emit({ kind: 'note', text: line });

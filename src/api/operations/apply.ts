@@ -20,9 +20,9 @@ import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { withImageUrls } from '../hosted-images.ts';
 import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
 import type { CheckedPlan } from '../plan.ts';
-import type { ChangeResult, ChangeRequest, WaitRequest } from './changes.ts';
+import type { ChangeResult, ChangeRequest, WaitRequest } from './lifecycle.ts';
 import type { NodesRequest } from './nodes.ts';
-import { keepingRehearsal } from '../rehearsal.ts';
+import { keepingRehearsal } from '../ansible/rehearsal.ts';
 
 export interface ManifestRequest extends ProtectionRequest {
   /** A path, or `-` for stdin. Null or absent to search for the manifest. */

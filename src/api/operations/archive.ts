@@ -9,8 +9,8 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../selection/new-lab.ts';
 import { isAtOrBelow } from '../selection/select-lab.ts';
-import type { ChangeRequest } from './changes.ts';
-import { findRehearsal, markRehearsal, rehearsalPath } from '../rehearsal.ts';
+import type { ChangeRequest } from './lifecycle.ts';
+import { findRehearsal, markRehearsal, rehearsalPath } from '../ansible/rehearsal.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
   /** Absolute. */

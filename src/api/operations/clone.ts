@@ -3,9 +3,9 @@ import { dirname, join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { type LabPorts, labAt } from '../environment.ts';
-import type { ChangeResult, ChangeRequest } from './changes.ts';
+import type { ChangeResult, ChangeRequest } from './lifecycle.ts';
 import type { EmptyRequest } from './nodes.ts';
-import { findRehearsal, markRehearsal } from '../rehearsal.ts';
+import { findRehearsal, markRehearsal } from '../ansible/rehearsal.ts';
 
 interface CloneRequest extends Pick<ChangeRequest, 'parallel'> {
   /** A lab name, the absolute path of a temporary lab's directory or, on a server, a directory beside the source's. */

@@ -2,7 +2,7 @@
 import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import { checkSshPath, absoluteSshFiles, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
@@ -13,7 +13,7 @@ import type { OperationContext } from '../context.ts';
 import { lastManifestPath, loadManifest, readExtraHosts, readServerNames } from '../manifest.ts';
 import type { ManifestRequest } from './apply.ts';
 import type { EmptyRequest } from './nodes.ts';
-import { findRehearsal } from '../rehearsal.ts';
+import { findRehearsal } from '../ansible/rehearsal.ts';
 
 export type { LabSshConfig };
 

@@ -4,8 +4,8 @@ import { expandGroups } from '../../core/manifest/groups.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { loadManifest } from '../manifest.ts';
 import type { Applied, ManifestRequest } from './apply.ts';
-import type { ChangeRequest } from './changes.ts';
-import { keepingRehearsal } from '../rehearsal.ts';
+import type { ChangeRequest } from './lifecycle.ts';
+import { keepingRehearsal } from '../ansible/rehearsal.ts';
 
 interface ProvisionRequest extends ManifestRequest, ChangeRequest {
   /** Runs only this step, even if it has run before. */

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { uuid } from '../../core/base/schema.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { SshConnection } from '../../core/guest/ssh.ts';
 import { isReplaced, type RemoteRecord, remoteRecordName, usedRecord } from '../../core/remote/record.ts';
 import { proxyCommand } from '../../core/remote/server.ts';

@@ -6,7 +6,7 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { Payload } from '../../core/provision/launch.ts';
 import type { InventorySource, Provisioning, ProvisionStep } from '../../core/provision/model.ts';
-import { playbookSettings } from '../../core/provision/playbook-arguments.ts';
+import { playbookSettings } from '../../core/ansible/playbook-arguments.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
 import { traits } from '../../core/traits.ts';

@@ -159,7 +159,7 @@ function configTarget(invocation: Invocation): ConfigTarget {
 async function buildInventory(invocation: Invocation): Promise<CommandResult> {
   const inventory = await operations.inventory({ file: textOption(invocation, 'file') }, invocation);
   if (!inventory.ok) return inventory;
-  const { connectionInventory, renderConnectionInventory } = await import('../../core/guest/ansible.ts');
+  const { connectionInventory, renderConnectionInventory } = await import('../../core/ansible/connections.ts');
   const { hosts, ...keyFiles } = inventory.value;
   const json = connectionInventory(hosts, keyFiles);
   const notes = hosts

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { stringify } from 'yaml';
 import { shellQuote } from '../../core/base/text.ts';
-import { extractLimit } from '../../core/provision/playbook-arguments.ts';
+import { extractLimit } from '../../core/ansible/playbook-arguments.ts';
 import type { FindingLevel } from '../../core/report/reports.ts';
 import { isLocalConnection, localNames } from '../../core/manifest/this-computer.ts';
 import { Inventory } from '../inventory/model.ts';

@@ -1,6 +1,6 @@
 // Searches the text that provisions a machine: its inline scripts, and every file that its provisioners lead to.
 import { posix } from 'node:path';
-import { pathsInArguments } from '../../core/provision/playbook-arguments.ts';
+import { pathsInArguments } from '../../core/ansible/playbook-arguments.ts';
 import { connectionVariable } from './ansible-inventory.ts';
 import type { Machine, Provisioner } from './machine.ts';
 import { below, type MachineContext, resolveHostPath } from './project.ts';

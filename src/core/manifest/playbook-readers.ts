@@ -1,7 +1,7 @@
 // Reads the `args`, `galaxy` and `extra_vars` of a playbook step. They go to Ansible, which evaluates their Jinja.
 import { failure } from '../errors/result.ts';
 import type { ExtraVars } from '../provision/model.ts';
-import { setsLimit } from '../provision/playbook-arguments.ts';
+import { setsLimit } from '../ansible/playbook-arguments.ts';
 import { readLiteral, refuse } from './step-options.ts';
 import { locateValue, type ReadContext, readList } from './value-readers.ts';
 import { classifyScalar, hasCustomTag, isNull, mergedEntries, type YamlNode, type YamlScalar } from './yaml-tree.ts';

@@ -8,7 +8,7 @@ import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
 import { listTurns } from './blocks.ts';
 import type { Provisioning, ProvisionStep } from './model.ts';
-import type { PlaybookReport } from './playbook-report.ts';
+import type { PlaybookReport } from '../ansible/playbook-report.ts';
 import { planStep } from './status.ts';
 import { runsOnControl } from './trees.ts';
 

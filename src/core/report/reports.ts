@@ -7,7 +7,7 @@ import type { Refusal } from '../network/refusals.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
 import type { StepStatus } from '../provision/model.ts';
-import type { PlaybookReport } from '../provision/playbook-report.ts';
+import type { PlaybookReport } from '../ansible/playbook-report.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';

@@ -5,7 +5,7 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import { lockoutOf, readSudoRefusal } from '../../core/guest/lockout.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
-import type { HostRecap } from '../../core/provision/playbook-report.ts';
+import type { HostRecap } from '../../core/ansible/playbook-report.ts';
 import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';

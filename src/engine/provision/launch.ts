@@ -1,14 +1,14 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
-import { type AnsibleHost, appliedHostFields } from '../../core/guest/ansible.ts';
-import { controlPlaybookCommand, renderFileWriter } from '../../core/provision/control-playbook.ts';
+import { type AnsibleHost, appliedHostFields } from '../../core/ansible/connections.ts';
+import { controlPlaybookCommand, renderFileWriter } from '../../core/ansible/control-playbook.ts';
 import { copyCommand, copyScript } from '../../core/provision/copy-command.ts';
-import { factInstance, type FactOwner } from '../../core/provision/facts.ts';
+import { factInstance, type FactOwner } from '../../core/ansible/facts.ts';
 import { labVariables, type Payload, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
-import { addsInventory, extractLimit, playbookSettings } from '../../core/provision/playbook-arguments.ts';
-import { overridesOnControl, renderControlLab, renderFactsPlaybook } from '../../core/provision/playbook-lab.ts';
-import { renderControlRoutes } from '../../core/provision/playbook-routes.ts';
+import { addsInventory, extractLimit, playbookSettings } from '../../core/ansible/playbook-arguments.ts';
+import { overridesOnControl, renderControlLab, renderFactsPlaybook } from '../../core/ansible/playbook-lab.ts';
+import { renderControlRoutes } from '../../core/ansible/playbook-routes.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { executeCommand, shellStep } from '../../core/provision/shell-commands.ts';

@@ -1,9 +1,9 @@
 // Shows and logs the output of one attempt, with secrets hidden.
 import type { StepPhase } from '../../core/events.ts';
 import { MaskedLines } from '../../core/provision/masking.ts';
-import { type PlaybookReport, reportPrefix, ReportReader } from '../../core/provision/playbook-report.ts';
+import { type PlaybookReport, reportPrefix, ReportReader } from '../../core/ansible/playbook-report.ts';
 import type { Job, JobOutcome } from '../../core/provision/progress.ts';
-import { describeRehearsal } from '../../core/provision/rehearsal-report.ts';
+import { describeRehearsal } from '../../core/ansible/rehearsal-report.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { JobContext } from './launch.ts';
 

@@ -8,7 +8,7 @@ import type { Programs } from '../../ports/host.ts';
 import type { Secret, StepHost } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import { expandPath } from '../files/inputs.ts';
-import { requireAnsible, runAnsible, runPlaybook } from './ansible.ts';
+import { requireAnsible, runAnsible, runPlaybook } from '../ansible/run.ts';
 import { checkSize, pack, readRegularFile } from './files.ts';
 import { createPasswordStore } from './passwords.ts';
 

@@ -15,7 +15,7 @@ import {
   removeKnownDirectory,
 } from '../files/fs.ts';
 import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
-import { removeRehearsalFiles } from '../state/rehearsal-files.ts';
+import { removeRehearsalFiles } from '../ansible/rehearsal-files.ts';
 
 const maxFileBytes = 1024 * 1024;
 

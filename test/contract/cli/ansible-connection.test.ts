@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connectionInventory, renderConnectionInventory } from '../../../src/core/guest/ansible.ts';
+import { connectionInventory, renderConnectionInventory } from '../../../src/core/ansible/connections.ts';
 
 it('overrides production settings in Ansible and keeps the address of a named host', () => {
   const cwd = mkdtempSync(join(tmpdir(), 'paddock-ansible-'));

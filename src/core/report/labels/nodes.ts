@@ -4,7 +4,7 @@ import type { BootStage } from '../../guest/boot-console.ts';
 import type { ChangeRule } from '../../plan/changes.ts';
 import type { PlanAction, PlanSource } from '../../plan/model.ts';
 import type { StepDescription, StepStatus } from '../../provision/model.ts';
-import type { SkippedTask } from '../../provision/playbook-report.ts';
+import type { SkippedTask } from '../../ansible/playbook-report.ts';
 import type { GuestStage } from '../../state/model.ts';
 import type { LabStatus, NodeReport, NodeStatus } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';

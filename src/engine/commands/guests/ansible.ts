@@ -1,10 +1,10 @@
 // Finds the nodes for the user's own Ansible command, corrects their clocks, and checks the guests afterwards.
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
-import { appliedHostFields } from '../../../core/guest/ansible.ts';
+import { appliedHostFields } from '../../../core/ansible/connections.ts';
 import type { FailedUnitOnNode } from '../../../core/guest/failed-units.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
-import { commandFacts } from '../../../core/provision/facts.ts';
+import { commandFacts } from '../../../core/ansible/facts.ts';
 import type { ProvisionedHost } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { NodeRecord } from '../../../core/state/model.ts';

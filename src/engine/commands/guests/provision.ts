@@ -7,8 +7,8 @@ import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
-import { mergeReports, type PlaybookReport } from '../../../core/provision/playbook-report.ts';
-import { describeRehearsal } from '../../../core/provision/rehearsal-report.ts';
+import { mergeReports, type PlaybookReport } from '../../../core/ansible/playbook-report.ts';
+import { describeRehearsal } from '../../../core/ansible/rehearsal-report.ts';
 import {
   type ForcedOptions,
   isRunning,

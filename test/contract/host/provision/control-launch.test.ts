@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { renderControlRoutes } from '../../../../src/core/provision/playbook-routes.ts';
+import { renderControlRoutes } from '../../../../src/core/ansible/playbook-routes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { writeProject } from '../../../lab/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';

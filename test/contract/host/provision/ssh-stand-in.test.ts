@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { renderHostRoutes } from '../../../../src/core/provision/playbook-routes.ts';
+import { renderHostRoutes } from '../../../../src/core/ansible/playbook-routes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { checkout } from '../../../lab/checkout.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ansibleHosts } from '../../../../src/api/operations/connections.ts';
-import { connectionInventory } from '../../../../src/core/guest/ansible.ts';
+import { connectionInventory } from '../../../../src/core/ansible/connections.ts';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
-import { addsInventory } from '../../../../src/core/provision/playbook-arguments.ts';
+import { addsInventory } from '../../../../src/core/ansible/playbook-arguments.ts';
 import { checkSteps } from '../../../../src/engine/provision/preflight.ts';
 import { resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';

@@ -4,9 +4,9 @@ import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
 import { AllowList } from '../../../../src/core/network/destinations.ts';
-import { renderControlLab } from '../../../../src/core/provision/playbook-lab.ts';
-import { ReportReader } from '../../../../src/core/provision/playbook-report.ts';
-import { describeRehearsal } from '../../../../src/core/provision/rehearsal-report.ts';
+import { renderControlLab } from '../../../../src/core/ansible/playbook-lab.ts';
+import { ReportReader } from '../../../../src/core/ansible/playbook-report.ts';
+import { describeRehearsal } from '../../../../src/core/ansible/rehearsal-report.ts';
 import { fitToTerminal } from '../../../../src/core/base/wrap.ts';
 import { reasonsOf, valueOf } from '../../engine/lab.ts';
 

@@ -1,6 +1,6 @@
 // Ansible sees the real addresses of a node with server addresses, so a task on the host could reach the real server.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
-import type { AnsibleOptions } from './model.ts';
+import type { AnsibleOptions } from '../provision/model.ts';
 
 export interface AddressedNode {
   readonly name?: string;

@@ -1,6 +1,6 @@
 // Describes how a run of Ansible differed from a real deployment, and gives the manifest lines that would allow more.
 import { escapeCharacter, oneLine } from '../base/text.ts';
-import type { AnsiblePolicy } from './model.ts';
+import type { AnsiblePolicy } from '../provision/model.ts';
 import { type PlaybookReport, type SkippedTask, unreadableLine } from './playbook-report.ts';
 
 const headings: Readonly<Record<SkippedTask['reason'], string>> = {

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { type FactOwner, type FactScope, gatheredFact } from '../../core/provision/facts.ts';
+import { type FactOwner, type FactScope, gatheredFact } from '../../core/ansible/facts.ts';
 import { replacePrivateFile } from '../files/atomic-write.ts';
 
 const maxVersionsPerHost = 100;

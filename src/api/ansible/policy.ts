@@ -1,12 +1,12 @@
 // Prepares `vm_ansible` for the runs of Ansible.
-import { ok, type Result } from '../core/errors/result.ts';
-import type { LoadedManifest } from '../core/manifest/loaded.ts';
-import type { AnsiblePolicy } from '../core/provision/model.ts';
-import type { Part } from '../core/provision/parts.ts';
-import { writeAccess } from '../core/spec/nics.ts';
-import { canonicalJson } from '../core/spec/spec.ts';
-import type { ManifestFiles, OverridesDirectory } from '../ports/host.ts';
-import type { ReadOnlyPorts } from './environment.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { LoadedManifest } from '../../core/manifest/loaded.ts';
+import type { AnsiblePolicy } from '../../core/provision/model.ts';
+import type { Part } from '../../core/provision/parts.ts';
+import { writeAccess } from '../../core/spec/nics.ts';
+import { canonicalJson } from '../../core/spec/spec.ts';
+import type { ManifestFiles, OverridesDirectory } from '../../ports/host.ts';
+import type { ReadOnlyPorts } from '../environment.ts';
 
 const subject = 'vm_ansible.overrides';
 

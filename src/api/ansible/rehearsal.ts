@@ -1,12 +1,12 @@
 // Remembers that a lab is a rehearsal: its manifest has `vm_ansible.local_tasks`. The history cannot tell, because a
 // clone has none, and an `up` that changes no node adds nothing to it.
-import { describeFailures } from '../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import type { LoadedManifest } from '../core/manifest/loaded.ts';
-import { rehearsalMarker } from './compose.ts';
-import type { OperationContext } from './context.ts';
-import type { LabPorts, ReadOnlyPorts } from './environment.ts';
-import { type AppliedSpecs, lastManifest, loadManifest } from './manifest.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { LoadedManifest } from '../../core/manifest/loaded.ts';
+import { rehearsalMarker } from '../compose.ts';
+import type { OperationContext } from '../context.ts';
+import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
+import { type AppliedSpecs, lastManifest, loadManifest } from '../manifest.ts';
 
 /** Returns the path of the lab's manifest with `local_tasks`, `-` for stdin, or null for any other lab. */
 export async function findRehearsal(_request: object, context: OperationContext): Promise<Result<string | null>> {

@@ -1,6 +1,6 @@
 // Generates routes.sh, with which ansible/ssh.sh leads the connections of a playbook step to the nodes.
 import { shellQuote } from '../base/text.ts';
-import { type AnsibleHost, controlSocketPrefix, sshRoute } from '../guest/ansible.ts';
+import { type AnsibleHost, controlSocketPrefix, sshRoute } from './connections.ts';
 import type { SshConnection, SshFiles } from '../guest/ssh.ts';
 
 interface Route {

@@ -2,8 +2,8 @@
 import { Document, Scalar, visit } from 'yaml';
 import { serverAddressesOf } from '../spec/addresses.ts';
 import type { NodeSpec } from '../spec/spec.ts';
-import { blockedByDefault, blockedRoute, loopbackRoute } from './ansible-routes.ts';
-import { quietKeyExchange, type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
+import { blockedByDefault, blockedRoute, loopbackRoute } from './connection-routes.ts';
+import { quietKeyExchange, type SshConnection, type SshFiles, sshOptions } from '../guest/ssh.ts';
 
 /** A host of the user's inventory that Paddock manages. */
 export interface AnsibleHost {

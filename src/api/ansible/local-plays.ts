@@ -1,9 +1,9 @@
 // Warns about playbook steps in which `hosts: all` includes the machine that runs Ansible.
-import type { Notice } from '../core/manifest/diagnostics.ts';
-import type { ResolvedLab } from '../core/manifest/model.ts';
-import { localNames } from '../core/manifest/this-computer.ts';
-import { inventoriesInArguments } from '../core/provision/playbook-arguments.ts';
-import type { ManifestFiles } from '../ports/host.ts';
+import type { Notice } from '../../core/manifest/diagnostics.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
+import { localNames } from '../../core/manifest/this-computer.ts';
+import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
+import type { ManifestFiles } from '../../ports/host.ts';
 
 /** `directory` is the base of the paths in `args`. Dynamic inventories are not run. */
 export async function checkLocalPlays(
@@ -28,8 +28,8 @@ export async function checkLocalPlays(
 /** An inventory is a file, a directory or a list of hosts. Ansible reports one that cannot be read. */
 async function listHosts(manifests: ManifestFiles, source: string, directory: string | null): Promise<string[]> {
   const [{ readInventories }, { inspectPath, listNames }] = await Promise.all([
-    import('../convert/inventory/sources.ts'),
-    import('./adapters.ts'),
+    import('../../convert/inventory/sources.ts'),
+    import('../adapters.ts'),
   ]);
   const listed = source.includes(',') ? source.split(',').map((host) => host.trim()) : [];
   const path = await manifests.expandPath(source, directory);

@@ -8,14 +8,14 @@ import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import { secretPatterns } from '../../core/provision/masking.ts';
 import type { Variables } from '../../core/provision/model.ts';
-import { extractLimit } from '../../core/provision/playbook-arguments.ts';
+import { extractLimit } from '../../core/ansible/playbook-arguments.ts';
 import {
   type HostPaths,
   type PluginSettings,
   renderFactsPlaybook,
   renderHostLab,
-} from '../../core/provision/playbook-lab.ts';
-import { renderHostRoutes } from '../../core/provision/playbook-routes.ts';
+} from '../../core/ansible/playbook-lab.ts';
+import { renderHostRoutes } from '../../core/ansible/playbook-routes.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Programs, RelayRequest } from '../../ports/host.ts';

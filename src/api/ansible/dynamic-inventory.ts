@@ -1,23 +1,23 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
 import { resolve } from 'node:path';
-import { failure, type Failure, ok, type Result } from '../core/errors/result.ts';
-import type { DynamicInventory } from '../core/guest/ansible.ts';
-import { checkSshPath, absoluteSshFiles } from '../core/guest/ssh.ts';
-import type { ManifestLocation } from '../core/manifest/loaded.ts';
-import type { LabState } from '../core/state/model.ts';
-import { composeReadOnly, composeState } from './compose.ts';
-import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
-import { lastManifestPath, loadManifest } from './manifest.ts';
-import { describeException, openContext } from './open-context.ts';
-import { operations } from './operations.ts';
-import { ansibleHosts } from './operations/connections.ts';
-import { requireOneLab } from './selection/ambiguity.ts';
-import { withExistingNodes } from './selection/missing-manifest.ts';
-import { requireOwnProject } from './selection/playbook-guard.ts';
-import { locateLab, requestedServer } from './remote/locate.ts';
-import { selectLab } from './selection/select-lab.ts';
-import { rejectOnStall } from './stall.ts';
+import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { DynamicInventory } from '../../core/ansible/connections.ts';
+import { checkSshPath, absoluteSshFiles } from '../../core/guest/ssh.ts';
+import type { ManifestLocation } from '../../core/manifest/loaded.ts';
+import type { LabState } from '../../core/state/model.ts';
+import { composeReadOnly, composeState } from '../compose.ts';
+import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../environment.ts';
+import { lastManifestPath, loadManifest } from '../manifest.ts';
+import { describeException, openContext } from '../open-context.ts';
+import { operations } from '../operations.ts';
+import { ansibleHosts } from '../operations/connections.ts';
+import { requireOneLab } from '../selection/ambiguity.ts';
+import { withExistingNodes } from '../selection/missing-manifest.ts';
+import { requireOwnProject } from '../selection/playbook-guard.ts';
+import { locateLab, requestedServer } from '../remote/locate.ts';
+import { selectLab } from '../selection/select-lab.ts';
+import { rejectOnStall } from '../stall.ts';
 
 export interface InventoryReport {
   readonly inventory: DynamicInventory;

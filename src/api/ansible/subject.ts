@@ -1,20 +1,20 @@
 // Chooses the manifest and the nodes for the user's own Ansible command.
 import { resolve } from 'node:path';
-import { ok, type Result } from '../core/errors/result.ts';
-import type { LoadedManifest, ManifestOptions } from '../core/manifest/loaded.ts';
-import { commandFacts } from '../core/provision/facts.ts';
-import { type AddressedNode, requireLocalTaskChoice } from '../core/provision/local-tasks.ts';
-import type { AnsiblePolicy } from '../core/provision/model.ts';
-import { onlyLists } from '../core/provision/playbook-arguments.ts';
-import { accessOf } from '../core/spec/nics.ts';
-import { labDirectories } from '../core/state/paths.ts';
-import type { FoundTargets, TargetQuery } from '../engine/commands/guests/ansible.ts';
-import { readAnsiblePolicy } from './ansible-policy.ts';
-import type { OperationContext } from './context.ts';
-import type { ReadOnlyPorts } from './environment.ts';
-import { loadManifest, locateManifest } from './manifest.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
+import { commandFacts } from '../../core/ansible/facts.ts';
+import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/local-tasks.ts';
+import type { AnsiblePolicy } from '../../core/provision/model.ts';
+import { onlyLists } from '../../core/ansible/playbook-arguments.ts';
+import { accessOf } from '../../core/spec/nics.ts';
+import { labDirectories } from '../../core/state/paths.ts';
+import type { FoundTargets, TargetQuery } from '../../engine/commands/guests/ansible.ts';
+import { readAnsiblePolicy } from './policy.ts';
+import type { OperationContext } from '../context.ts';
+import type { ReadOnlyPorts } from '../environment.ts';
+import { loadManifest, locateManifest } from '../manifest.ts';
 import { requireLocalTasks } from './rehearsal.ts';
-import { requireOwnProject } from './selection/playbook-guard.ts';
+import { requireOwnProject } from '../selection/playbook-guard.ts';
 
 /** The lab may be on a server. */
 export interface LabQueries {

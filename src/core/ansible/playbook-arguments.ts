@@ -1,5 +1,5 @@
 // Finds the options that concern Paddock among the `args` of a playbook step, in every spelling that Ansible accepts.
-import type { ProvisionStep } from './model.ts';
+import type { ProvisionStep } from '../provision/model.ts';
 
 interface AnsibleOption {
   readonly letter: string;

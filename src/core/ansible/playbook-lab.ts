@@ -1,9 +1,9 @@
 // Generates lab.yml, which describes the lab to the plugin in ansible/, and the play that precedes a playbook step.
-import { loopbackRoute } from '../guest/ansible-routes.ts';
-import { type AnsibleHost, controlPath, hostVariables, renderYaml, userVariables } from '../guest/ansible.ts';
+import { loopbackRoute } from './connection-routes.ts';
+import { type AnsibleHost, controlPath, hostVariables, renderYaml, userVariables } from './connections.ts';
 import type { SshFiles } from '../guest/ssh.ts';
 import { AllowList, type DownloadRule } from '../network/destinations.ts';
-import type { AnsiblePolicy, Variables } from './model.ts';
+import type { AnsiblePolicy, Variables } from '../provision/model.ts';
 
 export interface PluginSettings {
   readonly hosts: readonly AnsibleHost[];

@@ -3,7 +3,7 @@ import { realpath, stat } from 'node:fs/promises';
 import { isAbsolute, join, relative } from 'node:path';
 import type { OverridesDirectory } from '../../ports/host.ts';
 import { ancestorsOf, realPath } from '../files/fs.ts';
-import { listTree, projectExclusions, UnusableFile } from './tree.ts';
+import { listTree, projectExclusions, UnusableFile } from '../provision/tree.ts';
 
 /** Throws UnusableFile and file system errors. */
 export async function requireOverrides({ subject, path, project, sent }: OverridesDirectory): Promise<void> {

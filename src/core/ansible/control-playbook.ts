@@ -1,7 +1,7 @@
 // The shell text that launches a playbook step on the control node.
 import { type FactOwner, gatheredFact } from './facts.ts';
-import type { Variables } from './model.ts';
-import { quote } from './quote.ts';
+import type { Variables } from '../provision/model.ts';
+import { quote } from '../provision/quote.ts';
 
 /** Where the playbook finds the manifest's directory, relative to the login user's home. */
 const projectDirectory = 'paddock-project';
