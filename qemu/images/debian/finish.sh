@@ -56,6 +56,13 @@ EOF
   truncate -s 1M "$disk"
 }
 
+# The options that keep the build small must not affect the packages that a user installs.
+restore_package_defaults() {
+  rm /etc/apt/apt.conf.d/99mmdebstrap /etc/dpkg/dpkg.cfg.d/99mmdebstrap
+  # update-alternatives fails if the directory of a manual page is missing.
+  for section in 1 2 3 4 5 6 7 8; do mkdir -p "/usr/share/man/man$section"; done
+}
+
 clean() {
   rm -f /etc/ssh/ssh_host_*_key /etc/ssh/ssh_host_*_key.pub
   # An empty file makes systemd generate a machine ID without running its first-boot setup.
@@ -93,5 +100,6 @@ with open("/boot/attributes/commands", "w") as commands:
 configure_units
 make_boot_partition
 make_partition_table
+restore_package_defaults
 clean
 export_attributes
