@@ -83,7 +83,7 @@ def select_hosts(inventory: InventoryManager) -> Callable[[Host], bool]:
               if not step or node['key'] in step['limit'].split(',')}
     if step and limit == step['limit']:
         others = [name for name, host in inventory.hosts.items() if name not in named and node_address(host.vars) in routes]
-        if isinstance(lab['localTasks'], list):
+        if lab['runsListedPlays']:
             others += ['localhost'] + [name for name, host in inventory.hosts.items() if is_this_computer(host)]
         set_argument('subset', ','.join([limit] + others))
 

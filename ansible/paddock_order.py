@@ -8,16 +8,16 @@ from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 
 from paddock_patches import Original
-from paddock_run import is_rehearsal, lab
+from paddock_run import lab
 
 # The position of each host that the project's own inventory has in the group.
 positions: dict[Group, dict[str, int]] = {}
 
 
 def keep_project_order(inventory: InventoryManager) -> None:
-    """Labs that are not rehearsals keep the released order, from which their nodes may have derived IDs."""
+    """Without keepsInventory, labs have the released order, from which their nodes may have derived IDs."""
     sources = [source for source in inventory._sources if os.path.realpath(source) != os.path.realpath(lab['manifest'])]
-    if len(sources) in (0, len(inventory._sources)) or not is_rehearsal():
+    if len(sources) in (0, len(inventory._sources)) or not lab['keepsInventory']:
         return
     for name, group in InventoryManager(inventory._loader, sources).groups.items():
         if name in inventory.groups:

@@ -13,7 +13,7 @@ from ansible.errors import AnsibleFileNotFound
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins.action import ActionBase
 
-from paddock_passwords import mirror, password_store
+from paddock_passwords import mirror
 from paddock_patches import Original, patch
 from paddock_run import WORK, append, is_within, lab, project_path, report, warn
 
@@ -140,7 +140,7 @@ def find_file(original: Original, loader: DataLoader, paths: list[str], dirname:
     try:
         found = original(loader, paths, dirname, source, *args, **options)
     except AnsibleFileNotFound as error:
-        store = password_store()
+        store = lab['passwords']
         for path in map(loader.path_dwim, filter(None, error.paths or [source])):
             for candidate in (stand_in(loader, path), mirror(store['directory'], path) if store else path):
                 if os.path.isfile(candidate):

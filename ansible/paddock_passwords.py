@@ -14,10 +14,6 @@ from paddock_patches import Original, patch
 from paddock_run import WORK, Passwords, Variables, lab, project_path
 
 
-def password_store() -> Passwords | None:
-    return lab['passwords'] if isinstance(lab['localTasks'], list) else None
-
-
 def mirror(directory: str, path: str) -> str:
     name = project_path(path)
     return os.path.join(directory, 'elsewhere' if os.path.isabs(name) else 'project', name.lstrip('/'))
@@ -26,7 +22,7 @@ def mirror(directory: str, path: str) -> str:
 def init_lookup(original_init: Original, lookup: LookupBase, *args: Any, **options: Any) -> None:
     """Ansible loads the class of a lookup on demand, and under several names."""
     original_init(lookup, *args, **options)
-    store = password_store()
+    store = lab['passwords']
     if store and type(lookup).__module__.endswith(('ansible.plugins.lookup.password', 'ansible.builtin.plugins.lookup.password')):
         patch(lookup, '_parse_parameters', functools.partial(redirect, store, lookup))
 

@@ -13,7 +13,7 @@ from paddock_names import find_entry, matches, play_entry
 from paddock_patches import Original
 from paddock_run import lab
 
-# How much of the current play is listed. None unless its only host is this computer, and local_tasks is a list.
+# How much of the current play is listed. None unless its only host is this computer, and the lab runs listed plays.
 listed: Literal['all', 'part', 'nothing'] | None = None
 # The entry of skip that names the current play. An entry that also names one of its roles or tasks means only those.
 skipped_by: str | None = None
@@ -24,8 +24,8 @@ def begin_play(original: Original, executor: PlaybookExecutor, play: Play) -> An
     global listed, skipped_by
     named = [entry for entry in lab['skip'] if matches(entry, play_entry(play))]
     skipped_by = next((entry for entry in named if not lists_part([entry], play)), None)
-    listed, entries = None, lab['localTasks']
-    if isinstance(entries, list):
+    listed, entries = None, lab['listedTasks']
+    if lab['runsListedPlays']:
         hosts = executor._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True)
         if hosts and all(map(is_this_computer, hosts)):
             if any(matches(entry, play_entry(play)) for entry in entries):

@@ -50,7 +50,7 @@ class Callback:
         for host in queue._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True):
             if not is_this_computer(host) or host in hosts:
                 continue
-            if lab['localTasks'] is not None or lab['skip'] or lab['overrides']:
+            if lab['reportsSkippedPlays']:
                 report_skipped_play(play, host.name, can_be_listed=plays.listed == 'nothing')
             elif not lab['step']:
                 warn(f'skipped the plays for {host}, which is this computer. '

@@ -14,7 +14,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from paddock_facts import stated_facts
 from paddock_hosts import is_local, node_address, records
-from paddock_run import Node, Variables, append, is_rehearsal, lab, warn
+from paddock_run import Node, Variables, append, lab, warn
 from paddock_servers import (ADDRESS_VARIABLES, new_addresses, node_endpoints, read_vars_files, record_servers, refuse_names,
                              renumber)
 from paddock_templates import is_literal
@@ -55,7 +55,7 @@ def route_hosts(inventory: InventoryManager) -> None:
         if records[host].is_controller:
             continue
         set_route(host, nodes.get(host), endpoints[host][0])
-        if host not in nodes and is_rehearsal():
+        if host not in nodes and lab['keepsInventory']:
             records[host].facts = stated_facts(host.name, endpoints[host][0])
     refuse_names(address for node in lab['nodes'] for address in node['serverAddresses'])
     for path in paths or [os.getcwd()]:
@@ -75,7 +75,7 @@ def warn_about_outside_address(host: Host, node: Node, target: str) -> None:
 
 def set_route(host: Host, node: Node | None, target: str) -> None:
     record, route = records[host], node['variables'] if node else NO_ROUTE
-    keeps_name = record.is_server and is_rehearsal() and FULL_NAME.fullmatch(target)
+    keeps_name = record.is_server and lab['keepsInventory'] and FULL_NAME.fullmatch(target)
     record.keeps_addresses = bool(node and (node['serverAddresses'] or keeps_name))
     for name, value in route.items():
         if name in ADDRESS_VARIABLES:

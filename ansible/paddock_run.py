@@ -39,14 +39,19 @@ class Step(TypedDict):
 
 
 class Lab(TypedDict):
-    """The contents of lab.yml, which src/core/ansible/playbook-lab.ts describes."""
+    """The contents of lab.yml, which src/core/ansible/playbook-lab.ts and rehearsal.ts describe."""
     nodes: list[Node]
     skipped: list[str]
     manifest: str
     inventories: list[str]
     step: Step | None
     confinesPlays: bool
-    localTasks: list[str] | bool | None
+    listedTasks: list[str]
+    skipsLocalTasks: bool
+    runsListedPlays: bool
+    checksConnections: bool
+    reportsSkippedPlays: bool
+    keepsInventory: bool
     skip: list[str]
     overrides: str | None
     hidden: list[str]
@@ -63,11 +68,6 @@ warnings: set[str] = set()
 
 def is_main_process() -> bool:
     return os.getpid() == MAIN_PROCESS
-
-
-def is_rehearsal() -> bool:
-    """Whether plays get the inventory as production has it. Other labs keep the values of earlier releases."""
-    return isinstance(lab['localTasks'], list) or any(node['serverAddresses'] for node in lab['nodes'])
 
 
 def is_within(path: str, directory: str) -> bool:

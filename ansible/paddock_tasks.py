@@ -95,7 +95,7 @@ def foresee_skip(task: Task, variables: Variables) -> Skip | None:
     entry = find_skip_entry(task, variables)
     if entry is not None:
         return Skip('skip', entry)
-    if lab['localTasks'] is None or '{' in task.action:
+    if not lab['checksConnections'] or '{' in task.action:
         return None
     target = target_variables(task, variables)
     connection = evaluate(task._loader, target, target.get('ansible_connection') or task.connection)
@@ -179,7 +179,7 @@ def find_place(connection: str, task: Task, target: Variables) -> Place:
     if connection.split('.')[-1] not in ('ssh', 'smart', 'mitogen_ssh', 'paramiko_ssh') + SSH_LIBRARIES:
         return 'other'
     # Without local_tasks, ssh.sh refuses a host that has no node.
-    if node_address(target) or lab['localTasks'] is None:
+    if node_address(target) or not lab['checksConnections']:
         return 'node'
     if 'paddock_route' in target:
         return 'no_node'
@@ -201,10 +201,9 @@ def is_synchronize(task: Task) -> bool:
 
 
 def is_allowed(variables: Variables) -> bool:
-    entries = lab['localTasks']
-    if lab['onControlNode'] or not isinstance(entries, list) or plays.listed == 'all':
+    if not lab['skipsLocalTasks'] or plays.listed == 'all':
         return True
-    return attempt is not None and find_entry(entries, attempt.task, variables) is not None
+    return attempt is not None and find_entry(lab['listedTasks'], attempt.task, variables) is not None
 
 
 def run_unconfined(variables: Variables, otherwise: Skip) -> None:

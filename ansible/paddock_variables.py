@@ -85,7 +85,7 @@ def choose_connection(loader: DataLoader, play: Play | None, host: Host, task: T
         return
     if 'ansible_connection' in task.get_vars():
         return
-    if lab['localTasks'] is not None and play and written != play.connection and not records[host].has_connection:
+    if lab['checksConnections'] and play and written != play.connection and not records[host].has_connection:
         keyword = evaluate(loader, variables, written)
         if keyword is None or is_local(keyword):
             variables['ansible_connection'] = written

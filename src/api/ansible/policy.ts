@@ -1,4 +1,5 @@
 // Prepares `vm_ansible` for the runs of Ansible.
+import { isRehearsal } from '../../core/ansible/rehearsal.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { AnsiblePolicy } from '../../core/provision/model.ts';
@@ -36,7 +37,7 @@ export async function digestPolicy(
   const parts = [{ name: 'vm_ansible', digest: identifiers.sha256(canonicalJson({ localTasks, skip })) }];
   if (hidden.length > 0) parts.push({ name: 'vm_hidden', digest: identifiers.sha256(canonicalJson(hidden)) });
   // A longer list otherwise keeps its templates, but here it lets a skipped download run.
-  if (localTasks !== null && localTasks !== true)
+  if (isRehearsal(policy))
     parts.push({ name: 'vm_internet', digest: identifiers.sha256(canonicalJson([...internet])) });
   if (overrides === undefined) return ok(parts);
   const excluded = [layout.home, layout.cache];

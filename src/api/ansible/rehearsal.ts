@@ -1,5 +1,6 @@
-// Remembers that a lab is a rehearsal: its manifest has `vm_ansible.local_tasks`. The history cannot tell, because a
-// clone has none, and an `up` that changes no node adds nothing to it.
+// Remembers which manifest has chosen a lab's local tasks, so that no other manifest ends a rehearsal unnoticed. The
+// history cannot tell, because a clone has none, and an `up` that changes no node adds nothing to it.
+import { choosesLocalTasks } from '../../core/ansible/rehearsal.ts';
 import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
@@ -35,7 +36,7 @@ export async function readMarker(_request: object, context: OperationContext): P
 
 /** Null if the manifest has no `local_tasks`. */
 export function rehearsalPath({ desired, inventory }: LoadedManifest): string | null {
-  return desired.ansible?.localTasks === undefined ? null : (inventory.path ?? '-');
+  return choosesLocalTasks(desired.ansible) ? (inventory.path ?? '-') : null;
 }
 
 /** Only an edit of the rehearsal's own manifest ends its protection. */

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
 import { commandFacts } from '../../core/ansible/facts.ts';
-import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/local-tasks.ts';
+import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/rehearsal.ts';
 import type { AnsiblePolicy } from '../../core/provision/model.ts';
 import { onlyLists } from '../../core/ansible/playbook-arguments.ts';
 import { accessOf } from '../../core/spec/nics.ts';

@@ -1,5 +1,6 @@
 // Compares an inventory with an existing manifest, and renders the hosts and steps that the manifest lacks.
 import { posix } from 'node:path';
+import { isRehearsal } from '../../core/ansible/rehearsal.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { isWithin, type ProjectFiles } from '../files.ts';
@@ -30,11 +31,8 @@ export function findAdditions(
   const [findings, directory] = [new Findings(), posix.dirname(manifest)];
   const report = findings.about(null);
   const { localTasks, overrides } = existing.ansible ?? {};
-  const limitsLocalTasks = Array.isArray(localTasks);
-  const settings = {
-    isRehearsal: request.isRehearsal === true || limitsLocalTasks,
-    hasOverrides: overrides !== undefined,
-  };
+  const wasRehearsal = isRehearsal(existing.ansible);
+  const settings = { isRehearsal: request.isRehearsal === true || wasRehearsal, hasOverrides: overrides !== undefined };
   const visible = overrides === undefined ? files : withOverrides(files, directory, overrides);
   const surveyed = surveyProject(visible, { ...request, ...settings }, report);
   if (!surveyed.ok) return surveyed;
@@ -65,7 +63,7 @@ export function findAdditions(
   const steps = lackingSteps(project, request, existing, findCertificateNode(project, existing, report));
   const vars = {
     ...(needed !== null && { vm_internet: needed }),
-    ...(project.isRehearsal && !limitsLocalTasks && { vm_ansible: { local_tasks: false } }),
+    ...(project.isRehearsal && !wasRehearsal && { vm_ansible: { local_tasks: false } }),
     ...(steps.length > 0 && { vm_provision: steps }),
   };
   const hosts = added.length + amended.size > 0 && layOutHosts(project.inventory, added, amended);

@@ -4,6 +4,7 @@ import { type AnsibleHost, controlPath, hostVariables, renderYaml, userVariables
 import type { SshFiles } from '../guest/ssh.ts';
 import { AllowList, type DownloadRule } from '../network/destinations.ts';
 import type { AnsiblePolicy, Variables } from '../provision/model.ts';
+import { decideForPlugin, isRehearsal } from './rehearsal.ts';
 
 export interface PluginSettings {
   readonly hosts: readonly AnsibleHost[];
@@ -63,7 +64,7 @@ function renderLab(
   { hosts, policy, ...settings }: PluginSettings & HostPaths & { readonly onControlNode: boolean },
   variablesOf: (host: AnsibleHost) => object,
 ): Variables {
-  const { localTasks = null, skip = [], overrides = null, hidden = [] } = policy ?? {};
+  const { skip = [], overrides = null, hidden = [] } = policy ?? {};
   const { downloadRules, indexes } = describeDownloads(policy);
   const nodes = hosts.map((host) => ({
     key: host.hostKey,
@@ -72,8 +73,10 @@ function renderLab(
     downloads: indexes.get(host.hostKey) ?? null,
     variables: { ...variablesOf(host), paddock_route: host.address, paddock_root_login: host.rootLogin },
   }));
+  const decisions = decideForPlugin(policy, hosts, settings.onControlNode);
+  const passwords = isRehearsal(policy) ? settings.passwords : null;
   return {
-    'lab.yml': renderYaml({ ...settings, localTasks, skip, overrides, hidden, downloadRules, nodes }),
+    'lab.yml': renderYaml({ ...settings, ...decisions, passwords, skip, overrides, hidden, downloadRules, nodes }),
     // With this file, run-ansible.sh leaves the project's vault password to the plugin.
     ...(overrides !== null && { 'vault-password': 'deferred\n' }),
   };
@@ -87,7 +90,7 @@ function describeDownloads(policy: AnsiblePolicy | undefined): {
   const downloadRules: (true | readonly DownloadRule[])[] = [];
   const indexes = new Map<string, number>();
   const keys: string[] = [];
-  for (const [hostKey, internet] of typeof policy?.localTasks === 'object' ? policy.internet : []) {
+  for (const [hostKey, internet] of policy && isRehearsal(policy) ? policy.internet : []) {
     const allowed = internet === false ? [] : internet;
     const key = JSON.stringify(allowed);
     if (!keys.includes(key)) {

@@ -2,6 +2,7 @@
 import { escapeCharacter, oneLine } from '../base/text.ts';
 import type { AnsiblePolicy } from '../provision/model.ts';
 import { type PlaybookReport, type SkippedTask, unreadableLine } from './playbook-report.ts';
+import { choosesLocalTasks } from './rehearsal.ts';
 
 const headings: Readonly<Record<SkippedTask['reason'], string>> = {
   local: 'Tasks that would act on this computer',
@@ -22,7 +23,7 @@ export function describeRehearsal(report: PlaybookReport, policy: AnsiblePolicy 
   if (report.warnings.includes(unreadableLine)) lines.push(`paddock: ${unreadableLine}`);
   if (overrides.length > 0) lines.push(`paddock: vm_ansible.overrides replaced ${overrides.join(', ')}`);
   if (count > 0) {
-    const advice = policy?.localTasks === undefined ? '. To skip such tasks, set vm_ansible.local_tasks to false' : '';
+    const advice = choosesLocalTasks(policy) ? '' : '. To skip such tasks, set vm_ansible.local_tasks to false';
     lines.push(`paddock: ${count} ${count === 1 ? 'task' : 'tasks'} ran on this computer${advice}`);
   }
   if (notRehearsed.length > 0) lines.push('paddock: not rehearsed:');

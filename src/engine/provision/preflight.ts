@@ -1,7 +1,7 @@
 // Checks what the steps need on the host, before anything runs. Read-only.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/local-tasks.ts';
+import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/rehearsal.ts';
 import type { Provisioning, SecretSource, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
