@@ -77,3 +77,12 @@ export function isWithin(paths: readonly string[], file: string): boolean {
 export function isVariableFile(file: string): boolean {
   return /\/(?:group|host)_vars\//u.test(file);
 }
+
+/** The group or host to which a file in group_vars or host_vars belongs. */
+export function variablesOwner(file: string): string | undefined {
+  return /\/(?:group|host)_vars\/([^/]+?)(?:\.ya?ml|\.json)?(?:\/|$)/u.exec(file)?.[1];
+}
+
+export function resolvePath({ userHome }: ProjectFiles, directory: string, path: string): string {
+  return posix.resolve(directory, /^~(?:\/|$)/u.test(path) ? userHome + path.slice(1) : path);
+}

@@ -1,7 +1,7 @@
 // Reads scripts and Ansible's files, and follows their references to other files of the project.
 import { posix } from 'node:path';
 import { type Document, isMap, isPair, isScalar, isSeq, parseDocument, visit } from 'yaml';
-import type { Location, ProjectFiles } from './files.ts';
+import { type Location, type ProjectFiles, resolvePath } from './files.ts';
 import { readAnsibleConfig } from './inventory/config.ts';
 
 export interface Line {
@@ -216,12 +216,7 @@ export class SourceReader {
     if (!/^[/~]/u.test(path)) return [posix.join(directory, path)];
     const isOnHost = this.user === 'ansible' || this.user === 'person';
     if (isOnHost || path.startsWith(`${this.#project.root}/`))
-      return [
-        posix.resolve(
-          this.#project.root,
-          path.replace(/^~(?=\/|$)/u, () => this.#project.userHome),
-        ),
-      ];
+      return [resolvePath(this.#project, this.#project.root, path)];
     const mapped = this.toHostPath(path);
     return mapped === null ? [] : [mapped];
   }

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { isRehearsal } from '../../core/ansible/rehearsal.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
-import { isWithin, type ProjectFiles } from '../files.ts';
+import { isWithin, type ProjectFiles, resolvePath } from '../files.ts';
 import { Findings, type Reporter } from '../findings.ts';
 import { renderInventory } from '../render.ts';
 import { toLabel } from '../values.ts';
@@ -20,6 +20,7 @@ import {
   relativeFindings,
 } from './placement.ts';
 import { playbookSteps } from './playbooks.ts';
+import { searchProject } from './search.ts';
 import { type ProjectSurvey, surveyProject } from './survey.ts';
 
 export function findAdditions(
@@ -37,6 +38,7 @@ export function findAdditions(
   const surveyed = surveyProject(visible, { ...request, ...settings }, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
+  searchProject(visible, project, report);
   const present = existing.nodes.flatMap(({ hostKey, spec: { address, name } }) =>
     project.hosts
       .filter(({ key }) => key === hostKey)
@@ -74,10 +76,7 @@ export function findAdditions(
 
 /** The files as a run sees them. `overrides` mirrors `directory`, and may be relative to it. */
 function withOverrides(files: ProjectFiles, directory: string, overrides: string): ProjectFiles {
-  const mirror = posix.resolve(
-    directory,
-    overrides.replace(/^~(?=\/|$)/u, () => files.userHome),
-  );
+  const mirror = resolvePath(files, directory, overrides);
   return {
     ...files,
     inspect(path) {

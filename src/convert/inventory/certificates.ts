@@ -4,11 +4,13 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { isVariableFile } from '../files.ts';
 import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
 import type { Options } from '../values.ts';
 import { spareAddress } from './addresses.ts';
 import { entriesOf } from './internet.ts';
 import type { NamedServer } from './names.ts';
 import { type InventoryConversionRequest, mentionedAddresses } from './placement.ts';
+import { isInventory } from './reading.ts';
 import type { ProjectSurvey } from './survey.ts';
 
 /** `init` copies this file from the example to the directory of the manifest. */
@@ -57,7 +59,7 @@ export function planCertificateNode(
     mentioned: mentionedAddresses(project, entriesOf(internet ?? false)),
   });
   tell(`added the node ${name}, which stands in for Let's Encrypt. Plays do not see that node`);
-  const plugin = project.playLines.find(({ text }) => dnsPlugin.test(text));
+  const plugin = playLines(project).find(({ text }) => dnsPlugin.test(text));
   if (plugin !== undefined)
     report.note(
       'machine',
@@ -104,8 +106,8 @@ export function findCertificateNode(
 function reporterOfClient(project: ProjectSurvey, report: Reporter): ((message: string) => void) | null {
   if (!project.isRehearsal) return null;
   // A list of packages can be in group_vars. A variable that is named after a client may be for other servers.
-  const values = project.nodeLines.filter(({ at, text }) => isVariableFile(at.file) && listedPackage.test(text));
-  for (const { text, at } of [...project.playLines, ...values]) {
+  const values = project.searched.lines.filter(({ at, text }) => isVariableFile(at.file) && listedPackage.test(text));
+  for (const { text, at } of [...playLines(project), ...values]) {
     const name = client.exec(text)?.[0].toLowerCase();
     if (name === undefined) continue;
     return (message) => {
@@ -113,6 +115,10 @@ function reporterOfClient(project: ProjectSurvey, report: Reporter): ((message: 
     };
   }
   return null;
+}
+
+function playLines(project: ProjectSurvey): readonly Line[] {
+  return project.main.lines.filter(({ at }) => !isVariableFile(at.file) && !isInventory(project, at.file));
 }
 
 function chooseName({ inventory }: ProjectSurvey, nodes: readonly NamedServer[]): string {

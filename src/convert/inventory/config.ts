@@ -1,6 +1,6 @@
 // Reads the settings of an ansible.cfg that a conversion needs.
 import { posix } from 'node:path';
-import type { ProjectFiles } from '../files.ts';
+import { type ProjectFiles, resolvePath } from '../files.ts';
 
 /** The types of a project's own plugins that `init` reports. */
 export const pluginTypes = ['action', 'callback', 'vars'] as const;
@@ -24,10 +24,7 @@ export function readAnsibleConfig(
   project: ProjectFiles,
   path: string,
   locate = (directory: string, name: string): readonly string[] => [
-    posix.resolve(
-      directory,
-      name.replace(/^(?:~|\$HOME)(?=\/|$)/u, () => project.userHome).replace(/^(?:\$PWD|\{\{CWD\}\})/u, '.'),
-    ),
+    resolvePath(project, directory, name.replace(/^\$HOME(?=\/|$)/u, '~').replace(/^(?:\$PWD|\{\{CWD\}\})/u, '.')),
   ],
 ): AnsibleConfig {
   const file = project.inspect(path);

@@ -4,6 +4,7 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { AllowList, packagesEntry } from '../../core/network/destinations.ts';
 import { gatewayAddress } from '../../core/network/gateway.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
+import { variablesOwner } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
 import { findDownloads } from './downloads.ts';
@@ -37,8 +38,8 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
   // In a rehearsal, the list also applies to downloads on this computer. Other conversions do not follow variables,
   // so that repeating one of an earlier release reports no difference.
   const downloads = project.isRehearsal
-    ? findDownloads(project.tasks, project.nodeLines)
-    : findDownloads(guestTasks(project.tasks), []);
+    ? findDownloads(project.main.tasks, project.searched.lines)
+    : findDownloads(guestTasks(project.main.tasks), []);
   for (const { entry, at } of downloads) {
     const [host = '', port] = entry.split(':');
     if ((port === undefined ? [80, 443] : [Number(port)]).every((each) => allowed.allowsServer(host, each))) continue;
@@ -83,12 +84,11 @@ function namesOf({ key, target }: RealHost): readonly string[] {
 }
 
 /** An inventory may omit the domain of a server, and may have its second address in any variable. */
-function mayBeServer({ inventory, lines }: ProjectSurvey, server: RealHost, host: string): boolean {
+function mayBeServer({ inventory, main: { lines } }: ProjectSurvey, server: RealHost, host: string): boolean {
   const names = namesOf(server);
   if (names.includes(host)) return true;
   if (ipv4Octets(host) === null) return names.includes(host.replace(/\..+\..+/u, ''));
-  const isOwn = ({ at }: Line): boolean =>
-    /\/host_vars\/([^/]+?)(?:\.ya?ml|\.json)?(?:\/|$)/u.exec(at.file)?.[1] === server.key;
+  const isOwn = ({ at }: Line): boolean => variablesOwner(at.file) === server.key;
   return (
     Object.values(inventory.hosts.get(server.key) ?? {}).includes(host) ||
     lines.some((line) => line.text.includes(host) && isOwn(line) && addressesIn(line.text).includes(host))

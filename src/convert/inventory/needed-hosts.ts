@@ -25,7 +25,7 @@ const factReading = {
 
 /** Gives one finding for each host or group, at its first use. */
 export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean, report: Reporter): void {
-  const { inventory, nodeLines: lines, nodeTasks: tasks } = project;
+  const [{ inventory }, { lines, tasks }] = [project, project.searched];
   const absent = findAbsentHosts(project);
   const [seen, matches] = [new Set<string>(), new Map<string, readonly RealHost[]>()];
   const check = (

@@ -3,8 +3,7 @@ import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import type { Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
-import { checkInterfaces, interfacesIn } from './interface-names.ts';
-import { chooseInterface, interfacesOf } from './interfaces.ts';
+import { checkInterfaces, chooseInterface, isInterfaceOf, searchInterfaces } from './interfaces.ts';
 import { type AddressedLab, chooseServerAddresses } from './server-addresses.ts';
 import type { ProjectSurvey } from './survey.ts';
 
@@ -22,13 +21,16 @@ export function configureNetworks(project: ProjectSurvey, lab: AddressedLab, rep
   for (const spec of specs)
     if (spec.serverAddresses !== undefined) serverAddresses.set(spec.name, serverAddressesOf(spec));
   const settled = specs.flatMap(interfacesOf);
+  const mentionsOf = searchInterfaces(project);
   const chosen = chooseServerAddresses(project, lab, report);
   for (const { server, node } of lab.nodes) {
     const lacking = chosen.get(node);
     if (lacking === undefined) continue;
     const spec = specs.find(({ name }) => name === node);
-    const name = chooseInterface(project, server, spec, report);
-    settled.push(...project.interfaceLinesOf(server).flatMap(({ text }) => interfacesIn(text)));
+    const [mentions, held] = [mentionsOf(server), spec === undefined ? [] : interfacesOf(spec)];
+    const needed = mentions.filter((each) => !held.includes(each.name) && isInterfaceOf(project, server, each));
+    const name = chooseInterface(needed, spec?.interface ?? null, report);
+    settled.push(...mentions.map((each) => each.name));
     if (name !== null) variables.set(node, { vm_interface: name });
     if (lacking.length === 0) continue;
     if (serverAddresses.has(node))
@@ -45,8 +47,12 @@ export function configureNetworks(project: ProjectSurvey, lab: AddressedLab, rep
       ...((spec === undefined ? specs : [spec]).some(hasManagementRoute) && { vm_default_route: 'inventory' }),
     });
   }
-  checkInterfaces(project.nodeLines, settled, report);
+  checkInterfaces(project.searched.lines, settled, report);
   return { variables, serverAddresses };
+}
+
+function interfacesOf(spec: ResolvedNode['spec']): readonly string[] {
+  return [spec.interface, ...(spec.nics ?? []).map(({ name }) => name)].filter((name) => name !== undefined);
 }
 
 /** The manifest may then have an explicit `management`, which conflicts with server addresses. */

@@ -94,7 +94,7 @@ export function placeServers(
   }
   checkNeededHosts(project, project.isRehearsal || serverAddresses.size > 0, report);
   checkRealAddresses(
-    project.nodeLines,
+    project.searched.lines,
     { hosts: project.hosts, ...lab, serverAddresses, isInventoryFile, isReachable },
     report,
   );
@@ -111,13 +111,13 @@ export function placeServers(
 }
 
 function addNodes(
-  { servers, hosts, lines, remoteUsers }: ProjectSurvey,
+  project: ProjectSurvey,
   { from, replaced }: InventoryConversionRequest,
   { nodes, skipped, network }: Site,
   destinations: readonly string[],
 ): Result<readonly NamedServer[]> {
   const listed = new Set([...nodes, ...skipped].map(({ hostKey }) => hostKey));
-  const missing = servers.filter(({ key }) => !listed.has(key));
+  const missing = project.servers.filter(({ key }) => !listed.has(key));
   const count = nodes.length + missing.length;
   if (count > maxManagedHosts)
     return refuse(
@@ -129,7 +129,7 @@ function addNodes(
     network,
     previous,
     taken: nodes.flatMap(({ spec }) => [spec.address, ...serverAddressesOf(spec)]),
-    mentioned: mentionedAddresses({ hosts, lines }, destinations),
+    mentioned: mentionedAddresses(project, destinations),
   });
   const named = nameServers(
     addresses,
@@ -137,18 +137,15 @@ function addNodes(
   );
   const added = named.map((node) => ({
     ...node,
-    variables: { ...node.variables, ...loginVariables(node.server, remoteUsers) },
+    variables: { ...node.variables, ...loginVariables(node.server, project.remoteUsers) },
   }));
   return ok(added);
 }
 
-export function mentionedAddresses(
-  { hosts, lines }: Pick<ProjectSurvey, 'hosts' | 'lines'>,
-  destinations: readonly string[],
-): ReadonlySet<string> {
+export function mentionedAddresses(project: ProjectSurvey, destinations: readonly string[]): ReadonlySet<string> {
   return new Set([
-    ...hosts.flatMap(addressesOf),
-    ...lines.flatMap(({ text }) => addressesIn(text)),
+    ...project.hosts.flatMap(addressesOf),
+    ...project.readPlays(project.mainPlaybooks).lines.flatMap(({ text }) => addressesIn(text)),
     ...destinations.flatMap(addressesIn),
   ]);
 }

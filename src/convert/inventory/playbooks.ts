@@ -53,14 +53,14 @@ export function playbookCommands(project: ProjectSurvey, root: string, hiddenNod
 }
 
 function environmentOf(
-  { configFile, config, roleDirectories, lines }: ProjectSurvey,
+  { configFile, config, roleDirectories, mainPlaybooks, readPlays }: ProjectSurvey,
   playbook: string,
   directory: string,
 ): Readonly<Record<string, string>> {
   const relative = (path: string): string => relativePath(directory, path) || '.';
   const known = [posix.join(posix.dirname(playbook), 'roles'), ...config.rolePaths];
   const added = roleDirectories.filter(
-    (path) => !known.includes(path) && lines.some(({ at }) => at.file.startsWith(`${path}/`)),
+    (path) => !known.includes(path) && readPlays(mainPlaybooks).lines.some(({ at }) => at.file.startsWith(`${path}/`)),
   );
   // ansible-galaxy installs into the first directory.
   const rolePaths = [
@@ -75,10 +75,9 @@ function environmentOf(
 
 /** Names the playbooks and requirements that no step covers. */
 export function reportOtherFiles(project: ProjectSurvey, directory: string, whole: Location, report: Reporter): void {
-  const { playbooks, candidates, nestedPlaybooks, requirements, sources } = project;
-  const names = (playbooks.length + candidates.length > 0 ? candidates : nestedPlaybooks).map((path) =>
-    relativePath(directory, path),
-  );
+  const { playbooks, mainPlaybooks, allPlaybooks, requirements, sources } = project;
+  const others = mainPlaybooks.length > 0 ? mainPlaybooks.slice(playbooks.length) : allPlaybooks;
+  const names = others.map((path) => relativePath(directory, path));
   const rest = names.length > maxListedPlaybooks ? ` and ${names.length - maxListedPlaybooks} more` : '';
   const found =
     names.length === 0
@@ -96,8 +95,8 @@ export function reportOtherFiles(project: ProjectSurvey, directory: string, whol
 }
 
 /** A project with tasks for both package managers chooses between them itself. */
-export function checkPackageManager({ tasks }: ProjectSurvey, image: string, report: Reporter): void {
-  const packageTasks = tasks.flatMap((each) =>
+export function checkPackageManager({ main }: ProjectSurvey, image: string, report: Reporter): void {
+  const packageTasks = main.tasks.flatMap((each) =>
     ['apt', 'dnf', 'dnf5', 'yum'].flatMap((module) => (callsModule(each, [module]) ? { ...each, module } : [])),
   );
   const task = packageTasks.find(({ isConditional }) => !isConditional);

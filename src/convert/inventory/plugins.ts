@@ -2,10 +2,9 @@
 import { posix } from 'node:path';
 import type { Location, ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
-import type { Line } from '../source-reader.ts';
 import { pluginTypes } from './config.ts';
-import type { AnsibleProject } from './project.ts';
-import type { AnsibleTask } from './tasks.ts';
+import type { Reading } from './reading.ts';
+import type { ProjectSurvey } from './survey.ts';
 
 /** These only compute values, read files or print. Every other name is reported. */
 const harmless = {
@@ -20,18 +19,12 @@ const standardCollection = /^(?:ansible\.\w+|community\.general)\./u;
 const lookupCall = /(?<![\w.>$])(?:lookup|query|q)\s*\(\s*[\\'"]+([\w.]+)[\\'"]+(\s*,[\s\\'"]*\/dev\/null)?/gu;
 const unconfined = 'can use the network or run programs on this computer, where vm_internet does not apply';
 
-interface LookupSearch {
-  readonly lines: readonly Line[];
-  readonly tasks: readonly AnsibleTask[];
-  readonly isRehearsal: boolean;
-}
-
 /** Gives one finding for each lookup plugin, at its first use. */
-export function checkLookups(search: LookupSearch, report: Reporter): void {
+export function checkLookups({ searched, isRehearsal }: ProjectSurvey, report: Reporter): void {
   const uses = new Map<string, { readonly at: Location; readonly count: number }>();
-  for (const [plugin, at] of listLookups(search)) {
+  for (const [plugin, at] of listLookups(searched)) {
     const name = plugin.replace(standardCollection, '');
-    if (harmless.lookup.test(name) || (name === 'password' && search.isRehearsal)) continue;
+    if (harmless.lookup.test(name) || (name === 'password' && isRehearsal)) continue;
     const earlier = uses.get(name) ?? { at, count: 0 };
     uses.set(name, { ...earlier, count: earlier.count + 1 });
   }
@@ -44,7 +37,7 @@ export function checkLookups(search: LookupSearch, report: Reporter): void {
   }
 }
 
-function* listLookups({ lines, tasks }: LookupSearch): Generator<readonly [string, Location]> {
+function* listLookups({ lines, tasks }: Reading): Generator<readonly [string, Location]> {
   for (const [index, { text, at }] of lines.entries()) {
     // Ansible copies these files without evaluating them.
     if (/\/files\/[^/]*(?<!\.j2|\.ya?ml)$/u.test(at.file) && !/\{[{%]/u.test(text)) continue;
@@ -56,13 +49,11 @@ function* listLookups({ lines, tasks }: LookupSearch): Generator<readonly [strin
     for (const key of entries.keys()) if (key.startsWith('with_') && !isRole) yield [key.slice('with_'.length), at];
 }
 
-/** `directories` are those of the playbooks, inventories and roles, from which Ansible loads plugins without a setting. */
-export function checkPlugins(
-  files: ProjectFiles,
-  { config, configFile }: AnsibleProject,
-  directories: readonly string[],
-  report: Reporter,
-): void {
+export function checkPlugins(files: ProjectFiles, project: ProjectSurvey, report: Reporter): void {
+  const { config, configFile, sources, mainPlaybooks, searched } = project;
+  // Ansible loads plugins from the directories of the playbooks, inventories and roles without a setting.
+  const used = [...new Set([...mainPlaybooks, ...searched.lines.map(({ at }) => at.file)])];
+  const directories = [...sources, ...used.map((path) => posix.dirname(path).replace(/\/(?:tasks|meta)$/u, ''))];
   const own = new Set<string>();
   for (const type of pluginTypes) {
     const paths = [...config.pluginPaths(type), ...directories.map((each) => posix.join(each, `${type}_plugins`))];

@@ -12,10 +12,10 @@ export interface AnsibleProject {
   readonly config: AnsibleConfig;
   /** Those that the user named, or else site.yml, or else the only playbook. Each becomes a step. */
   readonly playbooks: readonly string[];
-  /** The other playbooks, unless the user named any. */
-  readonly candidates: readonly string[];
-  /** The playbooks in subdirectories, unless the user named any. */
-  readonly nestedPlaybooks: readonly string[];
+  /** Also the others at the top of the project, unless the user named any. */
+  readonly mainPlaybooks: readonly string[];
+  /** Also those in subdirectories, unless the user named any. */
+  readonly allPlaybooks: readonly string[];
   /** The files for ansible-galaxy. */
   readonly requirements: readonly string[];
   /** Where the project may have roles that Ansible does not find by itself. */
@@ -70,11 +70,11 @@ export function locateProject(project: ProjectFiles, from: string, chosen: reado
     ...filesIn(requirementDirectories).filter((path) => listsRequirements(project, path)),
   ];
   const main = [...find(playbookNames), ...(found.length === 1 ? found : [])].slice(0, 1);
+  const playbooks = chosen.length > 0 ? [...new Set(chosen)] : main;
   return ok({
-    ...{ inventories, configFile, config },
-    playbooks: chosen.length > 0 ? [...new Set(chosen)] : main,
-    candidates: found.filter((path) => !main.includes(path)),
-    nestedPlaybooks: chosen.length > 0 ? [] : findPlaybooks(project, tops).filter((path) => !found.includes(path)),
+    ...{ inventories, configFile, config, playbooks },
+    mainPlaybooks: [...new Set([...playbooks, ...found])],
+    allPlaybooks: chosen.length > 0 ? playbooks : [...new Set([...main, ...found, ...findPlaybooks(project, tops)])],
     requirements: [...new Set(requirements)],
     roleDirectories: pathsOf(['roles']),
   });

@@ -26,6 +26,7 @@ export function chooseServerAddresses(
   const chosen = new Map<string, readonly string[]>();
   if (lab.nodes.length === 0) return chosen;
   const withoutAddress: RealHost[] = [];
+  const readsIpv6 = project.main.lines.some(({ text }) => /\b(?:ansible_)?default_ipv6\b/u.test(text));
   const users = usersByAddress(project.hosts);
   const unplaced = findOwnAddresses(project).filter(({ address }) => !users.has(address));
   for (const node of lab.nodes) {
@@ -58,7 +59,7 @@ export function chooseServerAddresses(
           `is ${address}. If the server has this address, add it to vm_server_addresses`,
         );
     }
-    const needsIpv6 = project.readsIpv6 && ![...current, ...lacking].some(isIpv6);
+    const needsIpv6 = readsIpv6 && ![...current, ...lacking].some(isIpv6);
     const ipv6 = privateIpv6(node.address);
     if (needsIpv6 && findObstacle(ipv6) === null) lacking.push(ipv6);
     chosen.set(node.node, lacking);
@@ -74,9 +75,9 @@ interface OwnAddress {
 }
 
 /** The addresses in host variables that only one host has. Such a variable can also name a gateway or a peer. */
-function findOwnAddresses({ inventory, hosts, nodeLines }: ProjectSurvey): readonly OwnAddress[] {
+function findOwnAddresses({ inventory, hosts, searched }: ProjectSurvey): readonly OwnAddress[] {
   const names = new Set([...inventory.hosts.values()].flatMap((variables) => Object.keys(variables)));
-  for (const { text, at } of nodeLines) if (at.file.includes('/host_vars/')) names.add(text.split(':')[0] ?? '');
+  for (const { text, at } of searched.lines) if (at.file.includes('/host_vars/')) names.add(text.split(':')[0] ?? '');
   const found = new Map<string, OwnAddress | null>();
   for (const host of hosts) {
     for (const name of names) {

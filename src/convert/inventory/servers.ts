@@ -71,10 +71,14 @@ export function findServers(hosts: readonly RealHost[], report: Reporter): reado
  * A local connection to a host with an address is for a run on that server. With another port, a local name stands for
  * a machine behind a forward.
  */
-export function isController({ key, target, port, variable }: RealHost): boolean {
+function isController({ key, target, port, variable }: RealHost): boolean {
   if (isLocalConnection(variable('ansible_connection')))
     return localNames.includes(key) || target === null || localNames.includes(target) || !target.includes('.');
   return localNames.includes(key) && (target === null || localNames.includes(target)) && port === 22;
+}
+
+export function localHostsOf(hosts: readonly RealHost[]): readonly string[] {
+  return [...localNames, ...hosts.filter(isController).map(({ key }) => key)];
 }
 
 export function keysOf({ key, otherKeys }: RealHost): readonly string[] {

@@ -7,7 +7,7 @@ import type { Inventory } from './model.ts';
 import { findUnknownTerm, selectByPattern } from './patterns.ts';
 import { listRemoteUsers, type RemoteUser } from './plays.ts';
 import { locateProject } from './project.ts';
-import { type SearchedProject, searchProject, type SearchResult } from './search.ts';
+import { createPlayReader, type HostedProject, type Reading, type ReadPlays } from './reading.ts';
 import { findServers, listRealHosts } from './servers.ts';
 import { readInventories } from './sources.ts';
 import { createVariableLookup } from './variables.ts';
@@ -24,7 +24,15 @@ export interface SurveyRequest {
   readonly hasOverrides?: boolean;
 }
 
-export interface ProjectSurvey extends SearchedProject, SearchResult {
+export interface ProjectSurvey extends HostedProject {
+  readonly isRehearsal: boolean;
+  /** The project's files are read through `vm_ansible.overrides`. */
+  readonly hasOverrides: boolean;
+  readonly readPlays: ReadPlays;
+  /** The nodes' plays in the main playbooks, which give the values of the manifest. */
+  readonly main: Reading;
+  /** The nodes' plays in all playbooks, which give the findings. */
+  readonly searched: Reading;
   readonly remoteUsers: readonly RemoteUser[];
 }
 
@@ -52,10 +60,9 @@ export function surveyProject(
   const unknown = findUnknownTerm(inventory, limit);
   if (unknown !== undefined) return refuse(`--limit ${unknown} matches no host or group`);
 
-  const directories = [
-    ...sources,
-    project.playbooks[0] ?? project.candidates[0] ?? posix.join(files.root, 'site.yml'),
-  ].map((path) => (files.inspect(path)?.kind === 'directory' ? path : posix.dirname(path)));
+  const directories = [...sources, project.mainPlaybooks[0] ?? posix.join(files.root, 'site.yml')].map((path) =>
+    files.inspect(path)?.kind === 'directory' ? path : posix.dirname(path),
+  );
   const hosts = listRealHosts(
     inventory,
     createVariableLookup(files, inventory, [...new Set(directories)], listing !== undefined),
@@ -83,12 +90,16 @@ export function surveyProject(
       'Ansible cannot read this JSON, so the manifest has no playbook step. Pass the original inventory with -i. Its variables are searched only if ansible.cfg names it',
     );
 
-  const found = searchProject(files, { ...project, hosts, servers }, report);
+  const readPlays = createPlayReader(files, { ...project, hosts, servers });
+  const [main, all] = [readPlays(project.mainPlaybooks, servers), readPlays(project.allPlaybooks, servers)];
+  // A default that only a nested playbook overrides is still in use.
+  const lines = new Map([...main.lines, ...all.lines].map((line) => [`${line.at.line} ${line.at.file}`, line]));
+  const searched = { ...all, lines: [...lines.values()] };
   const remoteUsers = [
-    ...listRemoteUsers(found.tasks),
+    ...listRemoteUsers(main.tasks),
     ...(config.remoteUser === undefined ? [] : [{ user: config.remoteUser, hosts: null }]),
   ];
-  return ok({ ...project, ...found, hosts, servers, remoteUsers });
+  return ok({ ...project, readPlays, main, searched, hosts, servers, remoteUsers });
 }
 
 function checkByteOrderMarks(files: ProjectFiles, inventory: Inventory, report: Reporter): void {

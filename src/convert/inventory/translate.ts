@@ -17,6 +17,7 @@ import {
   relativeFindings,
 } from './placement.ts';
 import { checkPackageManager, playbookCommands, playbookSteps, reportOtherFiles } from './playbooks.ts';
+import { searchProject } from './search.ts';
 import { surveyProject } from './survey.ts';
 
 /** A large project has too many for a short manifest. */
@@ -32,6 +33,7 @@ export function translateInventory(
   const surveyed = surveyProject(files, request, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
+  searchProject(files, project, report);
   if (isWithin(project.inventories, manifest)) {
     const problem = 'Ansible would read a manifest in this directory as part of the real inventory';
     return refuse(from, `${problem}. Run init outside it, or name one file`);
@@ -60,7 +62,7 @@ export function translateInventory(
     ...(summary.internet !== null && { vm_internet: summary.internet }),
     ...(project.isRehearsal && { vm_ansible: { local_tasks: false } }),
     node_admin_username: user,
-    node_admin_uid: chooseLoginUid(project.lines, user),
+    node_admin_uid: chooseLoginUid(project.readPlays(project.mainPlaybooks).lines, user),
     ...(steps.length > 0 && { vm_provision: steps }),
     ...(playbooks.length === 0 &&
       project.sources.length > 0 && { vm_inventory: project.sources.map((path) => relativePath(directory, path)) }),

@@ -1,26 +1,15 @@
 // Reports the vaults that a run would open, and the sources of their passwords.
 import type { Location, ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
-import type { Line } from '../source-reader.ts';
-import type { AnsibleConfig } from './config.ts';
+import type { ProjectSurvey } from './survey.ts';
 
 const header = '$ANSIBLE_VAULT;';
 /** Only a task opens these files of a role. */
 const openedOnDemand = /\/roles\/[^/]+\/(?:files\/|templates\/|(?:vars|defaults)\/(?!main\b))/u;
 
-interface VaultSearch {
-  /** The lines of the plays that match a node. */
-  readonly lines: readonly Line[];
-  /** The files of the inventory and of every play. Ansible loads a play's variables even if it matches no host. */
-  readonly loadedFiles: readonly string[];
-  readonly config: AnsibleConfig;
-  readonly hasOverrides: boolean;
-  readonly isRehearsal: boolean;
-}
-
-export function checkVaults(files: ProjectFiles, search: VaultSearch, report: Reporter): void {
-  const { config, hasOverrides, isRehearsal } = search;
-  const vaults = findVaults(files, search);
+export function checkVaults(files: ProjectFiles, project: ProjectSurvey, report: Reporter): void {
+  const { config, hasOverrides, isRehearsal } = project;
+  const vaults = findVaults(files, project);
   const password = config.hasVaultPassword
     ? 'gives the nodes its real secrets'
     : 'needs a password, as from --ask-vault-pass';
@@ -52,10 +41,14 @@ export function checkVaults(files: ProjectFiles, search: VaultSearch, report: Re
 }
 
 /** The first encrypted line of each file. */
-function findVaults(files: ProjectFiles, { lines, loadedFiles }: VaultSearch): readonly Location[] {
+function findVaults(files: ProjectFiles, project: ProjectSurvey): readonly Location[] {
+  const { lines, tasks } = project.searched;
+  const isRun = (path: string): boolean => project.playbooks.includes(path) || tasks.some(({ at }) => at.file === path);
+  // Ansible loads the variables of every play in a playbook, even if the play matches no host.
+  const loaded = project.readPlays(project.allPlaybooks.filter(isRun)).lines.map(({ at }) => at);
   const vaults = new Map<string, Location>();
   for (const { text, at } of lines) if (text.includes(header) && !vaults.has(at.file)) vaults.set(at.file, at);
-  for (const file of loadedFiles)
+  for (const file of new Set([...loaded, ...project.problems].map((at) => at.file)))
     if (!openedOnDemand.test(file) && startsWith(files, file, header)) vaults.set(file, { file, line: 1 });
   return [...vaults.values()];
 }
