@@ -45,9 +45,9 @@ def is_listed(entries: list[str], task: Task) -> bool:
     return bool(not task.implicit and find_entry(entries, task, {}) or role and any(matches(entry, role) for entry in entries))
 
 
-def tasks_of(parts: list[Block | Task]) -> Iterator[Task]:
+def tasks_of(parts: list[Block | Task], sections: tuple[str, ...] = ('block', 'rescue', 'always')) -> Iterator[Task]:
     for part in parts:
         if isinstance(part, Block):
-            yield from tasks_of(part.block + part.rescue + part.always)
+            yield from tasks_of([each for section in sections for each in getattr(part, section)], sections)
         else:
             yield part

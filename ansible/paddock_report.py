@@ -6,6 +6,7 @@ import os
 import re
 from typing import Any
 
+from ansible import context
 from ansible.executor import task_result
 from ansible.executor.stats import AggregateStats
 from ansible.executor.task_queue_manager import TaskQueueManager
@@ -19,6 +20,7 @@ import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address
 from paddock_names import names_of, report_skipped_play, warn_about_misspellings
 from paddock_patches import Original
+from paddock_resume import report_resume
 from paddock_run import Variables, is_main_process, lab, mask, report, warn
 
 # Paddock hides secrets in a message, and then shortens it further.
@@ -31,9 +33,11 @@ terminal_secrets: list[str] | None = None
 
 class Callback:
     def __init__(self) -> None:
-        self.has_unknown_pattern = self.has_skipped_play = self.has_played = self.has_reached_node = False
+        self.has_unknown_pattern = self.has_skipped_play = self.has_reached_node = False
         self.gathers_for_peers = False
         self.failures: dict[str, dict[str, str]] = {}
+        self.failed_tasks: dict[str, str] = {}
+        self.played: list[Play] = []
         self.names: set[str] = set()
 
     def v2_playbook_on_play_start(self, queue: TaskQueueManager, play: Play) -> None:
@@ -44,7 +48,7 @@ class Callback:
             return
         self.names.add(play.get_name())
         hosts = queue._inventory.get_hosts(play.hosts, ignore_restrictions=True)
-        self.has_played |= bool(hosts)
+        self.played += [play] if hosts else []
         self.has_skipped_play |= not hosts
         self.has_reached_node |= any(node_address(host.vars) for host in hosts)
         for host in queue._inventory.get_hosts(play.hosts, ignore_limits=True, ignore_restrictions=True):
@@ -75,6 +79,7 @@ class Callback:
     def v2_runner_on_failed(self, queue: TaskQueueManager, result: Any, ignore_errors: bool = False) -> None:
         host, task, values = unpack(result)
         if not ignore_errors:
+            self.failed_tasks[host.name] = task._uuid
             self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(describe(values))[:MAX_MESSAGE_LENGTH]}
 
     v2_runner_on_unreachable = v2_runner_on_failed
@@ -85,15 +90,19 @@ class Callback:
             queue._start_at_done = False
             return
         warn_about_misspellings(self.names)
+        failed_ids = set()
         for name in sorted(stats.processed):
             host = dict(stats.summarize(name), name=name)
             host['failed'] = host.pop('failures')
             if (host['failed'] or host['unreachable']) and name in self.failures:
                 host['failure'] = self.failures[name]
+                failed_ids.add(self.failed_tasks[name])
             known = queue._inventory.hosts.get(name)
             report('host', host=host, address=node_address(known.vars) if known else None)
         report('end', reachedNode=self.has_reached_node and bool(stats.processed),
-               matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.has_played)
+               matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.played)
+        if failed_ids and 'start_at_task' in context.CLIARGS:
+            report_resume(self.played, failed_ids)
 
 
 def unpack(result: Any) -> tuple[Host, Task, Variables]:

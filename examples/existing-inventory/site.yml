@@ -2,6 +2,7 @@
   hosts: all
   become: true
   gather_facts: false
+  roles: [fail2ban]
   tasks:
     - name: Set the login message
       ansible.builtin.copy:
@@ -18,6 +19,17 @@
       notify: Restart journald
       tags: journal
 
+  handlers:
+    - name: Restart journald
+      ansible.builtin.systemd:
+        name: systemd-journald
+        state: restarted
+
+- name: Configure the proxy
+  hosts: web
+  become: true
+  gather_facts: false
+  roles: [proxy]
   post_tasks:
     - name: Announce the change
       ansible.builtin.uri:
@@ -29,9 +41,3 @@
       run_once: true
       ignore_errors: true   # an outage of the chat must not fail the run
       tags: announce
-
-  handlers:
-    - name: Restart journald
-      ansible.builtin.systemd:
-        name: systemd-journald
-        state: restarted

@@ -104,7 +104,7 @@ function describe(conversion: Conversion, vagrantfile: string, suggestsCommands:
       variables,
       findings: findingsJson(findings),
     },
-    afterUp: [...new Map(commands).values()],
+    next: (run) => [['plan'], ['up'], ...new Map(commands).values()].map(run),
     lines: [
       ...findingLines(shown, 'note'),
       ...(names(true) === '' ? [] : [`note: the file read ${names(true)}; the values may now be in the manifest`]),

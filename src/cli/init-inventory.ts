@@ -3,7 +3,7 @@ import { dirname, relative, resolve } from 'node:path';
 import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
 import { convertInventory, loadListing, readCertificateScript } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
-import { findingLines, findingsJson } from '../convert/findings.ts';
+import { describeFindings, findingLines, findingsJson, foldFindings } from '../convert/findings.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { exitCodes } from '../core/errors/classes.ts';
@@ -15,6 +15,7 @@ import { internetOption, offerRehearsal, openLabWarning, overlapWarnings } from 
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { flag, listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
+import { firstCommands } from './playbook-advice.ts';
 
 /** The paths are absolute. */
 export async function manifestOfInventory(
@@ -92,7 +93,7 @@ async function convert(
       : 'note: a search cannot find every task that acts on this computer. To skip them at run time, repeat init with --rehearsal',
   );
   const described = {
-    ...describe(converted.value, typed.options['from'] === '-' ? '-' : paths.from, notes),
+    ...describe(converted.value, typed, typed.options['from'] === '-' ? '-' : paths.from, notes),
     internet,
     isOpen,
     warnings: overlapWarnings(converted.value),
@@ -145,22 +146,28 @@ function mergeOptions(
 }
 
 function describe(
-  { exists, text, machines, next, findings, internet }: InventoryConversion,
+  { exists, text, machines, run, findings, internet }: InventoryConversion,
+  { global, commandOptions }: Invocation,
   from: string,
   notes: readonly string[],
 ): NewManifest {
-  const differences = findingLines(findings, 'behavior');
+  const format = global.verbose ? describeFindings : foldFindings;
+  const [remarks, differences] = [findingLines(findings, 'note', format), findingLines(findings, 'behavior', format)];
   const complete = differences.length === 0 && !(exists && text !== '');
   const nodes = `${machines.length} ${machines.length === 1 ? 'node' : 'nodes'}`;
   const exit = complete ? 0 : exitCodes.partial;
   const json = { from, complete, written: !exists, machines, internet, findings: findingsJson(findings) };
   const lines = [
-    ...findingLines(findings, 'note'),
+    ...remarks,
     ...differences,
     ...(differences.length === 0 ? [] : ['Review the lines that start with "differs" before you run a playbook.']),
   ];
-  if (!exists)
-    return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], afterUp: next };
+  if (!global.verbose && remarks.length + differences.length < findings.length)
+    lines.push('To list every place, repeat init with --verbose.');
+  if (run !== undefined) {
+    const next: NewManifest['next'] = (formatter) => firstCommands(run, commandOptions.file === null, formatter);
+    return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], next };
+  }
   if (text !== '') lines.push('Add these lines to the same sections of the manifest:', ...text.trimEnd().split('\n'));
   return {
     text: null,

@@ -1,6 +1,6 @@
 // Reads the options of `init`, and builds the manifest of a preset.
 import { defaultImage } from '../api/default-image.ts';
-import type { NextCommand } from '../core/errors/classes.ts';
+import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
 import { miniImage, presetManifest, presetNames, type PresetSettings, settingsFor } from '../core/manifest/presets.ts';
@@ -28,8 +28,8 @@ export interface NewManifest {
   readonly json: object;
   readonly lines: readonly string[];
   readonly warnings?: readonly string[];
-  /** The commands to run after `up`. */
-  readonly afterUp?: readonly NextCommand[];
+  /** The command lines to suggest, in place of `plan` and `up`. */
+  readonly next?: (run: CommandFormatter) => readonly string[];
 }
 
 /** The manifest of a preset, with defaults that fit the image. */

@@ -16,7 +16,7 @@ export interface ChangeOptions {
 export const globalOptions: readonly OptionSpec[] = [
   { flags: '--json', description: 'Print the result as JSON' },
   { flags: '--yaml', description: 'Print the result as YAML' },
-  { flags: '-v, --verbose', description: 'Print detailed progress on stderr' },
+  { flags: '-v, --verbose', description: 'Print detailed progress, and every finding and note' },
   {
     flags: '--lab <name>',
     description: "Lab name, or . for the nearest manifest's own lab (default: $PADDOCK_LAB or the project's lab)",

@@ -86,3 +86,10 @@ export function variablesOwner(file: string): string | undefined {
 export function resolvePath({ userHome }: ProjectFiles, directory: string, path: string): string {
   return posix.resolve(directory, /^~(?:\/|$)/u.test(path) ? userHome + path.slice(1) : path);
 }
+
+/** Starts with ~ if the way from the directory leads through the home directory, and so depends on the checkout. */
+export function portablePath({ userHome }: ProjectFiles, directory: string, path: string): string {
+  const inHome = posix.relative(userHome, path);
+  const isNear = isWithin([directory], path) || isWithin([posix.join(userHome, inHome.split('/')[0] ?? '')], directory);
+  return isWithin([userHome], path) && !isNear ? `~/${inHome}` : relativePath(directory, path) || '.';
+}

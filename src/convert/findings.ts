@@ -1,6 +1,7 @@
 // Collects what the conversion could not keep, and what the user should know about the result.
 import { compareText, oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
+import { foldByKind } from '../core/report/fold.ts';
 import type { FindingKind, FindingLevel } from '../core/report/reports.ts';
 import type { Location } from './files.ts';
 
@@ -16,10 +17,12 @@ export interface Finding {
   readonly message: string;
   /** The Paddock command that is the whole remedy. */
   readonly next?: NextCommand;
+  /** Joins findings whose messages differ only in names or numbers. */
+  readonly topic?: string | undefined;
 }
 
 type Advice = string | Required<Pick<Finding, 'message' | 'next'>>;
-type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice) => void;
+type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice, topic?: string) => void;
 export type Reporter = Readonly<Record<FindingLevel, Report>>;
 
 export class Findings {
@@ -29,13 +32,13 @@ export class Findings {
   about(machine: { readonly name: string; readonly autostart: boolean } | null): Reporter {
     const report =
       (level: FindingLevel): Report =>
-      (kind, setting, at, advice) => {
+      (kind, setting, at, advice, topic) => {
         const key = JSON.stringify([setting, at, advice]);
         const earlier = this.#found.get(key);
         const machines = [...new Set([...(earlier?.machines ?? []), ...(machine === null ? [] : [machine.name])])];
         const changesBehavior = earlier?.level === 'behavior' || (level === 'behavior' && machine?.autostart !== false);
         const finding = { kind, setting, at, machines, ...(typeof advice === 'string' ? { message: advice } : advice) };
-        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', ...finding });
+        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', ...finding, topic });
       };
     return { behavior: report('behavior'), note: report('note') };
   }
@@ -53,13 +56,21 @@ export class Findings {
 }
 
 /** The findings of one level, as `init` prints them. */
-export function findingLines(findings: readonly Finding[], level: FindingLevel): readonly string[] {
-  const lines = describeFindings(findings.filter((finding) => finding.level === level));
+export function findingLines(
+  findings: readonly Finding[],
+  level: FindingLevel,
+  describe = describeFindings,
+): readonly string[] {
+  const lines = describe(findings.filter((finding) => finding.level === level));
   return lines.map((line) => `${level === 'note' ? 'note' : 'differs'}: ${oneLine(line)}`);
 }
 
 export function findingsJson(findings: readonly Finding[]): readonly object[] {
-  return findings.map(({ at, next: _, ...finding }) => ({ ...finding, file: at.file, line: at.line || null }));
+  return findings.map(({ at, next: _, topic: _topic, ...finding }) => ({
+    ...finding,
+    file: at.file,
+    line: at.line || null,
+  }));
 }
 
 /** One line for each message in a file: `FILE:LINES: SETTING: MESSAGE`, or `FILE: SETTING (LINES), …: MESSAGE`. */
@@ -77,5 +88,15 @@ export function describeFindings(findings: readonly Finding[]): readonly string[
       return lines.size === 1 ? `${numbers.join(',')}: ${setting}` : ` ${setting} (line ${numbers.join(',')})`;
     });
     return `${file}:${settings.join(',')}: ${message}`;
+  });
+}
+
+/** One line for each kind of finding. */
+export function foldFindings(findings: readonly Finding[]): readonly string[] {
+  return foldByKind(findings, {
+    kindOf: ({ topic, message }) => topic ?? message,
+    lineOf: (finding) => describeFindings([finding]).join(''),
+    placeOf: ({ at: { file, line }, setting }, first) =>
+      `${setting === first.setting ? '' : `${setting} in `}${file}${line === 0 ? '' : `:${line}`}`,
   });
 }

@@ -58,15 +58,12 @@ function fitsOnOneLine(collection: Node): boolean {
 }
 
 /** Notes need no action, so only the command prints them. */
-export function renderHeader(source: string, findings: readonly Finding[], limit = Infinity): string {
-  const differences = describeFindings(findings.filter(({ level }) => level === 'behavior'));
+export function renderHeader(source: string, findings: readonly Finding[], describe = describeFindings): string {
+  const differences = describe(findings.filter(({ level }) => level === 'behavior'));
   const lines = [
     `Converted from ${oneLine(source)}. After a change, run: paddock plan`,
     ...(differences.length === 0 ? [] : ['', 'These differences change the behavior of the lab:']),
-    ...differences.slice(0, limit).flatMap((line) => wrap(`- ${oneLine(line)}`)),
-    ...(differences.length > limit
-      ? [`- ${differences.length - limit} more, which the same init command lists again`]
-      : []),
+    ...differences.flatMap((line) => wrap(`- ${oneLine(line)}`)),
   ];
   return `${lines.map((line) => `# ${line}`.trimEnd()).join('\n')}\n`;
 }

@@ -28,6 +28,7 @@ const artwork = /\.(?:svg|eps|pdf|css|map|min\.js)$/iu;
 const scriptWord = /(?<![\w.~$/{}-])[\w.~$/{}-]{1,200}/gu;
 const includeKey = /^(?:include|(?:include|import)_(?:playbook|tasks|vars)|vars_files|with_first_found)$/u;
 const sourceKey = /^(?:src|script|template|copy)$/u;
+const roleTests = /^(?:molecule|tests?|\..*)$/u;
 const iniComment = /^[ \t]*;.*$/gmu;
 const loopKey = /^(?:loop|with_\w+)$/u;
 
@@ -207,7 +208,8 @@ export class SourceReader {
       // Beside the playbook, a name such as `*.yml` would match unrelated playbooks.
       if (parts[0] === '' && directory === playbookDirectory) return [];
       const matches = (each: string): boolean => each.startsWith(parts[0] ?? '') && each.endsWith(parts.at(-1) ?? '');
-      return this.#project.list(directory).flatMap((each) => (matches(each) ? posix.join(directory, each) : []));
+      const entries = this.#project.list(directory).filter((each) => directory !== role || !roleTests.test(each));
+      return entries.flatMap((each) => (matches(each) ? posix.join(directory, each) : []));
     });
   }
 

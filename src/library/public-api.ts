@@ -432,6 +432,8 @@ export interface PlaybookReport {
   readonly localTaskCount: number;
   /** The files of the project that `vm_ansible.overrides` replaced. */
   readonly overrides: readonly string[];
+  /** After a failure: the value of `--start-at-task` that resumes the run. Absent if Ansible cannot start there. */
+  readonly resumeAt?: string | undefined;
 }
 
 export interface PlaybookTask {

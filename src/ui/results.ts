@@ -5,7 +5,7 @@ import type { Applied, Planned } from '../api/operations/apply.ts';
 import type { ChangeResult } from '../api/operations/lifecycle.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import type { CommandRequest } from '../core/command-line.ts';
-import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
+import { foldNotices, formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
 import { formatCommand, type InvocationOptions, type OtherProject } from './errors.ts';
 import {
@@ -29,10 +29,14 @@ export function otherProjectOf({ conflict }: LabChoice, { file, image }: Invocat
   return { ...conflict, remedy: formatCommand(conflict.separateLab, { file, image, home: null }) };
 }
 
-export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext): FinalOutcome {
+export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext, verbose = false): FinalOutcome {
   const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings } = planned;
   const view = { probed, commandOptions, note, missingImages, cache, rebuild, avoidsCache, warnings };
-  return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
+  return withNotices(
+    success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }),
+    notices,
+    noticeLines(notices, verbose),
+  );
 }
 
 export async function statusOutcome(report: StatusReport, context: SuggestionContext): Promise<FinalOutcome> {
@@ -75,12 +79,12 @@ export async function cloneOutcome(
   };
 }
 
+export function noticeLines(notices: readonly Notice[], verbose: boolean): readonly string[] {
+  return verbose ? notices.map(formatNotice) : foldNotices(notices);
+}
+
 /** Adds the manifest's notices to the JSON, and puts `lines` above the text. */
-export function withNotices(
-  outcome: FinalOutcome,
-  notices: readonly Notice[],
-  lines = notices.map(formatNotice),
-): FinalOutcome {
+export function withNotices(outcome: FinalOutcome, notices: readonly Notice[], lines: readonly string[]): FinalOutcome {
   if (notices.length === 0) return outcome;
   const amended = <D extends Output>(output: D): D => ({
     ...output,

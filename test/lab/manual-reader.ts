@@ -62,10 +62,14 @@ export async function openReader({ images = {}, directories = {}, install, isola
     if (isolateNetwork) await shell`${lab.enterHost} paddock image pull ${name}`;
   }
 
+  const transcript: string[] = [];
+
   /** Runs a line, which must succeed unless its comment says that it fails. */
   async function run(line: string) {
     const result = await shell({ reject: false, env })`${lab.enterNetwork} ${lab.enterHost} sh -ec ${line}`;
-    expect(result.exitCode, `${line}\n${result.all}`).toBe(line.endsWith('# fails') ? 1 : 0);
+    const fails = /# fails(?: with status (\d+))?$/u.exec(line);
+    expect(result.exitCode, `${line}\n${result.all}`).toBe(fails === null ? 0 : Number(fails[1] ?? 1));
+    transcript.push(result.all);
     return result;
   }
 
@@ -90,7 +94,7 @@ export async function openReader({ images = {}, directories = {}, install, isola
     return output;
   }
 
-  return { lab, cwd, env, run, follow };
+  return { lab, cwd, env, run, follow, transcript };
 }
 
 /** Each entry is a command, followed by its quoted output. */

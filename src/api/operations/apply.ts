@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import { usesCache } from '../../core/copy/cache-setting.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
-import { formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
+import { foldNotices, formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
 import { expandGroups } from '../../core/manifest/groups.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
@@ -197,7 +197,7 @@ async function plannedRequest(
   if (!scope.ok) return scope;
   if (desired === null)
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
-  for (const notice of desired?.notices ?? []) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
+  for (const text of foldNotices(desired?.notices ?? [])) ports.events.emit({ kind: 'note', text });
 
   const { loadProvisioning } = await import('../provisioning.ts');
   const provisioning = await loadProvisioning(ports, manifest, env);

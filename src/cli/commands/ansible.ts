@@ -2,6 +2,7 @@
 import { operations } from '../../api/operations.ts';
 import type { AnsibleRequest } from '../../api/operations/ansible.ts';
 import type { Command, CommandResult, Invocation } from '../command.ts';
+import { adviseOnResuming } from '../playbook-advice.ts';
 
 const ansibleUsageExit = 2;
 
@@ -50,5 +51,9 @@ async function run(program: AnsibleRequest['program'], invocation: Invocation): 
   const misplaced = args.map((word) => /^--(?:lab|home|remote|json|yaml)(?==|$)/u.exec(word)?.[0]).find(Boolean);
   if (exit === ansibleUsageExit && misplaced !== undefined)
     invocation.environment.streams.stderr.write(`paddock: put ${misplaced} before ${program}\n`);
+  if (result.value.resumeAt !== undefined) {
+    const { remark, line } = adviseOnResuming(invocation, [program], args, result.value.resumeAt);
+    invocation.environment.streams.stderr.write(`${remark}\nnext: ${line}\n`);
+  }
   return { kind: 'passed_through', exit };
 }

@@ -4,7 +4,7 @@ import type { PlannedCommand } from '../../core/plan/model.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
-import { changeOutcome, planOutcome, withNotices } from '../../ui/results.ts';
+import { changeOutcome, noticeLines, planOutcome, withNotices } from '../../ui/results.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
@@ -46,7 +46,11 @@ export const validateCommand: Command = {
     if (!validated.ok) return validated;
     const { desired, source, missingImages } = validated.value;
     const json = validateJson(desired, source, missingImages);
-    return withNotices(success({ json, text: validateText(json) }), desired.notices);
+    return withNotices(
+      success({ json, text: validateText(json) }),
+      desired.notices,
+      noticeLines(desired.notices, invocation.global.verbose),
+    );
   },
 };
 
@@ -68,7 +72,7 @@ export const planCommand: Command = {
       invocation,
     );
     if (!planned.ok) return planned;
-    const outcome = planOutcome(planned.value, invocation);
+    const outcome = planOutcome(planned.value, invocation, invocation.global.verbose);
     const isUpToDate = planned.value.plan.nodes.every(({ action }) => action === 'none');
     return flag(invocation, 'exitCode') && !isUpToDate ? { ...outcome, exit: changesPendingExit } : outcome;
   },

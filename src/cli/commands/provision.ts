@@ -25,6 +25,7 @@ import {
   textOption,
   timeoutOption,
 } from '../options.ts';
+import { adviseOnResuming } from '../playbook-advice.ts';
 
 const defaultTimeoutHours = 1;
 
@@ -80,7 +81,17 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
     parallel,
   };
   const applied = await operations.provision(request, invocation);
-  return applied.ok ? changeOutcome('provision', request, applied.value, suggestionContext(invocation)) : applied;
+  if (!applied.ok) return applied;
+  const outcome = await changeOutcome('provision', request, applied.value, suggestionContext(invocation));
+  const step = applied.value.report.provisioning?.steps.find(({ name }) => name === request.step);
+  if (step?.playbook?.resumeAt === undefined || outcome.kind !== 'failed' || outcome.report === null) return outcome;
+  const command = ['provision', '--step', step.name, ...words.slice(0, nodeCount), '--'];
+  const { remark, line } = adviseOnResuming(invocation, command, request.args, step.playbook.resumeAt);
+  return {
+    ...outcome,
+    firstSuggestion: line,
+    report: { ...outcome.report, text: `${outcome.report.text}\n${remark}` },
+  };
 }
 
 async function runScript(invocation: Invocation, file: string, parallel: number | undefined): Promise<CommandResult> {

@@ -6,6 +6,7 @@ import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { oneLine } from '../../core/base/text.ts';
+import type { CommandFormatter } from '../../core/errors/classes.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
@@ -119,7 +120,7 @@ export const initCommand: Command = {
     if (!path.ok) return path;
     const manifest = await buildManifest(invocation, path.value);
     if (!manifest.ok) return manifest;
-    const { text, origin, exit, json, lines, afterUp = [], replaces = false, warnings = [] } = manifest.value;
+    const { text, origin, exit, json, lines, replaces = false, warnings = [] } = manifest.value;
     const warn = (messages: readonly string[]): void => {
       for (const message of messages) invocation.environment.streams.stderr.write(`warning: ${oneLine(message)}\n`);
     };
@@ -156,7 +157,8 @@ export const initCommand: Command = {
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
     const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
-    const next = [['plan'], ['up'], ...afterUp].map((command) => formatCommand(command, commandOptions));
+    const run: CommandFormatter = (command) => formatCommand(command, commandOptions);
+    const next = manifest.value.next?.(run) ?? [run(['plan']), run(['up'])];
     return {
       kind: 'result',
       exit,

@@ -11,7 +11,7 @@ import { networkOf } from './addresses.ts';
 import { findCertificateNode } from './certificates.ts';
 import { internetOf, lackingInternet } from './internet.ts';
 import { layOutHosts } from './layout.ts';
-import { chooseLoginUser, loginVariables } from './logins.ts';
+import { checkLogins, chooseLoginUser, loginVariables } from './logins.ts';
 import type { NamedServer } from './names.ts';
 import {
   type InventoryConversion,
@@ -38,7 +38,7 @@ export function findAdditions(
   const surveyed = surveyProject(visible, { ...request, ...settings }, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
-  searchProject(visible, project, report);
+  searchProject(project, report);
   const present = existing.nodes.flatMap(({ hostKey, spec: { address, name } }) =>
     project.hosts
       .filter(({ key }) => key === hostKey)
@@ -71,7 +71,7 @@ export function findAdditions(
   const hosts = added.length + amended.size > 0 && layOutHosts(project.inventory, added, amended);
   const all = { ...(Object.keys(vars).length > 0 && { vars }), ...hosts };
   const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
-  return ok({ exists: true, text, ...summary, next: [], findings: relativeFindings(findings, directory) });
+  return ok({ exists: true, text, ...summary, findings: relativeFindings(files, findings, directory) });
 }
 
 /** The files as a run sees them. `overrides` mirrors `directory`, and may be relative to it. */
@@ -104,12 +104,14 @@ function lackingSteps(
 
 /** Names what a new conversion would write differently for the nodes of an existing manifest. */
 function reportDifferences(
-  { inventory, servers, remoteUsers }: ProjectSurvey,
+  project: ProjectSurvey,
   { groups, envelope, nodes: resolved }: ResolvedLab,
   present: readonly NamedServer[],
   report: Reporter,
 ): void {
-  const user = chooseLoginUser(servers, remoteUsers, new Findings().about(null));
+  const [{ inventory, servers, remoteUsers }, user] = [project, chooseLoginUser(project)];
+  // The manifest's user may be a choice, so another account is only a note.
+  checkLogins(project, envelope.user, { behavior: report.note, note: () => undefined });
   for (const { server, node } of present) {
     const tell = (message: string): void => {
       report.note('manifest', server.key, server.at, message);
@@ -128,12 +130,8 @@ function reportDifferences(
     for (const { server, node } of group === 'ungrouped' ? [] : present) {
       const isMember = members.includes(server.key);
       if (isMember === nodes.includes(node)) continue;
-      report.behavior(
-        'inventory',
-        server.key,
-        server.at,
-        `has ${isMember ? 'joined' : 'left'} the group ${group}. Edit the manifest to match`,
-      );
+      const message = `has ${isMember ? 'joined' : 'left'} the group ${group}. Edit the manifest to match`;
+      report.behavior('inventory', server.key, server.at, message, 'membership');
     }
   }
 }

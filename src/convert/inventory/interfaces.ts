@@ -68,8 +68,15 @@ export function chooseInterface(lacking: readonly Mention[], current: string | n
   if (current === null && firstUses.size <= 1) return lacking[0]?.name ?? null;
   const several = `the plays of a node name several interfaces: ${[...firstUses.keys()].sort().join(', ')}. Set vm_interface to the interface that has the server's address, and add the others to vm_nics`;
   for (const [name, at] of firstUses) {
-    if (current === null) report.behavior('network', name, at, several);
-    else report.note('network', name, at, `is missing where vm_interface is ${current}. vm_nics can add it`);
+    if (current === null) report.behavior('network', name, at, several, 'several interfaces');
+    else
+      report.note(
+        'network',
+        name,
+        at,
+        `is missing where vm_interface is ${current}. vm_nics can add it`,
+        'other interface',
+      );
   }
   return null;
 }

@@ -10,7 +10,7 @@ import type { Line } from '../source-reader.ts';
 import { findDownloads } from './downloads.ts';
 import { guestTasks } from './guest-tasks.ts';
 import { addressesIn } from './real-addresses.ts';
-import type { RealHost } from './servers.ts';
+import { hasNode, type RealHost } from './servers.ts';
 import type { ProjectSurvey } from './survey.ts';
 
 /** A value of `vm_internet`, with the entries in their stored form. */
@@ -24,6 +24,8 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
     for (const { key, at } of project.hosts.filter((host) => namesOf(host).some(covers))) {
       const problem = `--internet ${entry} would let the nodes reach ${key}, a server of the inventory. Name only other hosts, or add the entry to vm_internet yourself`;
       if (entry !== packagesEntry) return fail(failure('inventory_refused', { ...at, problem }));
+      // Inside the lab, the names of a server resolve to its node.
+      if (hasNode(project.servers, key)) continue;
       report.behavior(
         'real_address',
         key,
@@ -46,7 +48,14 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
     if (host === gatewayAddress || host.startsWith('169.254.')) continue;
     const server = project.hosts.find((each) => mayBeServer(project, each, host));
     if (server === undefined) added.add(entry);
-    else report.note('real_address', host, at, `may be the inventory's ${server.key}, so vm_internet does not list it`);
+    else
+      report.note(
+        'real_address',
+        host,
+        at,
+        `may be the inventory's ${server.key}, so vm_internet does not list it`,
+        'download from a server',
+      );
   }
   return ok([...requested, ...[...added].sort()]);
 }

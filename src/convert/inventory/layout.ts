@@ -59,19 +59,9 @@ export function layOutHosts(
     members.length === 0 ? {} : { [key]: new Map(members.map((member) => [member, null])) };
   const groups = [...names].map((name) => {
     const group = inventory.group(name);
-    return [
-      name,
-      {
-        ...section(
-          'hosts',
-          group.hosts.filter((host) => hosts.has(host)),
-        ),
-        ...section(
-          'children',
-          group.children.filter((child) => names.has(child)),
-        ),
-      },
-    ] as const;
+    const members = group.hosts.filter((host) => hosts.has(host));
+    const children = group.children.filter((child) => names.has(child));
+    return [name, { ...section('hosts', members), ...section('children', children) }] as const;
   });
   return { hosts: new Map([...amended, ...hosts]), ...(groups.length > 0 && { children: new Map(groups) }) };
 }

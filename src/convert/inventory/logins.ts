@@ -8,6 +8,7 @@ import type { Line } from '../source-reader.ts';
 import { mostCommon, type Options } from '../values.ts';
 import type { RemoteUser } from './plays.ts';
 import { keysOf, type RealHost } from './servers.ts';
+import type { ProjectSurvey } from './survey.ts';
 
 /** `remoteUsers` are those of the plays and of ansible.cfg, which apply to a host without a user of its own. */
 function usersOf(server: RealHost, remoteUsers: readonly RemoteUser[]): readonly (string | null)[] {
@@ -18,36 +19,34 @@ function usersOf(server: RealHost, remoteUsers: readonly RemoteUser[]): readonly
     .map((each) => each.user);
 }
 
-export function chooseLoginUser(
-  servers: readonly RealHost[],
-  remoteUsers: readonly RemoteUser[],
-  report: Reporter,
-): string {
+export function chooseLoginUser({ servers, remoteUsers }: ProjectSurvey): string {
   const wanted = servers.flatMap((server) => usersOf(server, remoteUsers)).filter((user) => user !== null);
-  const user = mostCommon(wanted.filter((each) => userNamePattern.test(each))) ?? variables.node_admin_username.default;
-  const root = servers.find((server) => usersOf(server, remoteUsers).includes('root'));
+  return mostCommon(wanted.filter((each) => userNamePattern.test(each))) ?? variables.node_admin_username.default;
+}
+
+/** Reports the servers whose accounts differ from the lab's login user. */
+export function checkLogins({ servers, remoteUsers }: ProjectSurvey, user: string, report: Reporter): void {
+  const findServer = (name: string): RealHost | undefined =>
+    servers.find((each) => usersOf(each, remoteUsers).includes(name));
+  const [root, source] = [findServer('root'), findServer(user)];
   if (root !== undefined)
     report.note('machine', 'root', root.at, 'the hosts on which playbooks log in as root get vm_root_login');
   for (const server of servers) {
     const { key, at } = server;
     const users = usersOf(server, remoteUsers);
     const other = users.find((each) => each !== user && each !== 'root');
-    if (users.includes(null))
-      report.behavior(
-        'machine',
-        key,
-        at,
-        `only Ansible can evaluate its user. If that is neither root nor ${user}, set node_admin_username`,
-      );
-    else if (typeof other === 'string')
-      report.behavior(
-        'machine',
-        key,
-        at,
-        `logs in as ${other}${userNamePattern.test(other) ? '' : ', which is not a lowercase user name that Paddock can create'}. The lab's one login user is ${user}. Check the tasks that name that account`,
-      );
+    if (users.includes(null)) {
+      const message = `only Ansible can evaluate its user. If that is neither root nor ${user}, set node_admin_username`;
+      report.behavior('machine', key, at, message);
+    } else if (typeof other === 'string') {
+      const remark = userNamePattern.test(other) ? '' : ', which is not a lowercase user name that Paddock can create';
+      const message = `logs in as ${other}${remark}. The lab's one login user is ${user}. Check the tasks that name that account`;
+      report.behavior('machine', key, at, message, 'other user');
+    } else if (source !== undefined && !users.includes(user)) {
+      const message = `also gets the account ${user} of ${source.key}, because a lab has one login user. To change it, set node_admin_username`;
+      report.note('machine', key, at, message);
+    }
   }
-  return user;
 }
 
 /** Hardening disables the accounts below 1000. Takes the first uid that the project gives to no other account. */

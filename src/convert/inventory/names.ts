@@ -1,5 +1,5 @@
 // Names the nodes, so that the names of the real servers resolve to them inside the lab.
-import { aliasPattern, domainPattern, isNodeName } from '../../core/manifest/value-readers.ts';
+import { domainPattern, isAlias, isNodeName } from '../../core/manifest/value-readers.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
 import { type Options, toLabel } from '../values.ts';
 import { isPlaceholder, type RealHost } from './servers.ts';
@@ -36,7 +36,7 @@ export function nameServers(
     const key = server.key.toLowerCase();
     const fullNames = [key, server.target ?? key, ...server.otherKeys.map((other) => other.toLowerCase())]
       .map((name) => name.replace(/\.$/u, ''))
-      .filter((name) => aliasPattern.test(name) && !isPlaceholder(name))
+      .filter((name) => isAlias(name) && !isPlaceholder(name))
       .filter(claim);
     const own = fullNames.find(
       (name) => name.startsWith(`${node}.`) && domainPattern.test(name.slice(node.length + 1)),

@@ -51,6 +51,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean
         name,
         at,
         `${use.text} ${hosts} no node. Add ${name} to --limit, or ${use.alternative}`,
+        use.text,
       );
     }
   };

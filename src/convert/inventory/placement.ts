@@ -1,13 +1,11 @@
 // The part of a conversion that a new and an existing manifest share: the added nodes, and the real servers that they reach.
-import { posix } from 'node:path';
-import type { NextCommand } from '../../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { listedInSubnet } from '../../core/network/subnet-overlap.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import { fullName } from '../../core/spec/spec.ts';
-import { isVariableFile, isWithin } from '../files.ts';
+import { isVariableFile, isWithin, portablePath, type ProjectFiles } from '../files.ts';
 import type { Finding, Findings, Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
 import { assignAddresses } from './addresses.ts';
@@ -17,6 +15,7 @@ import { loginVariables } from './logins.ts';
 import { type NamedServer, nameServers } from './names.ts';
 import { checkNeededHosts } from './needed-hosts.ts';
 import { configureNetworks } from './node-networks.ts';
+import type { PlaybookRun } from './playbooks.ts';
 import { addressesIn, checkRealAddresses } from './real-addresses.ts';
 import { addressesOf } from './servers.ts';
 import type { ProjectSurvey, SurveyRequest } from './survey.ts';
@@ -38,15 +37,15 @@ export interface InventoryConversion {
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
   /** Whether the manifest's steps run `certificateScript`. */
   readonly needsCertificateScript?: boolean;
-  /** The commands that run the project's playbooks. */
-  readonly next: readonly NextCommand[];
+  /** Absent for an existing manifest. */
+  readonly run?: PlaybookRun;
   /** The requested value with the project's download hosts, or null without a request. */
   readonly internet: Internet | null;
   /** The listed servers in the lab's own subnet. */
   readonly overlapping: readonly string[];
   /** Whether any node has full internet access. */
   readonly isOpen: boolean;
-  /** Their paths are relative to the manifest. */
+  /** Their paths are relative to the manifest, or start with ~. */
   readonly findings: readonly Finding[];
 }
 
@@ -154,7 +153,7 @@ export function refuse(file: string, problem: string): Result<never> {
   return fail(failure('inventory_refused', { file, line: 0, problem }));
 }
 
-export function relativeFindings(findings: Findings, directory: string): readonly Finding[] {
-  const locate = (file: string): string => posix.relative(directory, file) || '.';
+export function relativeFindings(files: ProjectFiles, findings: Findings, directory: string): readonly Finding[] {
+  const locate = (file: string): string => portablePath(files, directory, file);
   return findings.list().map((each) => ({ ...each, at: { ...each.at, file: locate(each.at.file) } }));
 }

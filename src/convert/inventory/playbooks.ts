@@ -1,15 +1,24 @@
 // Turns the playbooks of a project into steps, and reports what they need in order to run.
 import { posix } from 'node:path';
-import { shellQuote } from '../../core/base/text.ts';
-import type { NextCommand } from '../../core/errors/classes.ts';
-import { type Location, relativePath } from '../files.ts';
+import { listFirst, shellQuote } from '../../core/base/text.ts';
+import { miniImage } from '../../core/manifest/presets.ts';
+import { type Location, portablePath, relativePath } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import { type Options, toLabel } from '../values.ts';
 import type { ProjectSurvey } from './survey.ts';
 import { callsModule } from './tasks.ts';
+import { findVaults } from './vaults.ts';
 
 const defaultRolePaths = ['~/.ansible/roles', '/usr/share/ansible/roles', '/etc/ansible/roles'];
 const maxListedPlaybooks = 10;
+const listsStep = 'package-lists';
+const rpmImage = /^(?:el|f|alma|rocky|centos|fedora)\D*\d/u;
+
+/** A real server has apt's package lists, and a new node has none. The step also passes on another `--image`. */
+export function packageListSteps(image: string): readonly Options[] {
+  const run = 'if command -v apt-get >/dev/null; then apt-get update; fi';
+  return rpmImage.test(image) || image === miniImage ? [] : [{ name: listsStep, sudo: true, run, retries: 2 }];
+}
 
 /** `directory` is that of the manifest, in which the steps run. They leave out `hiddenNode`. */
 export function playbookSteps(
@@ -24,10 +33,10 @@ export function playbookSteps(
   return playbooks.map((playbook, index) => {
     const label = labels[index] ?? '';
     const name =
-      labels.indexOf(label) === index && !(hiddenNode !== undefined && label.startsWith('acme-'))
+      labels.indexOf(label) === index && label !== listsStep && !(hiddenNode !== undefined && label.startsWith('acme-'))
         ? label
         : `${label}-${index + 1}`;
-    const env = environmentOf(project, playbook, directory);
+    const env = environmentOf(project, [playbook], directory);
     return {
       name: playbooks.length === 1 ? 'site' : name,
       ...(hiddenNode !== undefined && { hosts: `!${hiddenNode}` }),
@@ -43,24 +52,39 @@ export function playbookSteps(
   });
 }
 
-/** The commands that run the playbooks, from the working directory `root`. */
-export function playbookCommands(project: ProjectSurvey, root: string, hiddenNode?: string): readonly NextCommand[] {
-  const steps = playbookSteps(project, root, hiddenNode);
-  if (steps.length > 0) return steps.map(({ name }) => ['provision', '--step', name]);
-  const inventory = project.sources.length === 0 ? ['-i', 'INVENTORY'] : [];
-  const playbooks = project.playbooks.map((path) => relativePath(root, path));
-  return [['ansible-playbook', ...inventory, ...(playbooks.length > 0 ? playbooks : ['PLAYBOOK'])]];
+/** How the user runs the project's playbooks from the working directory. */
+export interface PlaybookRun {
+  readonly env: Readonly<Record<string, string>>;
+  /** The arguments of each ansible-galaxy command that must come first. */
+  readonly installs: readonly (readonly string[])[];
+  readonly args: readonly string[];
+}
+
+export function playbookRun(project: ProjectSurvey): PlaybookRun {
+  const { files, sources, playbooks, mainPlaybooks, requirements, config } = project;
+  const relative = (path: string): string => relativePath(files.root, path);
+  const installs = requirements.map((file) => ['install', '-r', relative(file)]);
+  const missingRoles = [...project.readPlays(playbooks).source.missingRoles.keys()];
+  const galaxyRoles = missingRoles.filter((name) => /^\w[\w-]*\.[\w-]+$/u.test(name));
+  if (installs.length === 0 && galaxyRoles.length > 0) installs.push(['install', ...galaxyRoles]);
+  const args = [
+    ...(sources.length > 0 ? sources.map(relative) : ['INVENTORY']).flatMap((source) => ['-i', source]),
+    ...(playbooks.length > 0 ? playbooks.map(relative) : ['PLAYBOOK']),
+    ...(!config.hasVaultPassword && findVaults(project).length > 0 ? ['--ask-vault-pass'] : []),
+  ];
+  return { env: environmentOf(project, playbooks.length > 0 ? playbooks : mainPlaybooks, files.root), installs, args };
 }
 
 function environmentOf(
-  { configFile, config, roleDirectories, mainPlaybooks, readPlays }: ProjectSurvey,
-  playbook: string,
+  { files, configFile, config, roleDirectories, mainPlaybooks, readPlays }: ProjectSurvey,
+  playbooks: readonly string[],
   directory: string,
 ): Readonly<Record<string, string>> {
-  const relative = (path: string): string => relativePath(directory, path) || '.';
-  const known = [posix.join(posix.dirname(playbook), 'roles'), ...config.rolePaths];
+  const relative = (path: string): string => portablePath(files, directory, path);
+  const isKnown = (path: string): boolean =>
+    config.rolePaths.includes(path) || playbooks.every((each) => posix.join(each, '../roles') === path);
   const added = roleDirectories.filter(
-    (path) => !known.includes(path) && readPlays(mainPlaybooks).lines.some(({ at }) => at.file.startsWith(`${path}/`)),
+    (path) => !isKnown(path) && readPlays(mainPlaybooks).lines.some(({ at }) => at.file.startsWith(`${path}/`)),
   );
   // ansible-galaxy installs into the first directory.
   const rolePaths = [
@@ -73,16 +97,12 @@ function environmentOf(
   };
 }
 
-/** Names the playbooks and requirements that no step covers. */
+/** Names the playbooks that no step covers. */
 export function reportOtherFiles(project: ProjectSurvey, directory: string, whole: Location, report: Reporter): void {
-  const { playbooks, mainPlaybooks, allPlaybooks, requirements, sources } = project;
+  const { playbooks, mainPlaybooks, allPlaybooks } = project;
   const others = mainPlaybooks.length > 0 ? mainPlaybooks.slice(playbooks.length) : allPlaybooks;
   const names = others.map((path) => relativePath(directory, path));
-  const rest = names.length > maxListedPlaybooks ? ` and ${names.length - maxListedPlaybooks} more` : '';
-  const found =
-    names.length === 0
-      ? 'none was found'
-      : `there is no step for ${names.slice(0, maxListedPlaybooks).join(', ')}${rest}`;
+  const found = names.length === 0 ? 'none was found' : `there is no step for ${listFirst(names, maxListedPlaybooks)}`;
   if (names.length > 0 || playbooks.length === 0)
     report.note(
       'provisioner',
@@ -90,8 +110,6 @@ export function reportOtherFiles(project: ProjectSurvey, directory: string, whol
       whole,
       `${found}. To run any playbook, put paddock in front of your ansible-playbook command`,
     );
-  for (const file of requirements.slice(playbooks.length > 0 && sources.length > 0 ? 1 : 0))
-    report.note('provisioner', 'galaxy', { file, line: 0 }, 'install these with ansible-galaxy install -r first');
 }
 
 /** A project with tasks for both package managers chooses between them itself. */
@@ -102,9 +120,7 @@ export function checkPackageManager({ main }: ProjectSurvey, image: string, repo
   const task = packageTasks.find(({ isConditional }) => !isConditional);
   if (task === undefined || new Set(packageTasks.map(({ module }) => module === 'apt')).size > 1) return;
   const [lacking, suggested] =
-    task.module === 'apt'
-      ? [/^(?:el|f|alma|rocky|centos|fedora)\D*\d/u, 'd13 or u24']
-      : [/^(?:[du]\d|debian|ubuntu|local-debian)/u, 'el9'];
+    task.module === 'apt' ? [rpmImage, 'd13 or u24'] : [/^(?:[du]\d|debian|ubuntu|local-debian)/u, 'el9'];
   if (lacking.test(image))
     report.behavior('machine', task.module, task.at, `fails on ${image}. Repeat init with --image ${suggested}`);
 }

@@ -1,4 +1,5 @@
 // Finds the addresses in a project's files that still belong to the real servers.
+import { listFirst } from '../../core/base/text.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
 import { isVariableFile, type Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
@@ -82,7 +83,14 @@ export function checkRealAddresses(
         !publicResolver.test(address) &&
         !/version|pass|secret|token|(?<![a-z])oids?(?![a-z])/iu.test(text.split(/[=:]/u)[0] ?? '');
       const message = messages.get(address);
-      if (message !== undefined) report.behavior('real_address', address, at, message);
+      if (message !== undefined)
+        report.behavior(
+          'real_address',
+          address,
+          at,
+          message,
+          ofServers.has(address) ? 'address of a node' : 'address of a host',
+        );
       else if (isOutside) outside.push({ address, at });
     }
   }
@@ -93,9 +101,7 @@ function reportOutside(found: readonly { readonly address: string; readonly at: 
   const [first] = found;
   if (first === undefined) return;
   const others = [...new Set(found.map(({ address }) => address))].slice(1);
-  const rest = others.length > maxListedAddresses ? ` and ${others.length - maxListedAddresses} more` : '';
-  const more =
-    others.length === 0 ? '' : `. The project also names ${others.slice(0, maxListedAddresses).join(', ')}${rest}`;
+  const more = others.length === 0 ? '' : `. The project also names ${listFirst(others, maxListedAddresses)}`;
   report.behavior(
     'real_address',
     first.address,

@@ -1,5 +1,4 @@
 // Searches the playbooks of a project and the files that they use, and reports what the user must decide.
-import type { ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { SourceReader } from '../source-reader.ts';
 import { checkLocalPlays, checkLocalTasks } from './local-tasks.ts';
@@ -15,19 +14,19 @@ const omittedCode =
 const omittedData =
   'all tasks and variables were searched, but not all templates and copied files, starting with this file';
 
-export function searchProject(files: ProjectFiles, project: ProjectSurvey, report: Reporter): void {
+export function searchProject(project: ProjectSurvey, report: Reporter): void {
   const { searched, allPlaybooks, readPlays } = project;
   const everyPlay = readPlays(allPlaybooks);
   reportGaps(everyPlay.source, searched.source, report);
-  checkSubmodules(files, report);
+  checkSubmodules(project.files, report);
   if (!project.isRehearsal) {
     checkLocalPlays(everyPlay.tasks, report);
     checkLocalTasks(searched.tasks, localHostsOf(project.hosts), report);
   }
   checkHostVariables(searched.tasks, report);
   checkLookups(project, report);
-  checkPlugins(files, project, report);
-  checkVaults(files, project, report);
+  checkPlugins(project, report);
+  checkVaults(project, report);
 }
 
 function reportGaps(whole: SourceReader, used: SourceReader, report: Reporter): void {

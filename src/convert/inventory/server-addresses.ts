@@ -1,9 +1,10 @@
 // Chooses `vm_server_addresses` for the nodes of a rehearsal.
+import { listFirst } from '../../core/base/text.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { isIpv6, parseServerAddress, withoutPrefix } from '../../core/spec/addresses.ts';
 import type { Reporter } from '../findings.ts';
 import type { NamedServer } from './names.ts';
-import { keysOf, literalAddressesOf, type RealHost } from './servers.ts';
+import { hasNode, keysOf, literalAddressesOf, type RealHost } from './servers.ts';
 import type { ProjectSurvey } from './survey.ts';
 
 const maxListedHosts = 3;
@@ -38,7 +39,9 @@ export function chooseServerAddresses(
     const findObstacle = (address: string): string | null => {
       const other = users
         .get(address)
-        ?.find(({ key, port }) => !keysOf(server).includes(key) && (port !== server.port || hasNode(project, key)));
+        ?.find(
+          ({ key, port }) => !keysOf(server).includes(key) && (port !== server.port || hasNode(project.servers, key)),
+        );
       return other === undefined
         ? findConflict(address, node.node, lab)
         : 'several servers share it. Add the address that each server itself has';
@@ -51,13 +54,9 @@ export function chooseServerAddresses(
       else report.note('real_address', address, server.at, `is not in vm_server_addresses: ${obstacle}`);
     }
     for (const { host, name, address } of unplaced) {
-      if (host === server && findObstacle(address) === null)
-        report.note(
-          'real_address',
-          name,
-          server.at,
-          `is ${address}. If the server has this address, add it to vm_server_addresses`,
-        );
+      if (host !== server || findObstacle(address) !== null) continue;
+      const message = `is ${address}. If the server has this address, add it to vm_server_addresses`;
+      report.note('real_address', name, server.at, message, 'address in a variable');
     }
     const needsIpv6 = readsIpv6 && ![...current, ...lacking].some(isIpv6);
     const ipv6 = privateIpv6(node.address);
@@ -88,10 +87,6 @@ function findOwnAddresses({ inventory, hosts, searched }: ProjectSurvey): readon
     }
   }
   return [...found.values()].filter((each) => each !== null);
-}
-
-function hasNode({ servers }: ProjectSurvey, key: string): boolean {
-  return servers.some((server) => keysOf(server).includes(key));
 }
 
 function usersByAddress(hosts: readonly RealHost[]): ReadonlyMap<string, readonly RealHost[]> {
@@ -129,12 +124,11 @@ function privateIpv6(inventoryAddress: string): string {
 function reportMissing(servers: readonly RealHost[], report: Reporter): void {
   const [first] = servers;
   if (first === undefined) return;
-  const names = servers.slice(0, maxListedHosts).map(({ key }) => key);
-  const rest = servers.length > maxListedHosts ? ` and ${servers.length - maxListedHosts} more` : '';
+  const names = servers.map(({ key }) => key);
   report.note(
     'real_address',
     'vm_server_addresses',
     { ...first.at, line: 0 },
-    `the inventory has no literal address for ${names.join(', ')}${rest}. If the project uses the address of such a server, set this variable for its host in the manifest`,
+    `the inventory has no literal address for ${listFirst(names, maxListedHosts)}. If the project uses the address of such a server, set this variable for its host in the manifest`,
   );
 }

@@ -85,6 +85,10 @@ export function keysOf({ key, otherKeys }: RealHost): readonly string[] {
   return [key, ...otherKeys];
 }
 
+export function hasNode(servers: readonly RealHost[], key: string): boolean {
+  return servers.some((server) => keysOf(server).includes(key));
+}
+
 /** A sample inventory gives all of its hosts a value such as x.x.x.x or <address>. */
 export function isPlaceholder(target: string): boolean {
   return /[^a-z\d.:-]|(?:^|\.)x+$|^0\.0\.0\.0$/u.test(target);

@@ -25,6 +25,7 @@ export interface SurveyRequest {
 }
 
 export interface ProjectSurvey extends HostedProject {
+  readonly files: ProjectFiles;
   readonly isRehearsal: boolean;
   /** The project's files are read through `vm_ansible.overrides`. */
   readonly hasOverrides: boolean;
@@ -99,7 +100,7 @@ export function surveyProject(
     ...listRemoteUsers(main.tasks),
     ...(config.remoteUser === undefined ? [] : [{ user: config.remoteUser, hosts: null }]),
   ];
-  return ok({ ...project, readPlays, main, searched, hosts, servers, remoteUsers });
+  return ok({ ...project, files, readPlays, main, searched, hosts, servers, remoteUsers });
 }
 
 function checkByteOrderMarks(files: ProjectFiles, inventory: Inventory, report: Reporter): void {

@@ -3,12 +3,12 @@ import { posix } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { describeManifestErrors } from '../check.ts';
 import { isWithin, type ProjectFiles, relativePath } from '../files.ts';
-import { Findings } from '../findings.ts';
+import { Findings, foldFindings } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { chooseNetwork, networkOf } from './addresses.ts';
 import { planCertificateNode } from './certificates.ts';
 import { layOutHosts, machineVariables, nodeMemoryBytes } from './layout.ts';
-import { chooseLoginUid, chooseLoginUser } from './logins.ts';
+import { checkLogins, chooseLoginUid, chooseLoginUser } from './logins.ts';
 import {
   type InventoryConversion,
   type InventoryConversionRequest,
@@ -16,12 +16,9 @@ import {
   refuse,
   relativeFindings,
 } from './placement.ts';
-import { checkPackageManager, playbookCommands, playbookSteps, reportOtherFiles } from './playbooks.ts';
+import { checkPackageManager, packageListSteps, playbookRun, playbookSteps, reportOtherFiles } from './playbooks.ts';
 import { searchProject } from './search.ts';
 import { surveyProject } from './survey.ts';
-
-/** A large project has too many for a short manifest. */
-const maxHeaderFindings = 8;
 
 export function translateInventory(
   files: ProjectFiles,
@@ -33,7 +30,7 @@ export function translateInventory(
   const surveyed = surveyProject(files, request, report);
   if (!surveyed.ok) return surveyed;
   const project = surveyed.value;
-  searchProject(files, project, report);
+  searchProject(project, report);
   if (isWithin(project.inventories, manifest)) {
     const problem = 'Ansible would read a manifest in this directory as part of the real inventory';
     return refuse(from, `${problem}. Run init outside it, or name one file`);
@@ -55,8 +52,10 @@ export function translateInventory(
       whole,
       'the nodes need more memory than this machine has. Select fewer with --limit, or use a remote lab',
     );
-  const user = chooseLoginUser(project.servers, project.remoteUsers, report);
-  const steps = [...(authority?.steps ?? []), ...playbooks];
+  const user = chooseLoginUser(project);
+  checkLogins(project, user, report);
+  const lists = project.isRehearsal && summary.internet !== false ? packageListSteps(request.image) : [];
+  const steps = [...lists, ...(authority?.steps ?? []), ...playbooks];
   const vars = {
     ...machineVariables(request, added.length),
     ...(summary.internet !== null && { vm_internet: summary.internet }),
@@ -77,15 +76,15 @@ export function translateInventory(
   const body = renderInventory({ all: { vars, hosts, ...groups } });
   for (const message of describeManifestErrors(files, manifest, body))
     report.behavior('manifest', posix.basename(manifest), whole, message);
-  const found = relativeFindings(findings, directory);
-  const header = renderHeader(posix.relative(directory, from) || '.', found, maxHeaderFindings);
+  const found = relativeFindings(files, findings, directory);
+  const header = renderHeader(posix.relative(directory, from) || '.', found, foldFindings);
   return ok({
     exists: false,
     text: header + body,
     ...summary,
     machines,
     needsCertificateScript: authority !== null,
-    next: playbookCommands(project, files.root, authority?.name),
+    run: playbookRun(project),
     findings: found,
   });
 }

@@ -7,9 +7,9 @@ const header = '$ANSIBLE_VAULT;';
 /** Only a task opens these files of a role. */
 const openedOnDemand = /\/roles\/[^/]+\/(?:files\/|templates\/|(?:vars|defaults)\/(?!main\b))/u;
 
-export function checkVaults(files: ProjectFiles, project: ProjectSurvey, report: Reporter): void {
-  const { config, hasOverrides, isRehearsal } = project;
-  const vaults = findVaults(files, project);
+export function checkVaults(project: ProjectSurvey, report: Reporter): void {
+  const { files, config, hasOverrides, isRehearsal } = project;
+  const vaults = findVaults(project);
   const password = config.hasVaultPassword
     ? 'gives the nodes its real secrets'
     : 'needs a password, as from --ask-vault-pass';
@@ -41,7 +41,7 @@ export function checkVaults(files: ProjectFiles, project: ProjectSurvey, report:
 }
 
 /** The first encrypted line of each file. */
-function findVaults(files: ProjectFiles, project: ProjectSurvey): readonly Location[] {
+export function findVaults(project: ProjectSurvey): readonly Location[] {
   const { lines, tasks } = project.searched;
   const isRun = (path: string): boolean => project.playbooks.includes(path) || tasks.some(({ at }) => at.file === path);
   // Ansible loads the variables of every play in a playbook, even if the play matches no host.
@@ -49,7 +49,7 @@ function findVaults(files: ProjectFiles, project: ProjectSurvey): readonly Locat
   const vaults = new Map<string, Location>();
   for (const { text, at } of lines) if (text.includes(header) && !vaults.has(at.file)) vaults.set(at.file, at);
   for (const file of new Set([...loaded, ...project.problems].map((at) => at.file)))
-    if (!openedOnDemand.test(file) && startsWith(files, file, header)) vaults.set(file, { file, line: 1 });
+    if (!openedOnDemand.test(file) && startsWith(project.files, file, header)) vaults.set(file, { file, line: 1 });
   return [...vaults.values()];
 }
 

@@ -1,8 +1,8 @@
-// Finds the options that concern Paddock among the `args` of a playbook step, in every spelling that Ansible accepts.
+// Finds the options that concern Paddock among the arguments of a playbook, in every spelling that Ansible accepts.
 import type { ProvisionStep } from '../provision/model.ts';
 
 interface AnsibleOption {
-  readonly letter: string;
+  readonly letter?: string;
   readonly name: string;
   /** The shortest abbreviation that no other option shares. */
   readonly shortest: string;
@@ -13,6 +13,7 @@ const options = {
   limit: { letter: 'l', name: '--limit', shortest: '--lim' },
   extraVars: { letter: 'e', name: '--extra-vars', shortest: '--e' },
   modulePath: { letter: 'M', name: '--module-path', shortest: '--m' },
+  startAt: { name: '--start-at-task', shortest: '--sta' },
 } as const satisfies { readonly [key: string]: AnsibleOption };
 
 /** What a playbook step passes to Ansible. */
@@ -54,12 +55,32 @@ export function extractLimit(args: readonly string[]): {
   readonly limit: string | null;
   readonly others: readonly string[];
 } {
-  const uses = usesOf(args, options.limit);
-  const others = args.flatMap((word, index) => {
+  const others = replaceOption(args, options.limit, () => []);
+  return { limit: valuesOf(args, options.limit).at(-1)?.trim() ?? null, others };
+}
+
+/** Ansible rejects this value of `-e`, so a command that still has it runs nothing. */
+export const hiddenValues = '...';
+
+/** The arguments of a run that starts at this task. Any value of `-e` can be a secret, whatever its name. */
+export function resumeArguments(args: readonly string[], task: string): readonly string[] {
+  const kept = replaceOption(args, options.startAt, () => []);
+  const safe = replaceOption(kept, options.extraVars, (value) => ['-e', value.startsWith('@') ? value : hiddenValues]);
+  const start = task.startsWith('-') ? [`${options.startAt.name}=${task}`] : [options.startAt.name, task];
+  return safe.includes('--') ? [...start, ...safe] : [...safe, ...start];
+}
+
+function replaceOption(
+  args: readonly string[],
+  option: AnsibleOption,
+  replace: (value: string) => readonly string[],
+): readonly string[] {
+  const uses = usesOf(args, option);
+  return args.flatMap((word, index) => {
     if (uses.some((use) => use.index === index - 1 && !use.isAttached)) return [];
-    return uses.some((use) => use.index === index) ? (/^-[bCDJkKv]+/u.exec(word)?.[0] ?? []) : word;
+    const use = uses.find((each) => each.index === index);
+    return use === undefined ? word : [...(/^-[bCDJkKv]+/u.exec(word) ?? []), ...replace(use.value)];
   });
-  return { limit: uses.at(-1)?.value.trim() ?? null, others };
 }
 
 /** The paths that the arguments make Ansible read, as written. An inventory may instead be a list of hosts. */

@@ -30,6 +30,7 @@ const skippedSchema = taskSchema.extend({
 const lineSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('host'), host: hostSchema, address: z.string().nullable() }),
   z.object({ kind: z.literal('end'), reachedNode: z.boolean(), matchedNoHost: z.boolean() }),
+  z.object({ kind: z.literal('resume'), task: z.string() }),
   z.object({ kind: z.enum(['warning', 'output']), text: z.string() }),
   skippedSchema.extend({ kind: z.literal('skipped'), host: z.string() }),
   taskSchema.extend({ kind: z.literal('local') }),
@@ -52,6 +53,8 @@ export interface PlaybookReport {
   readonly localTaskCount: number;
   /** The files of the project that were replaced. */
   readonly overrides: readonly string[];
+  /** After a failure: the value of `--start-at-task` that resumes the run. Absent if Ansible cannot start there. */
+  readonly resumeAt?: string | undefined;
 }
 
 export const noNodeReached = 'no play ran a task on a node';
@@ -64,6 +67,7 @@ export class ReportReader {
   readonly #skipped: SkippedTask[] = [];
   readonly #local: LocalTask[] = [];
   readonly #overrides = new Set<string>();
+  #resumeAt: string | undefined;
   #end = { reachedNode: true, matchedNoHost: false };
 
   /** `hide` masks the secrets in a text. */
@@ -83,6 +87,9 @@ export class ReportReader {
         break;
       case 'end':
         this.#end = entry;
+        break;
+      case 'resume':
+        this.#resumeAt = entry.task;
         break;
       case 'warning':
         this.#warnings.add(entry.text);
@@ -113,7 +120,9 @@ export class ReportReader {
     }));
     const warnings = [...this.#warnings, ...(this.#end.reachedNode ? [] : [noNodeReached])];
     const overrides = [...this.#overrides];
-    return mergeReports([{ hosts, warnings, notRehearsed: this.#skipped, localTasks: this.#local, overrides }]);
+    return mergeReports([
+      { hosts, warnings, notRehearsed: this.#skipped, localTasks: this.#local, overrides, resumeAt: this.#resumeAt },
+    ]);
   }
 }
 
@@ -127,6 +136,7 @@ export function mergeReports(reports: readonly Omit<PlaybookReport, 'localTaskCo
     skipped.set(key, merged);
   }
   const local = new Map(reports.flatMap((report) => report.localTasks).map((task) => [JSON.stringify(task), task]));
+  const resumeAt = reports.find((report) => report.resumeAt !== undefined)?.resumeAt;
   return {
     hosts: reports.flatMap((report) => report.hosts),
     warnings: [...new Set(reports.flatMap((report) => report.warnings))],
@@ -134,6 +144,7 @@ export function mergeReports(reports: readonly Omit<PlaybookReport, 'localTaskCo
     localTasks: [...local.values()],
     localTaskCount: local.size,
     overrides: [...new Set(reports.flatMap((report) => report.overrides))].sort(),
+    ...(resumeAt !== undefined && { resumeAt }),
   };
 }
 

@@ -1,5 +1,5 @@
 // Describes how a run of Ansible differed from a real deployment, and gives the manifest lines that would allow more.
-import { escapeCharacter, oneLine } from '../base/text.ts';
+import { escapeCharacter, listFirst, oneLine } from '../base/text.ts';
 import type { AnsiblePolicy } from '../provision/model.ts';
 import { type PlaybookReport, type SkippedTask, unreadableLine } from './playbook-report.ts';
 import { choosesLocalTasks } from './rehearsal.ts';
@@ -71,8 +71,7 @@ function allowDownloads(skipped: readonly SkippedTask[], { internet }: AnsiblePo
     const own = downloads.filter(({ hosts }) => hosts.some((host) => members.includes(host) || !internet.has(host)));
     const added = own.flatMap(({ allow }) => allow ?? []);
     if (added.length === 0) continue;
-    const more = members.length > maxNamedHosts ? ` and ${members.length - maxNamedHosts} more` : '';
-    const scope = members.length === internet.size ? '' : ` for ${members.slice(0, maxNamedHosts).join(', ')}${more}`;
+    const scope = members.length === internet.size ? '' : ` for ${listFirst(members, maxNamedHosts)}`;
     lines.push(
       `To allow these downloads, set this${scope} and run paddock up. The nodes can then reach the same hosts, so leave out your real servers:`,
       ...yamlList('    ', 'vm_internet', [...entries, ...added]),

@@ -132,3 +132,8 @@ export function mapStrings<T>(data: T, rewrite: (text: string) => string): T {
 export function lastLine(output: string): string {
   return output.trim().split('\n').at(-1)?.trim() ?? '';
 }
+
+/** For example, `a, b and 3 more`. */
+export function listFirst(items: readonly string[], limit: number): string {
+  return items.slice(0, limit).join(', ') + (items.length > limit ? ` and ${items.length - limit} more` : '');
+}

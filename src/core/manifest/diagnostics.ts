@@ -2,6 +2,7 @@
 import { formatPosition, type Position } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
+import { foldByKind } from '../report/fold.ts';
 import type { WarningReason } from '../warnings/catalog.ts';
 
 const maxErrors = 200;
@@ -133,4 +134,13 @@ export function collectNotices(earlier: readonly Notice[] = []): { notify: Notif
 /** For example `warning: paddock.yml:7:3: ...`. */
 export function formatNotice({ level, at, message }: Notice): string {
   return `${level}: ${formatPosition(at)}: ${message}`;
+}
+
+/** The notes with one reason become one line. Each warning keeps its line, because it needs an edit of its own. */
+export function foldNotices(notices: readonly Notice[]): readonly string[] {
+  return foldByKind(notices, {
+    kindOf: (notice) => (notice.level === 'note' ? notice.reason : notice),
+    lineOf: formatNotice,
+    placeOf: ({ at }) => formatPosition(at),
+  });
 }

@@ -1,6 +1,6 @@
 // Readers that convert YAML nodes to typed values: scalars, collections, sizes, names and paths.
 // A reader returns undefined after reporting an error, so that validation can continue.
-import type { NodeName } from '../base/primitives.ts';
+import { aliasPattern, type NodeName } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
 import { systemDirectories, type ValueLocation } from '../errors/manifest.ts';
 import { failure, type Failure } from '../errors/result.ts';
@@ -363,10 +363,6 @@ function readExtraHost(node: YamlNode, context: ReadContext): ExtraHost | undefi
   context.report(failure('wrong_type', { ...locateValue(found.names, namesContext), expected: 'at least one name' }));
   return undefined;
 }
-
-/** The last label needs a letter, because resolvers treat a numeric name as an address. */
-export const aliasPattern =
-  /^(?=.{1,253}$)(?!localhost$)(?=[^]*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 export function isAlias(text: string): boolean {
   return aliasPattern.test(text);

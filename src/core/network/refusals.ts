@@ -1,4 +1,6 @@
 // The destinations that `vm_internet` lists have refused, and how they are shown.
+import { aliasPattern } from '../base/primitives.ts';
+import { listFirst } from '../base/text.ts';
 import { AllowList, packagesEntry } from './destinations.ts';
 import { adviseOnOverlap } from './subnet-overlap.ts';
 
@@ -100,18 +102,25 @@ export function countRefusals(refused: readonly Refusal[]): string {
 
 const maxNamed = 10;
 
-/** `command` applies an edit of the list. The advice proposes no destination, because any may be a real server. */
+/** `command` applies the edit. The advice proposes no entry for the list, because any may be a real server. */
 export function adviseOnRefusals(refused: readonly Refusal[], command: string): string {
   const [unlisted, overlapping] = [new Set<string>(), new Set<string>()];
   for (const { destination, inSubnet } of refused) (inSubnet ? overlapping : unlisted).add(destination);
   const advice: string[] = [];
   if (overlapping.size > 0) advice.push(adviseOnOverlap([...overlapping].slice(0, maxNamed)));
-  if (unlisted.size > 0) advice.push(adviseOnUnlisted([...unlisted], command));
+  if (unlisted.size === 0) return advice.join('. ');
+  advice.push(`vm_internet refused ${listFirst([...unlisted], maxNamed)}`);
+  const name = refused.find(
+    ({ protocol, destination }) =>
+      protocol === 'dns' && aliasPattern.test(destination) && !destination.endsWith('.arpa'),
+  );
+  if (name !== undefined)
+    advice.push(
+      `If a name only has to resolve, give it to a node, which keeps the real host closed: vm_alias: [${name.destination}]`,
+    );
+  advice.push(
+    'To allow a destination that is not one of your real servers, add NAME (for ports 80 and 443) or NAME:PORT to vm_internet',
+    `Then run ${command}`,
+  );
   return advice.join('. ');
-}
-
-function adviseOnUnlisted(all: readonly string[], command: string): string {
-  const more = all.length > maxNamed ? ` and ${all.length - maxNamed} more` : '';
-  const named = `vm_internet refused ${all.slice(0, maxNamed).join(', ')}${more}`;
-  return `${named}. To allow a destination that is not one of your real servers, add NAME (for ports 80 and 443) or NAME:PORT to that list, and run ${command}`;
 }

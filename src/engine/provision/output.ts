@@ -74,7 +74,7 @@ export class StepOutput {
   /** Undefined if Ansible has reported nothing. */
   playbook(): PlaybookReport | undefined {
     const report = this.#report.finish(this.#job.records);
-    const { localTaskCount: _, ...lists } = report;
+    const { localTaskCount: _, resumeAt: _task, ...lists } = report;
     return Object.values(lists).every(({ length }) => length === 0) ? undefined : report;
   }
 

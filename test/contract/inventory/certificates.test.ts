@@ -27,6 +27,7 @@ test('init adds the node, the steps and the script of the example', async () => 
   expect(Object.keys(written.hosts)).toEqual(['web', 'db', 'letsencrypt']);
   expect(written.hosts.letsencrypt).toEqual(shipped.hosts.letsencrypt);
   expect(written.vars.vm_provision).toEqual([
+    expect.objectContaining({ name: 'package-lists' }),
     ...shipped.vars.vm_provision,
     expect.objectContaining({ name: 'site', hosts: '!letsencrypt' }),
   ]);

@@ -70,7 +70,7 @@ test('no server of the inventory is listed, even without a node', () => {
     expect(translate(files, { internet: [entry], limit: 'web1' }).failures).toMatchObject([
       { reason: 'inventory_refused' },
     ]);
-  expect(convert('deb.debian.org', { internet }).differences).toEqual(['hosts:1 deb.debian.org']);
+  expect(convert('deb.debian.org / a', { internet, limit: 'a' }).differences).toEqual(['hosts:1 deb.debian.org']);
 });
 
 test.each([

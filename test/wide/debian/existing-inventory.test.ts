@@ -1,11 +1,13 @@
 // Follows docs/projects.md in a copy of examples/existing-inventory, with the Debian image published as d12.
 /** @module-tag root */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { parse, stringify } from 'yaml';
 import { checkout } from '../../lab/checkout.ts';
 import { prepareDebianImage } from '../../lab/debian-image.ts';
 import { codeBlocks, openReader } from '../../lab/manual-reader.ts';
+import { packageSourceUserData, startPackageProxy } from '../../lab/packages/package-proxy.ts';
 import { snapshotTree } from '../../lab/snapshot-tree.ts';
 
 const page = 'docs/projects.md';
@@ -22,27 +24,62 @@ test('the commands of the page rehearse the playbook and print the quoted output
   timeout: 60 * 60_000,
 }, async () => {
   prepareDebianImage();
-  const { lab, cwd, run, follow } = await openReader({
+  const { lab, cwd, run, follow, transcript } = await openReader({
     images: { d12: 'local-debian' },
     directories: { project },
     isolateNetwork: true,
   });
   const files = snapshotTree(cwd);
   const blocks = codeBlocks(page);
-  const [save, restore, purge] = ['snapshot save', 'snapshot restore', 'purge'].map((command) =>
-    blocks.findIndex(({ text }) => text.includes(`paddock ${command}`)),
+  const [save, resume, restore, purge] = ['snapshot save', 'up --no-provision', 'snapshot restore', 'purge'].map(
+    (command) => blocks.findIndex(({ text }) => text.includes(`paddock ${command}`)),
   );
   const readNode = async (node) =>
     (await run(`paddock exec ${node} -- cat /etc/motd /etc/systemd/journald.conf`)).stdout;
   const readNodes = async () => ({ web1: await readNode('web1'), db1: await readNode('db1') });
 
-  await follow(blocks.slice(0, save + 1));
-  const fresh = await readNodes();
+  const editManifest = (edit) => {
+    const { all } = parse(readFileSync(join(cwd, 'paddock.yml'), 'utf8'));
+    edit(all);
+    writeFileSync(join(cwd, 'paddock.yml'), stringify({ all }));
+  };
 
-  const output = await follow(blocks.slice(save + 1, restore));
+  await follow(blocks.slice(0, save));
+  // A local repository stands in for Debian's mirror. fail2ban only recommends python3-systemd.
+  const proxy = await startPackageProxy(lab, ['fail2ban', 'python3-systemd', 'nftables', 'nginx']);
+  onTestFinished(() => proxy.close());
+  const server = `10.0.2.4:${new URL(proxy.url).port}`;
+  writeFileSync(
+    join(lab.folder, 'user-data'),
+    `${packageSourceUserData}      Acquire::http::Proxy "http://${server}";\n`,
+  );
+  editManifest(({ vars }) =>
+    Object.assign(vars, { vm_internet: [...vars.vm_internet, server], vm_user_data: '../user-data' }),
+  );
+  await follow([blocks[save]]);
+  const fresh = await readNodes();
+  const unowned = await run(
+    `paddock exec db1 -- sh -c 'for f in /etc/apt/apt.conf* /etc/apt/*.d/* /etc/dpkg/*.d/*; do dpkg -S $f >/dev/null 2>&1 || echo $f; done'`,
+  );
+  expect.soft(unowned.stdout.split('\n').filter((path) => !/\*|test-source/u.test(path))).toEqual([]);
+
+  await follow(blocks.slice(save + 1, resume));
+  const [, alias, apply] = /(vm_alias: \[.*?\]).*Then run (.*)/u.exec(transcript.at(-1));
+  expect(codeBlocks(page, ['yml'])[0].text).toContain(alias);
+  editManifest(({ hosts }) => Object.assign(hosts['web1.example.com'], parse(alias)));
+  const commands = blocks.flatMap(({ text }) => text.replaceAll(/^\$ | +#.*/gmu, '').split('\n'));
+  expect(commands).toEqual(
+    expect.arrayContaining([apply, ...transcript.join('\n').match(/(?<=^next: ).*ansible.*/gmu)]),
+  );
+  const output = await follow(blocks.slice(resume, restore));
+  for (const node of ['web1', 'db1']) {
+    expect.soft((await run(`paddock exec ${node} -- systemctl --failed --no-legend`)).stdout).toBe('');
+    expect.soft((await run(`paddock exec ${node} -- sudo fail2ban-client status`)).stdout).toContain('sshd');
+  }
+  await run('paddock exec web1 -- test -f /usr/share/doc/fail2ban/changelog.Debian.gz');
   const runs = [...output].filter(([command]) => command.includes('ansible-playbook'));
   expect.soft(runs.map(([, stdout]) => stdout.match(/(?<=^(?:TASK|RUNNING HANDLER) \[).*(?=\])/gmu))).toEqual([
-    ['Set the login message', 'Limit the journal', 'Restart journald', 'Announce the change'],
+    ['proxy : Configure nginx', 'proxy : Restart nginx', 'Announce the change'],
     ['Limit the journal', 'Restart journald'],
   ]);
   expect.soft(output.get('paddock logs --source network')).toMatch(/web1 +refused dns chat\.example\.com/u);

@@ -1,5 +1,6 @@
 // The commands that work from the state alone, without a manifest, to start, stop, suspend and delete nodes.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import { listFirst } from '../../../core/base/text.ts';
 import { commandLine, storedArguments, withoutApproval } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -289,7 +290,6 @@ const maxListedFiles = 10;
 async function reportUnrelatedFiles({ home, layout, events }: EnginePorts): Promise<void> {
   const names = await home.listUnknownFiles();
   if (names.length === 0) return;
-  const more = names.length > maxListedFiles ? ` and ${names.length - maxListedFiles} more` : '';
-  const text = `kept files in ${layout.home} that do not belong to the lab: ${names.slice(0, maxListedFiles).join(', ')}${more}`;
+  const text = `kept files in ${layout.home} that do not belong to the lab: ${listFirst(names, maxListedFiles)}`;
   events.emit({ kind: 'note', text });
 }

@@ -1,0 +1,47 @@
+// Suggests the commands that run a converted project's playbook, and the command that resumes a failed run.
+import type { PlaybookRun } from '../convert/inventory/playbooks.ts';
+import { hiddenValues, resumeArguments } from '../core/ansible/playbook-arguments.ts';
+import { shellQuote } from '../core/base/text.ts';
+import type { CommandFormatter, NextCommand } from '../core/errors/classes.ts';
+import { formatCommand } from '../ui/errors.ts';
+import type { Invocation } from './command.ts';
+
+const resumeRemark =
+  'After a fix, you can resume at the failed task. Registered values and pending handlers of earlier tasks are then lost.';
+
+/** Before `up`, the Ansible commands find the manifest only under a usual name. */
+export function firstCommands(
+  { env, installs, args }: PlaybookRun,
+  hasUsualName: boolean,
+  run: CommandFormatter,
+): readonly string[] {
+  const play = assignments(env) + run(['ansible-playbook', ...args]);
+  const [check, up] = [`${play} --syntax-check`, run(['up'])];
+  return [
+    ...installs.map((words) => assignments(env) + shellQuote(['ansible-galaxy', ...words])),
+    ...(hasUsualName ? [check, up] : [up, check]),
+    play,
+  ];
+}
+
+/** `command` is the part of the failed command before Ansible's arguments. */
+export function adviseOnResuming(
+  { env, commandOptions }: Pick<Invocation, 'env' | 'commandOptions'>,
+  command: NextCommand,
+  args: readonly string[],
+  task: string,
+): Readonly<Record<'remark' | 'line', string>> {
+  const resumed = resumeArguments(args, task);
+  const hidden = ` Values of -e may be secret, so put them in place of "${hiddenValues}".`;
+  return {
+    remark: resumeRemark + (resumed.includes(hiddenValues) ? hidden : ''),
+    line: assignments(env) + formatCommand([...command, ...resumed], commandOptions),
+  };
+}
+
+/** The variables that locate the project's configuration and roles, as the start of a command line. */
+function assignments(env: Invocation['env']): string {
+  return ['ANSIBLE_CONFIG', 'ANSIBLE_ROLES_PATH']
+    .map((name) => (env[name] ? `${name}=${shellQuote([env[name]])} ` : ''))
+    .join('');
+}

@@ -1,0 +1,61 @@
+// Real Ansible fails, and then resumes with the arguments that Paddock suggests.
+import { describe, expect, test } from 'vitest';
+import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
+import { isDefaultTier } from '../../../setup/sampling.ts';
+import { openComputer, say, versions } from './rehearsal.ts';
+
+const check = (name) => ({ name, assert: { that: "lookup('env', 'FIXED') == 'yes'" } });
+const resumable = [
+  ['a role', [{ import_role: { name: 'r' } }], "r : It's [a] {{ inventory_hostname }}"],
+  ['a nested block', [{ block: [say('before'), { block: [check('Check')] }] }], 'Check'],
+  ['a task without a name', [check(undefined)], 'assert'],
+  ['a name like an option', [check('-x')], '-x'],
+  ['a task after a rescue', [{ block: [check('First')], rescue: [say('rescued')] }, check('Second')], 'Second'],
+];
+const unreachable = [
+  ['a dynamic include', [{ include_role: { name: 'r' } }]],
+  ['a repeated name', [say('before', { name: 'Check' }), check('Check')]],
+  ['a pattern that matches an earlier name', [say('before', { name: 'Check a' }), check('Check *')]],
+  ['a rescue', [{ block: [check('First')], rescue: [check('Second')] }]],
+  ['a handler', [say('before', { changed_when: true, notify: 'Handle' })]],
+  ['a task after group_by', [{ group_by: { key: 'debian' } }, check('Check')]],
+];
+
+describe.each(versions)('%s', (version) => {
+  const cases = (rows) => (isDefaultTier ? rows.slice(0, 1) : rows);
+  async function fail(tasks) {
+    const { write, run } = openComputer(version);
+    const role = { 'roles/r/tasks/main.yml': [say('before'), check("It's [a] {{ inventory_hostname }}")] };
+    write([say('before'), ...tasks, say('after')], role, { handlers: [check('Handle')] });
+    const { exitCode, reported } = await run({ localTasks: [] });
+    expect([exitCode, reported('warning')]).toEqual([2, []]);
+    return { run, suggested: reported('resume').map(({ task }) => task) };
+  }
+
+  test.each(cases(resumable))('resumes at %s', async (_, tasks, name) => {
+    const { run, suggested } = await fail(tasks);
+    expect(suggested).toEqual([name]);
+    const resumed = await run({ localTasks: [] }, { args: resumeArguments([], name), variables: { FIXED: 'yes' } });
+    expect([resumed.exitCode, resumed.said, resumed.reported('resume')]).toEqual([0, ['after'], []]);
+  });
+
+  test.each(cases(unreachable))('suggests nothing for %s', async (_, tasks) => {
+    expect((await fail(tasks)).suggested).toEqual([]);
+  });
+
+  test('a command that still lacks its values of -e runs nothing', async () => {
+    const { write, run } = openComputer(version);
+    write([say('after')]);
+    const { exitCode, said } = await run({ localTasks: [] }, { args: resumeArguments(['-e', 'a=b'], 'debug') });
+    expect([exitCode === 0, said]).toEqual([false, []]);
+  });
+});
+
+test.each([
+  ['site.yml -b --tags web -e @vars.yml', 'site.yml -b --tags web -e @vars.yml --start-at-task T'],
+  ['--start-at Old site.yml --start-at-task=Older --step', 'site.yml --step --start-at-task T'],
+  ['-e a=1 -vea=2 --extra-vars={"a":3} --extra a=4', '-e ... -v -e ... -e ... -e ... --start-at-task T'],
+  ['-b -- site.yml', '--start-at-task T -b -- site.yml'],
+])('%s is resumed with %s', (given, expected) => {
+  expect(resumeArguments(given.split(' '), 'T').join(' ')).toBe(expected);
+});
