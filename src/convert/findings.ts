@@ -18,11 +18,11 @@ export interface Finding {
   /** The Paddock command that is the whole remedy. */
   readonly next?: NextCommand;
   /** Joins findings whose messages differ only in names or numbers. */
-  readonly topic?: string | undefined;
+  readonly topic?: string;
 }
 
-type Advice = string | Required<Pick<Finding, 'message' | 'next'>>;
-type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice, topic?: string) => void;
+type Advice = string | Pick<Finding, 'message' | 'next' | 'topic'>;
+type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice) => void;
 export type Reporter = Readonly<Record<FindingLevel, Report>>;
 
 export class Findings {
@@ -32,13 +32,13 @@ export class Findings {
   about(machine: { readonly name: string; readonly autostart: boolean } | null): Reporter {
     const report =
       (level: FindingLevel): Report =>
-      (kind, setting, at, advice, topic) => {
+      (kind, setting, at, advice) => {
         const key = JSON.stringify([setting, at, advice]);
         const earlier = this.#found.get(key);
         const machines = [...new Set([...(earlier?.machines ?? []), ...(machine === null ? [] : [machine.name])])];
         const changesBehavior = earlier?.level === 'behavior' || (level === 'behavior' && machine?.autostart !== false);
         const finding = { kind, setting, at, machines, ...(typeof advice === 'string' ? { message: advice } : advice) };
-        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', ...finding, topic });
+        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', ...finding });
       };
     return { behavior: report('behavior'), note: report('note') };
   }

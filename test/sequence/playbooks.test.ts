@@ -66,6 +66,26 @@ describe('a hidden node', () => {
     });
 });
 
+releaseTest('a failed command and a failed step resume with the commands that they print', async () => {
+  const tasks = [
+    { name: 'First', debug: {} },
+    { name: 'Second', assert: { that: "lookup('file', 'fixed') == 'yes'" } },
+  ];
+  write({ 'site.yml': [{ hosts: 'all', gather_facts: false, tasks }], fixed: 'no' });
+  world.writeManifest({ vars: { ...vars, vm_provision: [{ ...site, manual: true }] }, hosts: { '10.10.10.10': {} } });
+  await run('up');
+  const command = await world.run(['--json', 'ansible-playbook', 'site.yml']);
+  expect(JSON.parse(command.stdout)).toMatchObject({ exitCode: 2, resumeAt: 'Second' });
+  const step = await world.run('provision --step site --json -- --diff'.split(' '));
+  const [suggested] = JSON.parse(step.stdout).next;
+  expect(suggested).toBe('paddock provision --step site -- --diff --start-at-task Second');
+  const withSecret = await world.run('provision --step site -- -e pin=9731'.split(' '));
+  expect(withSecret.stdout + withSecret.stderr).not.toContain('pin=9731');
+  write({ fixed: 'yes' });
+  const resumed = await world.run(['--json', ...suggested.split(' ').slice(1)]);
+  expect(JSON.parse(resumed.stdout).provisioning.steps[0].playbook.hosts).toMatchObject([{ ok: 1, failed: 0 }]);
+});
+
 describe('created passwords', () => {
   const writeManifest = (steps) =>
     world.writeManifest({

@@ -1,6 +1,7 @@
 // `provision`: runs the steps of the manifest, or a single script.
 import type { OperationContext } from '../../api/context.ts';
 import { operations } from '../../api/operations.ts';
+import { hideExtraVariables } from '../../core/ansible/playbook-arguments.ts';
 import { ok } from '../../core/errors/result.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { changeOutcome } from '../../ui/results.ts';
@@ -82,7 +83,9 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   };
   const applied = await operations.provision(request, invocation);
   if (!applied.ok) return applied;
-  const outcome = await changeOutcome('provision', request, applied.value, suggestionContext(invocation));
+  // Scripts run the retry in the JSON as it is.
+  const args = invocation.global.format === 'text' ? hideExtraVariables(request.args) : request.args;
+  const outcome = await changeOutcome('provision', { ...request, args }, applied.value, suggestionContext(invocation));
   const step = applied.value.report.provisioning?.steps.find(({ name }) => name === request.step);
   if (step?.playbook?.resumeAt === undefined || outcome.kind !== 'failed' || outcome.report === null) return outcome;
   const command = ['provision', '--step', step.name, ...words.slice(0, nodeCount), '--'];

@@ -131,7 +131,7 @@ function reportDifferences(
       const isMember = members.includes(server.key);
       if (isMember === nodes.includes(node)) continue;
       const message = `has ${isMember ? 'joined' : 'left'} the group ${group}. Edit the manifest to match`;
-      report.behavior('inventory', server.key, server.at, message, 'membership');
+      report.behavior('inventory', server.key, server.at, { message, topic: 'membership' });
     }
   }
 }

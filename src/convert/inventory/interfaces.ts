@@ -67,16 +67,10 @@ export function chooseInterface(lacking: readonly Mention[], current: string | n
   for (const { name, at } of lacking) if (!firstUses.has(name)) firstUses.set(name, at);
   if (current === null && firstUses.size <= 1) return lacking[0]?.name ?? null;
   const several = `the plays of a node name several interfaces: ${[...firstUses.keys()].sort().join(', ')}. Set vm_interface to the interface that has the server's address, and add the others to vm_nics`;
+  const missing = `is missing where vm_interface is ${String(current)}. vm_nics can add it`;
   for (const [name, at] of firstUses) {
-    if (current === null) report.behavior('network', name, at, several, 'several interfaces');
-    else
-      report.note(
-        'network',
-        name,
-        at,
-        `is missing where vm_interface is ${current}. vm_nics can add it`,
-        'other interface',
-      );
+    if (current === null) report.behavior('network', name, at, { message: several, topic: 'several interfaces' });
+    else report.note('network', name, at, { message: missing, topic: 'other interface' });
   }
   return null;
 }

@@ -49,13 +49,10 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
     const server = project.hosts.find((each) => mayBeServer(project, each, host));
     if (server === undefined) added.add(entry);
     else
-      report.note(
-        'real_address',
-        host,
-        at,
-        `may be the inventory's ${server.key}, so vm_internet does not list it`,
-        'download from a server',
-      );
+      report.note('real_address', host, at, {
+        message: `may be the inventory's ${server.key}, so vm_internet does not list it`,
+        topic: 'download from a server',
+      });
   }
   return ok([...requested, ...[...added].sort()]);
 }

@@ -41,7 +41,7 @@ export function checkLogins({ servers, remoteUsers }: ProjectSurvey, user: strin
     } else if (typeof other === 'string') {
       const remark = userNamePattern.test(other) ? '' : ', which is not a lowercase user name that Paddock can create';
       const message = `logs in as ${other}${remark}. The lab's one login user is ${user}. Check the tasks that name that account`;
-      report.behavior('machine', key, at, message, 'other user');
+      report.behavior('machine', key, at, { message, topic: 'other user' });
     } else if (source !== undefined && !users.includes(user)) {
       const message = `also gets the account ${user} of ${source.key}, because a lab has one login user. To change it, set node_admin_username`;
       report.note('machine', key, at, message);

@@ -46,13 +46,8 @@ export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean
         others.length === 0
           ? [first, 'this host, which has']
           : [pattern, `${others.length + 1} hosts of this group, which have`];
-      report.behavior(
-        'inventory',
-        name,
-        at,
-        `${use.text} ${hosts} no node. Add ${name} to --limit, or ${use.alternative}`,
-        use.text,
-      );
+      const message = `${use.text} ${hosts} no node. Add ${name} to --limit, or ${use.alternative}`;
+      report.behavior('inventory', name, at, { message, topic: use.text });
     }
   };
   for (const task of tasks) {

@@ -38,7 +38,7 @@ export function checkLookups({ searched, isRehearsal }: ProjectSurvey, report: R
     const setting = `lookup ${name}`;
     if (name === 'password') report.behavior('local_task', setting, at, createsPassword);
     else if (name === 'env') report.behavior('secret', setting, at, `may give the nodes a real secret. ${advice}`);
-    else report.behavior('local_task', setting, at, `${unconfined}. ${advice}`, 'lookup');
+    else report.behavior('local_task', setting, at, { message: `${unconfined}. ${advice}`, topic: 'lookup' });
   }
 }
 

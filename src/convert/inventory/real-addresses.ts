@@ -83,14 +83,8 @@ export function checkRealAddresses(
         !publicResolver.test(address) &&
         !/version|pass|secret|token|(?<![a-z])oids?(?![a-z])/iu.test(text.split(/[=:]/u)[0] ?? '');
       const message = messages.get(address);
-      if (message !== undefined)
-        report.behavior(
-          'real_address',
-          address,
-          at,
-          message,
-          ofServers.has(address) ? 'address of a node' : 'address of a host',
-        );
+      const topic = ofServers.has(address) ? 'address of a node' : 'address of a host';
+      if (message !== undefined) report.behavior('real_address', address, at, { message, topic });
       else if (isOutside) outside.push({ address, at });
     }
   }

@@ -56,7 +56,7 @@ export function chooseServerAddresses(
     for (const { host, name, address } of unplaced) {
       if (host !== server || findObstacle(address) !== null) continue;
       const message = `is ${address}. If the server has this address, add it to vm_server_addresses`;
-      report.note('real_address', name, server.at, message, 'address in a variable');
+      report.note('real_address', name, server.at, { message, topic: 'address in a variable' });
     }
     const needsIpv6 = readsIpv6 && ![...current, ...lacking].some(isIpv6);
     const ipv6 = privateIpv6(node.address);

@@ -62,10 +62,14 @@ export function extractLimit(args: readonly string[]): {
 /** Ansible rejects this value of `-e`, so a command that still has it runs nothing. */
 export const hiddenValues = '...';
 
-/** The arguments of a run that starts at this task. Any value of `-e` can be a secret, whatever its name. */
+/** Any value of `-e` can be a secret, whatever its name. */
+export function hideExtraVariables(args: readonly string[]): readonly string[] {
+  return replaceOption(args, options.extraVars, (value) => ['-e', value.startsWith('@') ? value : hiddenValues]);
+}
+
+/** The arguments of a run that starts at this task. */
 export function resumeArguments(args: readonly string[], task: string): readonly string[] {
-  const kept = replaceOption(args, options.startAt, () => []);
-  const safe = replaceOption(kept, options.extraVars, (value) => ['-e', value.startsWith('@') ? value : hiddenValues]);
+  const safe = hideExtraVariables(replaceOption(args, options.startAt, () => []));
   const start = task.startsWith('-') ? [`${options.startAt.name}=${task}`] : [options.startAt.name, task];
   return safe.includes('--') ? [...start, ...safe] : [...safe, ...start];
 }
