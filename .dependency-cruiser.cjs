@@ -52,7 +52,7 @@ module.exports = {
       from: { path: '^src/core/' },
       to: {
         pathNot:
-          '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|ignore|fast-json-stable-stringify|ipaddr\\.js)/)',
+          '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|fast-json-stable-stringify|ipaddr\\.js)/)',
       },
     },
     {

@@ -1,4 +1,5 @@
 // String helpers: spelling suggestions, truncation, terminal escaping, size formatting and shell quoting.
+import compareSpelling from 'damerau-levenshtein';
 
 /** The candidate that a mistyped name most likely meant, or null when none is close. Ties go to the first candidate. */
 export function nearestName(name: string, candidates: readonly string[]): string | null {
@@ -13,31 +14,8 @@ export function nearestName(name: string, candidates: readonly string[]): string
 }
 
 /** Counts insertions, deletions, substitutions and swaps of adjacent characters. */
-function editDistance(a: string, b: string): number {
-  let beforeLast: readonly number[] = [];
-  let last: readonly number[] = Array.from({ length: b.length + 1 }, (_, column) => column);
-  for (let row = 1; row <= a.length; row += 1) {
-    const current = [row];
-    for (let column = 1; column <= b.length; column += 1) {
-      const same = a[row - 1] === b[column - 1];
-      const swapped = row > 1 && column > 1 && a[row - 1] === b[column - 2] && a[row - 2] === b[column - 1];
-      current.push(
-        Math.min(
-          cell(last, column) + 1,
-          cell(current, column - 1) + 1,
-          cell(last, column - 1) + (same ? 0 : 1),
-          swapped ? cell(beforeLast, column - 2) + 1 : Infinity,
-        ),
-      );
-    }
-    beforeLast = last;
-    last = current;
-  }
-  return cell(last, b.length);
-}
-
-function cell(row: readonly number[], column: number): number {
-  return row[column] ?? Infinity;
+export function editDistance(a: string, b: string): number {
+  return compareSpelling(a, b).steps;
 }
 
 /** Limits on how much of a failed program's stderr is stored. */

@@ -69,14 +69,13 @@ export function checkClosedProxies(
   for (const { node, vars, address } of hosts) {
     const proxy = vars.get('vm_proxy');
     if (hasInternet(node.spec) || proxy?.value === undefined || proxy.value === '') continue;
-    const server = serverOf(proxy.value);
+    const { server, port } = parseProxy(proxy.value);
     const isInLab = peers.includes(server) || (ipv4Octets(server) !== null && subnetOf(server) === subnetOf(address));
     if (isInLab && proxy.value !== 'host') continue;
     const { at, shown } = proxy;
     const { destinations, name: subject } = node.spec;
     if (destinations !== undefined) {
       const host = /^(?:localhost|127(?:\.\d+){3}|::1|10\.0\.2\.2)$/u.test(server) ? gatewayAddress : server;
-      const port = Number(/:(\d+)\/?$/u.exec(proxy.value)?.[1] ?? (/^https/iu.test(proxy.value) ? 443 : 80));
       // The host's proxy is unknown here. The log of refusals names it.
       if (proxy.value === 'host' || new AllowList(destinations).allowsServer(host, port))
         notify({ level: 'warning', reason: 'way_out_proxy', at, message: proxyWarning });
@@ -91,10 +90,12 @@ export function checkClosedProxies(
   return failures;
 }
 
-function serverOf(url: string): string {
-  return url
-    .toLowerCase()
-    .replace(/^\w+:\/\//u, '')
-    .replace(/(?::\d+)?\/?$/u, '')
-    .replace(/^\[(.*)\]$/u, '$1');
+declare const URL: { new (url: string): Readonly<Record<'hostname' | 'port', string>>; canParse(url: string): boolean };
+
+/** A proxy can lack its scheme. */
+function parseProxy(text: string): { readonly server: string; readonly port: number } {
+  const url = text.includes('://') ? text : `http://${text}`;
+  const { hostname, port } = URL.canParse(url) ? new URL(url) : { hostname: text, port: '' };
+  const server = hostname.toLowerCase().replaceAll(/[[\]]/gu, '');
+  return { server, port: Number(port || (/^https:/iu.test(url) ? 443 : 80)) };
 }

@@ -1,6 +1,6 @@
 // Parses an Ansible YAML inventory into groups, hosts and variable assignments. Inheritance is applied in hosts.ts.
 import type { Position } from '../base/primitives.ts';
-import { nearestName } from '../base/text.ts';
+import { editDistance, nearestName } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { collectErrors, collectNotices, type Notice, type NoticeReason } from './diagnostics.ts';
@@ -413,14 +413,8 @@ function findSimilarVariable(name: string): string | null {
   );
 }
 
-/** One character inserted, deleted or replaced, or two neighbors swapped. */
 function isOneEditApart(left: string, right: string): boolean {
-  let start = 0;
-  while (start < left.length && left[start] === right[start]) start += 1;
-  const [a, b] = [left.slice(start), right.slice(start)];
-  return (
-    a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1) || a === b.charAt(1) + b.charAt(0) + b.slice(2)
-  );
+  return Math.abs(left.length - right.length) <= 1 && editDistance(left, right) <= 1;
 }
 
 /** Hosts that one pattern may name. Skipped hosts count, so this is far above the node limit. */

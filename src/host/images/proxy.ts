@@ -36,7 +36,10 @@ function findVariable(env: Environment, names: readonly string[]): { name: strin
   return null;
 }
 
-/** An entry of NO_PROXY matches a host and its subdomains, on every port unless it names one. */
+/**
+ * An entry of NO_PROXY matches a host and its subdomains, on every port unless it names one. undici's own agent does not
+ * tell which variable it has used, and proxy-from-env reads only the environment of this process.
+ */
 function isExempt({ hostname, port, protocol }: URL, noProxy: string): boolean {
   if (noProxy === '*') return true;
   const targetPort = port || (protocol === 'https:' ? '443' : '80');

@@ -1,4 +1,5 @@
 // `paddock changes`: records guests, and compares them with their records.
+import { Mutex } from 'async-mutex';
 import pLimit from 'p-limit';
 import { nearestName } from '../../../core/base/text.ts';
 import { type CompareOptions, compareRecords } from '../../../core/changes/compare.ts';
@@ -35,13 +36,7 @@ interface Request extends ChangesOptions {
 interface Run extends Request {
   readonly ports: EnginePorts & { readonly guestRecords: GuestRecords };
   readonly draft: RecordDraft | undefined;
-  readonly largeRecords: Lock;
-}
-
-type Release = () => void;
-
-interface Lock {
-  acquire(): Promise<Release>;
+  readonly largeRecords: Mutex;
 }
 
 interface Sides {
@@ -57,7 +52,7 @@ export async function findChanges(ports: Run['ports'], request: Request): Promis
   const sides = await findSides(ports, request, stored.value);
   if (!sides.ok) return sides;
   const draft = save === undefined ? undefined : ports.guestRecords.draft(save);
-  const run = { ...request, ports, draft, largeRecords: createLock() };
+  const run = { ...request, ports, draft, largeRecords: new Mutex() };
   try {
     const nodes = all(await pLimit(maxParallelNodes).map(sides.value, (each) => withMemory(run, each)));
     if (!nodes.ok) return nodes;
@@ -126,7 +121,7 @@ async function requireKnownNodes(
 
 /** Lets a node wait for its turn as soon as its record proves large. */
 async function withMemory(run: Run, sides: Sides): Promise<Result<NodeChanges>> {
-  let turn: Promise<Release> | undefined;
+  let turn: Promise<() => void> | undefined;
   try {
     return await compareNode(run, sides, async (bytes) => {
       if (bytes < largeRecordBytes) return;
@@ -137,20 +132,6 @@ async function withMemory(run: Run, sides: Sides): Promise<Result<NodeChanges>> 
     const release = await turn;
     release?.();
   }
-}
-
-/** Each caller waits until the previous caller has released the lock. */
-function createLock(): Lock {
-  let released = Promise.resolve();
-  return {
-    async acquire() {
-      const previous = released;
-      let release: Release = () => undefined;
-      released = new Promise((resolve) => (release = resolve));
-      await previous;
-      return release;
-    },
-  };
 }
 
 async function compareNode(
