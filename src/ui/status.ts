@@ -43,7 +43,7 @@ export function statusText(report: StatusReport, options: InvocationOptions): st
 function labHeader({ deployment: lab, nodes }: StatusReport): readonly string[] {
   if (lab === null) return nodes.length === 0 ? ['the lab has no nodes'] : [];
   const control = lab.control === null ? '' : `, control node ${lab.control}`;
-  return [`lab ${lab.id}`, `subnet ${lab.subnet}, user ${lab.user}${control}`];
+  return [`subnet ${lab.subnet}, user ${lab.user}${control}, ID ${lab.id}`];
 }
 
 function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {

@@ -74,7 +74,7 @@ withRealQemu(() => {
   });
 
   test.each([
-    ['status | head -1', /^lab .*\n$/u],
+    ['status | head -1', /^subnet .*\n$/u],
     ['plan | head -1', /^.+\n$/u],
     ['--help | head -1', /^.+\n$/u],
     ['logs meta | head -1', /^.*\n$/u],

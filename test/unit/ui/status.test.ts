@@ -63,8 +63,7 @@ describe('status text', () => {
 
   it('prints a table below the lab heading', () => {
     expect(statusText(report({ nodes: [node()] }), carried).split('\n')).toEqual([
-      'lab 0b7c',
-      'subnet 10.10.10.0/24, user dba, control node meta',
+      'subnet 10.10.10.0/24, user dba, control node meta, ID 0b7c',
       'NODE  ADDRESS      STATE    CPU  MEMORY  SSH     PID   IMAGE',
       'meta  10.10.10.10  running  2    4GiB    :40022  4711  local-mini:stable',
     ]);
