@@ -37,7 +37,7 @@ export function reportRow(row: Row, subjects: readonly Subject[]) {
   return { verdict, missesGoal, text: [heading.join('; '), ...lines].join('\n') };
 }
 
-export function describeGoal(row: Row): string {
+function describeGoal(row: Row): string {
   if (row.target === undefined) return '';
   if (row.baseline === undefined) return quantity(row, row.target.goal);
   return `${isHigherBetter(row) ? 'at least ' : ''}${row.target.goal}×`;

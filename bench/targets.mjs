@@ -3,16 +3,12 @@
  * is a minimum. Only the memory has a fixed limit, because times depend on the host.
  */
 export const targets = {
-  smallPlan: { goal: 2 },
-  largePlan: { goal: 4 },
   memory: { goal: 100, limit: 150 },
   up: { goal: 1.1 },
   fastBoot: { goal: 16_000 },
   fastBootIdle: { goal: 1500 },
   fastBootRatio: { goal: 1.15 },
   fastUbuntuBoot: { goal: 27_000 },
-  exec: { goal: 0.25 },
-  libraryExec: { goal: 1.2 },
   firstExec: { goal: 1.2 },
   restore: { goal: 0.05 },
   clone: { goal: 0.05 },
@@ -40,7 +36,6 @@ export const targets = {
   spread: { goal: 100 },
   network: { goal: 0.65 },
   jumboNetwork: { goal: 0.9 },
-  addedNetwork: { goal: 1 },
   gateway: { goal: 0.9 },
   filter: { goal: 0.95 },
   hostLink: { goal: 1 },

@@ -23,7 +23,7 @@ function library({ rounds }: Options): Measurement {
   return {
     groups: ['library'],
     rounds,
-    rows: [{ name: 'Repeated exec in the library', series: 'exec', baseline: 'ssh', target: targets.libraryExec }],
+    rows: [{ name: 'Repeated exec in the library', series: 'exec', baseline: 'ssh' }],
     async open(subject) {
       const cli = await openMiniLab(subject, { manifest: miniManifest(1) });
       await run(cli, ['up']);

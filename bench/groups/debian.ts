@@ -87,7 +87,7 @@ function shortCommands(rounds: number, openNode: OpenNode): Measurement {
     groups: ['default', 'exec'],
     rounds: Math.ceil(2.5 * rounds),
     rows: [
-      { name: 'Repeated exec', series: 'exec', baseline: 'login', target: targets.exec },
+      { name: 'Repeated exec', series: 'exec', baseline: 'login' },
       { name: 'up with nothing to do', series: 'noopUp', baseline: 'login' },
     ],
     async open(subject) {

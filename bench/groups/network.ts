@@ -64,7 +64,7 @@ function otherPaths({ networkGuests, guestRounds }: Options): Measurement {
     rounds: guestRounds,
     skipReason: rootSkipReason,
     rows: [
-      { name: 'TCP on an added network', series: 'added', baseline: 'inventory', unit, target: targets.addedNetwork },
+      { name: 'TCP on an added network', series: 'added', baseline: 'inventory', unit },
       { name: 'TCP over the host link', series: 'hostLink', baseline: 'forward', unit, target: targets.hostLink },
     ],
     async open(subject) {

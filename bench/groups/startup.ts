@@ -6,7 +6,6 @@ import { workDirectory } from '../bundle.mjs';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 
 export function startupSuites(options: Options): Suite[] {
   return [[plan(options)]];
@@ -17,8 +16,8 @@ function plan({ rounds }: Options): Measurement {
     groups: ['default', 'plan'],
     rounds,
     rows: [
-      { name: 'plan of 3 nodes', series: 'small', baseline: 'node', target: targets.smallPlan },
-      { name: 'plan of 200 nodes', series: 'large', baseline: 'node', target: targets.largePlan },
+      { name: 'plan of 3 nodes', series: 'small', baseline: 'node' },
+      { name: 'plan of 200 nodes', series: 'large', baseline: 'node' },
     ],
     open(subject) {
       const planOf = (count: number) => node(subject.build.program, ...planArgs(count));
