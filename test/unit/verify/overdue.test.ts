@@ -15,13 +15,23 @@ const durations = {
 };
 
 test.each([
-  [1, 1, ['rebased']],
-  [1, 2, ['rebased', 'old']],
-  [9, 8, ['rebased', 'old', 'recent']],
-  [11, 1, ['rebased', 'long']],
-  [99, 1, ['rebased', 'long', 'old', 'recent']],
+  [1, 1, ['long']],
+  [10, 2, ['long', 'rebased', 'old', 'recent']],
+  [11, 1, ['long', 'rebased']],
+  [99, 1, ['long', 'rebased', 'old', 'recent']],
 ])('%i minutes on %i cores run %j', (minutes, cores, files) => {
   expect(choose(durations, minutes, cores)).toEqual(files);
+});
+
+test('short runs reach every file, however long it takes', () => {
+  const records = structuredClone(durations);
+  const history = ['head', 'recent', 'old'];
+  for (const commit of ['a', 'b', 'c', 'd', 'e']) {
+    history.unshift(commit);
+    for (const file of chooseOverdue(Object.keys(records), { durations: records, history, minutes: 1, cores: 1 }))
+      records[file].passedAt = commit;
+  }
+  expect(Object.values(records).map(({ passedAt }) => passedAt)).toEqual(['e', 'd', 'c', 'a', 'b']);
 });
 
 test('files that cannot run side by side need the sum of their times', () => {
