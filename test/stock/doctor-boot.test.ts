@@ -59,6 +59,7 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('doctor --boot', { timeout: 2 * timeoutMs }, () => {
     beforeAll(() => void buildCommand(), timeoutMs);
 
+    // debian13.test.ts boots, resizes, saves and clones the stand-in for Debian 13.
     test('passes on a guest like Rocky Linux, and causes no SELinux denial', async () => {
       const image = stockImage('rocky');
       expect(inspect(image)('blkid -p -O 128MiB -o value -s TYPE "$0"')).toBe('xfs\n');
@@ -82,11 +83,6 @@ withRealQemu(() => {
     test('passes on a guest like Debian 11', async () => {
       const { guest } = await expectPublishedBootToPass('d11', stockImage('debian11'));
       expect(guest).toMatchObject({ system: expect.stringContaining('bullseye') });
-    });
-
-    test('passes on an untuned Debian 13', async () => {
-      const { guest } = await expectPublishedBootToPass('d13', stockImage());
-      expect(guest).toMatchObject({ system: expect.stringContaining('13'), selinux: 'disabled' });
     });
   });
 });
