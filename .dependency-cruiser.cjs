@@ -68,7 +68,7 @@ module.exports = {
       from: { path: '^src/[^/]+\\.ts$' },
       to: {
         path: '^src/',
-        pathNot: '^src/(cli/|worker/|(api/version|core/spec/node-version|core/guest/ansible-routes|[^/]+)\\.ts$)',
+        pathNot: '^src/(cli/|worker/|(api/version|core/spec/node-version|core/ansible/connection-routes|[^/]+)\\.ts$)',
       },
     },
     {
