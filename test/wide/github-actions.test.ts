@@ -17,14 +17,14 @@ test("actionlint accepts the workflows, the action's inputs and the manual's exa
   const actionlint = join(prepareCondaPackage('actionlint', '1.7'), 'actionlint');
   const options = { cwd: checkout, reject: false, all: true };
   expect(await execa(actionlint, options)).toMatchObject({ all: '', exitCode: 0 });
-  const [, example] = /```yaml\n(.*?)```/su.exec(read('docs/github-actions.md'));
+  const [, example] = /```yaml\n(.*?)```/su.exec(read('docs/scripting.md'));
   const input = example.replace(/OWNER\/paddock@\S+/u, './');
   const args = ['-stdin-filename', join(checkout, '.github/workflows/verify.yml'), '-'];
   expect(await execa(actionlint, args, { ...options, input })).toMatchObject({ all: '', exitCode: 0 });
 });
 
 test("each job of the manual's matrix caches the catalog image that it tests", () => {
-  const { strategy, env, steps } = parse(/```yaml\n(.*?)```/su.exec(read('docs/github-actions.md'))[1]).jobs.test;
+  const { strategy, env, steps } = parse(/```yaml\n(.*?)```/su.exec(read('docs/scripting.md'))[1]).jobs.test;
   expect(imageFamilies.map(({ name }) => name)).toEqual(expect.arrayContaining(strategy.matrix.image));
   expect(env.PADDOCK_IMAGE).toContain('matrix.image');
   expect(steps[1].with.images).toBe(env.PADDOCK_IMAGE);

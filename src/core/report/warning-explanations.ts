@@ -235,7 +235,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   way_out_host_link:
     'Closed nodes reach the host through the host link. To remove the link, run paddock network disconnect.',
   way_out_ssh:
-    'With ssh -A, vm_forward_agent or ssh -R, a closed node reaches your SSH agent or the outside. End the session to close that path.',
+    'With ssh -A, vm_forward_agent or ssh -R, a closed node reaches your SSH agent or the outside. That path closes with the connection, which exec keeps for ten minutes.',
   udp_replies_dropped:
     'A closed node receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
   closed_node_open:

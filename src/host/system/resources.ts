@@ -126,7 +126,7 @@ function canBindGroup(group: string, port: number): Promise<boolean> {
 }
 
 /**
- * Stops V8's young generation from growing, which lowers the peak memory of a 20-node `up` from 150 MiB to 122 MiB.
+ * Stops V8's young generation from growing, which lowers the peak memory of a large `up`.
  * Meant for long-running commands. Short read-only commands are faster with the default.
  */
 export function limitHeapGrowth(): void {

@@ -19,8 +19,10 @@ test.each(pages)('the links in %s work in the installed package', (page) => {
   }
 });
 
-test('the README or the contributing guide links to every page', () => {
-  expect(['README.md', 'CONTRIBUTING.md'].flatMap(relativeLinks)).toEqual(expect.arrayContaining(topics));
+test('the index links to every page', () => {
+  expect(['README.md', ...relativeLinks('docs/README.md')].map((link) => join('docs', link))).toEqual(
+    expect.arrayContaining(topics),
+  );
 });
 
 test('the manual names only npm scripts and source paths that exist', () => {
