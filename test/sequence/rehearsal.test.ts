@@ -22,8 +22,12 @@ const lines = [
   { kind: 'override', file: 'vault.yml' },
 ];
 const report = { notRehearsed: [{ ...skipped, hosts: ['a', 'b'] }], localTaskCount: 1, overrides: ['vault.yml'] };
-const ansible =
-  '#!/bin/sh\nwork=$ANSIBLE_INVENTORY_PLUGINS/..\ncp report "$work"\ngrep ^localTasks "$work/lab.yml"\ntest ! -e fail';
+const ansible = `#!/bin/sh
+work=$ANSIBLE_INVENTORY_PLUGINS/..
+cp report "$work"
+grep -E '^(listedTasks|skipsLocalTasks|checksConnections):' "$work/lab.yml"
+test ! -e fail`;
+const decisions = (skips) => `listedTasks: []\nskipsLocalTasks: ${skips}\nchecksConnections: true\n`;
 const node = {
   vm_address: '10.10.10.10',
   vm_alias: 'a.example.com',
@@ -74,7 +78,7 @@ test('a clone keeps local_tasks, although the default manifest lacks it', async 
   expect((await run('up -f safe.yml')).shown).not.toContain('step site');
   await run('clone copy');
   for (const lab of ['default', 'copy']) {
-    expect((await run(`--lab ${lab} ansible-playbook site.yml`)).stdout).toBe('localTasks: []\n');
+    expect((await run(`--lab ${lab} ansible-playbook site.yml`)).stdout).toBe(decisions(true));
     expect((await run(`--lab ${lab} provision --step site`, { fails: true })).reason).toBe('usage_error');
   }
   writeProject(world.labDirectory('copy'), { 'paddock-rehearsal/passwords/a/b': 'secret' });
@@ -122,7 +126,7 @@ test("a list does not use another project's lab", async () => {
   await run('up');
   const cwd = join(world.paths.home, 'second');
   writeProject(cwd, { 'paddock.yml': manifest({ vm_ansible: { local_tasks: true } }), report: '' });
-  expect((await run('ansible-playbook site.yml --list-tasks', { cwd })).stdout).toBe('localTasks: true\n');
+  expect((await run('ansible-playbook site.yml --list-tasks', { cwd })).stdout).toBe(decisions(false));
 });
 
 test('server addresses require local_tasks before Ansible runs on the host', async () => {

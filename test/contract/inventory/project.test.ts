@@ -91,10 +91,11 @@ function openProject(files, env = {}) {
 test('a second run changes nothing, and prints the lines of a new host', () => {
   const { root, run } = openProject({ hosts: '[web]\nw[1:2].example.com', 'deploy.yml': '[]' });
   const init = 'init --from hosts --image d13 --playbook deploy.yml';
+  const play = 'paddock ansible-playbook -i hosts deploy.yml';
   expect(run(init)).toMatchObject({
     status: 0,
     written: true,
-    next: ['paddock plan', 'paddock up', 'paddock provision --step site'],
+    next: [`${play} --syntax-check`, 'paddock up', play],
   });
   expect(run('validate').status).toBe(0);
   const before = readFileSync(join(root, 'paddock.yml'), 'utf8');
@@ -133,7 +134,7 @@ test('PADDOCK_IMAGE gives the image, and a second run prints the step that an ed
 
 test('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
   const { root, run } = openProject({ hosts: 'web[1:3]', 'x/deploy.yml': '- { hosts: all, remote_user: root }' });
-  expect(run('init --from hosts --image d13').next).toContain('paddock ansible-playbook PLAYBOOK');
+  expect(run('init --from hosts --image d13').next).toContain('paddock ansible-playbook -i hosts PLAYBOOK');
   expect(run('init --from hosts --limit web2')).toMatchObject({ status: 0, written: true });
   expect(run('init --from hosts --playbook x/deploy.yml')).toMatchObject({ status: 0, written: true });
   const { vars, hosts } = parse(readFileSync(join(root, 'paddock.yml'), 'utf8')).all;
@@ -142,7 +143,7 @@ test('other options rewrite an unedited manifest, which keeps its earlier option
   writeFileSync(join(root, 'other'), 'db');
   expect(run('init --from other')).toMatchObject({
     machines: [{ node: 'db' }],
-    next: expect.arrayContaining(['paddock provision --step site']),
+    next: expect.arrayContaining(['paddock ansible-playbook -i other x/deploy.yml']),
   });
 });
 
