@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from fnmatch import fnmatch
 
+from ansible.executor import play_iterator
 from ansible.playbook.play import Play
 
 from paddock_names import written_name
@@ -12,6 +13,9 @@ from paddock_run import mask, report
 
 def report_resume(plays: list[Play], failed_ids: set[str]) -> None:
     """Ansible starts at the first matching name, and sees no handler, rescue task or task of a dynamic include."""
+    # The first releases of 2.20 skip that task and the next one, and exit with 0. Their fix added this state.
+    if hasattr(Play, 'validate_argspec') and not hasattr(play_iterator.IteratingStates, 'VALIDATE'):
+        return
     blocks = [block for play in plays for block in play.compile()]
     if not failed_ids <= {task._uuid for task in tasks_of(blocks, ('block',))}:
         return

@@ -32,8 +32,18 @@ describe.each(versions)('%s', (version) => {
     return { run, suggested: reported('resume').map(({ task }) => task) };
   }
 
-  test.each(cases(resumable))('resumes at %s', async (_, tasks, name) => {
+  /** The first releases of ansible-core 2.20 skip that task. */
+  async function canStartAtTask() {
+    const { write, run } = openComputer(version);
+    write([say('before'), say('second', { name: 'Second' })]);
+    const { exitCode, said } = await run({ localTasks: [] }, { args: ['--start-at-task', 'Second'] });
+    expect(exitCode).toBe(0);
+    return said.includes('second');
+  }
+
+  test.each(cases(resumable))('resumes at %s, unless Ansible would skip that task', async (_, tasks, name) => {
     const { run, suggested } = await fail(tasks);
+    if (suggested.length === 0) return expect(await canStartAtTask()).toBe(false);
     expect(suggested).toEqual([name]);
     const resumed = await run({ localTasks: [] }, { args: resumeArguments([], name), variables: { FIXED: 'yes' } });
     expect([resumed.exitCode, resumed.said, resumed.reported('resume')]).toEqual([0, ['after'], []]);
