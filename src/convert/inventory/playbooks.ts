@@ -16,7 +16,8 @@ const rpmImage = /^(?:el|f|alma|rocky|centos|fedora)\D*\d/u;
 
 /** A real server has apt's package lists, and a new node has none. The step also passes on another `--image`. */
 export function packageListSteps(image: string): readonly Options[] {
-  const run = 'if command -v apt-get >/dev/null; then apt-get update; fi';
+  // Without the option, apt-get exits with 0 if it reaches no mirror. An old apt ignores it, unlike --error-on.
+  const run = 'if command -v apt-get >/dev/null; then apt-get update -o APT::Update::Error-Mode=any; fi';
   return rpmImage.test(image) || image === miniImage ? [] : [{ name: listsStep, sudo: true, run, retries: 2 }];
 }
 
