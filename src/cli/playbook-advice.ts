@@ -39,9 +39,9 @@ export function adviseOnResuming(
   };
 }
 
-/** The variables that locate the project's configuration and roles, as the start of a command line. */
+/** The variables that select the lab and the project's files. The user may have set them for one command only. */
 function assignments(env: Invocation['env']): string {
-  return ['ANSIBLE_CONFIG', 'ANSIBLE_ROLES_PATH']
+  return ['PADDOCK_HOME', 'ANSIBLE_CONFIG', 'ANSIBLE_INVENTORY', 'ANSIBLE_ROLES_PATH']
     .map((name) => (env[name] ? `${name}=${shellQuote([env[name]])} ` : ''))
     .join('');
 }

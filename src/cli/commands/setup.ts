@@ -10,7 +10,7 @@ import type { CommandFormatter } from '../../core/errors/classes.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
-import { formatCommand } from '../../ui/errors.ts';
+import { formatCommand, takesManifest } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
@@ -157,7 +157,10 @@ export const initCommand: Command = {
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
     const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
-    const run: CommandFormatter = (command) => formatCommand(command, commandOptions);
+    // A command without -f cannot find a new lab through its manifest.
+    const labOption = location.lab ?? (commandOptions.file === null ? null : lab);
+    const run: CommandFormatter = (command) =>
+      formatCommand(command, takesManifest(command) ? commandOptions : { ...commandOptions, lab: labOption });
     const next = manifest.value.next?.(run) ?? [run(['plan']), run(['up'])];
     return {
       kind: 'result',

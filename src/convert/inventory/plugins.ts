@@ -22,23 +22,17 @@ const unconfined = 'can use the network or run programs on this computer, where 
 const createsPassword =
   'creates a missing password file on this computer, which production may then use. To keep new files in the lab, repeat init with --rehearsal';
 
-/** Gives one finding for each lookup plugin, at its first use. */
 export function checkLookups({ searched, isRehearsal }: ProjectSurvey, report: Reporter): void {
-  const uses = new Map<string, { readonly at: Location; readonly count: number }>();
+  const advice = 'Check its use, or replace the value with -e or vm_ansible.overrides';
   for (const [plugin, at, term = ''] of listLookups(searched)) {
     const name = plugin.replace(standardCollection, '');
     if (harmless.lookup.test(name) || (name === 'password' && isRehearsal)) continue;
     // A password in /dev/null is not stored.
     if (term === '/dev/null' || (name === 'env' && !secretName.test(term))) continue;
-    const earlier = uses.get(name) ?? { at, count: 0 };
-    uses.set(name, { ...earlier, count: earlier.count + 1 });
-  }
-  for (const [name, { at, count }] of uses) {
-    const advice = `Check ${count === 1 ? 'its use' : `its ${count} uses`}, or replace the value with -e or vm_ansible.overrides`;
     const setting = `lookup ${name}`;
     if (name === 'password') report.behavior('local_task', setting, at, createsPassword);
     else if (name === 'env') report.behavior('secret', setting, at, `may give the nodes a real secret. ${advice}`);
-    else report.behavior('local_task', setting, at, { message: `${unconfined}. ${advice}`, topic: 'lookup' });
+    else report.behavior('local_task', setting, at, { message: `${unconfined}. ${advice}`, topic: setting });
   }
 }
 

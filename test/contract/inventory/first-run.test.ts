@@ -1,5 +1,13 @@
 // What `init --rehearsal` prints and writes for the first run of a playbook.
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { writeProject } from '../../lab/ansible-project.ts';
+import { needs } from '../../setup/needs.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert } from './convert.ts';
 
@@ -51,6 +59,43 @@ test.each([
 ])('the commands for %j%s', async (files, options, next) => {
   const { stdout } = await openCommandLine({ ...project, ...files }).run(init + options);
   expect(stdout.match(/(?<=^next: ).*/gmu)).toEqual(next);
+});
+
+test('the commands name the new lab of a manifest in another directory', async () => {
+  const { run } = openCommandLine({ ...project, 'first/.keep': '', 'second/.keep': '' });
+  await run(`--lab default ${init} -f first/paddock.yml`);
+  const { lab, next } = JSON.parse((await run(`${init} -f second/paddock.yml --json`)).stdout);
+  expect([lab, next.at(-1)]).toEqual(['second', 'paddock --lab second ansible-playbook -i hosts site.yml']);
+});
+
+test('each use of a lookup is a finding, and the uses of one plugin share a line', async () => {
+  const uses = ['pipe', 'dig', 'pipe'].map((name) => `- debug: { msg: "{{ lookup('${name}', 'a') }}" }`);
+  const { run } = openCommandLine({ ...project, 'roles/r/tasks/main.yml': uses.join('\n') });
+  expect((await run(init)).stdout.match(/(?<=^differs: ).*/gmu)).toEqual([
+    expect.stringMatching(/main\.yml:1: lookup pipe: .*\(2 places: also \S+main\.yml:3\)$/u),
+    expect.stringMatching(/main\.yml:2: lookup dig: /u),
+  ]);
+  const { findings } = JSON.parse((await run(`${init} --json`)).stdout);
+  expect(findings.filter(({ kind }) => kind === 'local_task').map(({ line }) => line)).toEqual([1, 2, 3]);
+});
+
+const withApt = { tags: ['optional'], ...needs('apt-get', existsSync('/usr/bin/apt-get')) };
+
+test('the step for the package lists fails if apt reaches no mirror', withApt, async () => {
+  const directory = temporaryDirectory('paddock-apt-');
+  const mirror = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  onTestFinished(() => void mirror.close());
+  await once(mirror, 'listening');
+  writeProject(directory, {
+    'apt.conf': `Dir "${directory}"; Acquire::Retries "0"; Acquire::http::Proxy "DIRECT";`,
+    'etc/apt/sources.list': `deb http://127.0.0.1:${mirror.address().port}/ ./`,
+    'var/lib/apt/lists/partial/.keep': '',
+    'var/cache/apt/archives/partial/.keep': '',
+  });
+  const [{ run }] = convert(project, rehearsal).vars.vm_provision;
+  const env = { APT_CONFIG: join(directory, 'apt.conf'), LC_ALL: 'C' };
+  const { exitCode, stderr } = await execa('sh', ['-c', run], { env, reject: false });
+  expect([exitCode, stderr]).toEqual([100, expect.stringContaining('Failed to fetch')]);
 });
 
 test.each([

@@ -1,5 +1,6 @@
 // Real Ansible fails, and then resumes with the arguments that Paddock suggests.
 import { describe, expect, test } from 'vitest';
+import { adviseOnResuming } from '../../../../src/cli/playbook-advice.ts';
 import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
 import { isDefaultTier } from '../../../setup/sampling.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
@@ -68,4 +69,12 @@ test.each([
   ['-b -- site.yml', '--start-at-task T -b -- site.yml'],
 ])('%s is resumed with %s', (given, expected) => {
   expect(resumeArguments(given.split(' '), 'T').join(' ')).toBe(expected);
+});
+
+test('the command repeats the variables that select the lab and the inventory, but no password', () => {
+  const env = { PADDOCK_HOME: '/my clone', ANSIBLE_INVENTORY: 'hosts', ANSIBLE_BECOME_PASS: 'secret' };
+  const invocation = { env, commandOptions: { file: null, home: null } };
+  expect(adviseOnResuming(invocation, ['ansible-playbook'], ['site.yml'], 'T').line).toBe(
+    "PADDOCK_HOME='/my clone' ANSIBLE_INVENTORY=hosts paddock ansible-playbook site.yml --start-at-task T",
+  );
 });
