@@ -1,6 +1,7 @@
 // Follows the README and the getting-started page, with the mini image published as u24.
 /** @module-tag root */
 import { expect, test } from 'vitest';
+import { openTerminal } from '../lab/in-terminal.ts';
 import { codeBlocks, openReader } from '../lab/manual-reader.ts';
 
 const images = { u24: 'local-mini' };
@@ -9,13 +10,22 @@ const images = { u24: 'local-mini' };
 const readme = codeBlocks('README.md').filter(({ text }) => !text.includes('npm install'));
 const rehearsal = readme.filter(({ text }) => text.includes('init --from'));
 
-test("the README's commands create a lab, clone it and run a drill", async () => {
-  const { lab, follow } = await openReader({ images });
-  const output = await follow(readme.filter((block) => !rehearsal.includes(block)));
-  expect(output.get('paddock exec w1 -- cat /etc/cluster.conf')).toBe('workers=10.10.10.11 10.10.10.12');
-  expect(output.get('paddock --lab copy exec meta -- ping -c 1 w2')).toContain('from w2 (10.10.10.12)');
-  expect(output.get('paddock exec meta -- ping -c 1 -W 2 w1')).toContain('100% packet loss');
-  expect(output.get('paddock exec meta -- ping -c 1 w1')).toContain('from w1 (10.10.10.11)');
+test("the README's commands lead to a shell, an added node, a resize, a clone and a drill", async () => {
+  const { lab, cwd, env, run, follow } = await openReader({ images });
+  const blocks = readme.filter((block) => !rehearsal.includes(block));
+  const first = await follow(blocks.slice(0, -1));
+  expect(first.get('paddock exec meta -- ping -c 1 pg-test-1')).toContain('(10.10.10.11)');
+  await run('paddock plan --exit-code');
+  const shell = openTerminal('paddock ssh meta', { enter: lab.enterHost, cwd, env });
+  await shell.shows(/\$ /u);
+  shell.type('grep MemTotal /proc/meminfo; exit\n');
+  expect(await shell.ended).toBe(0);
+  expect(Number(/MemTotal: +(\d+)/u.exec(shell.screen())[1])).toBeGreaterThan(2.5 * 2 ** 20);
+
+  const output = await follow(blocks.slice(-1));
+  expect(output.get('paddock --lab copy exec meta -- ping -c 1 web')).toContain('from web (10.10.10.13)');
+  expect(output.get('paddock exec meta -- ping -c 1 -W 2 web')).toContain('100% packet loss');
+  expect(output.get('paddock exec meta -- ping -c 1 web')).toContain('from web (10.10.10.13)');
   expect(lab.vms()).toEqual([]);
 });
 
