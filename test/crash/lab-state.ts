@@ -6,10 +6,13 @@ import type { StatusReport } from '../../src/core/report/reports.ts';
 import type { LabState } from '../../src/core/state/model.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import type { ChainLab } from './chain-runner.ts';
-import { processesOf } from './processes-of.ts';
+import { parentOf, processesOf } from './processes-of.ts';
 
-/** Summarizes a lab without the identifiers, ports and times that vary between runs. */
-export async function labState({ lab, env }: ChainLab): Promise<object> {
+/**
+ * Summarizes a lab without the identifiers, ports and times that vary between runs. The children of a `suspended` command,
+ * such as its SSH session, cannot end before it resumes. They are left out, unless they are VMs or the switch.
+ */
+export async function labState({ lab, env }: ChainLab, suspended?: number): Promise<object> {
   const answer = await lab.run(['status', '--json'], { env });
   if (answer.exit !== 0) throw new Error(answer.stderr);
   const { nodes, network, note, unregistered } = JSON.parse(answer.stdout) as StatusReport;
@@ -22,7 +25,7 @@ export async function labState({ lab, env }: ChainLab): Promise<object> {
     })),
     ...{ note, unregistered, operation, owner: fence.owner, retained: retained.map((disk) => disk.path) },
     switch: network?.switch && { state: network.switch.state, pending: network.switch.pending },
-    processes: await settledProcesses(lab),
+    processes: await settledProcesses(lab, suspended),
     files: filesOf(lab.home),
   };
 }
@@ -35,12 +38,14 @@ function newestDocument(lab: Lab): Pick<LabState, 'operation' | 'fence' | 'retai
 }
 
 /** Lists VM processes by node name, the switch as `switch`, and any other remaining process by command line. */
-async function settledProcesses(lab: Lab): Promise<readonly string[]> {
+async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly string[]> {
   // A running VM may have pooled SSH connections. A connection that outlives its VM is a leak.
   const isPooled = (line) =>
     line.includes('.ssh [mux]') && lab.vms().some(({ uuid }) => line.includes(`/${uuid.slice(0, 8)}.`));
+  const isHeld = (pid, line) => !/ -uuid | --paddock-switch /u.test(line) && parentOf(pid) === suspended;
   const seen = (): readonly string[] =>
-    [...processesOf(lab.folder).values()]
+    [...processesOf(lab.folder)]
+      .flatMap(([pid, line]) => (isHeld(pid, line) ? [] : line))
       .filter((line) => !isPooled(line))
       .map((line) => (/ -uuid /u.exec(line) === null ? line : (/ -name (\S+)/u.exec(line)?.[1] ?? line)))
       .map((line) => (line.includes(' --paddock-switch ') ? 'switch' : line))

@@ -11,6 +11,15 @@ export function processesOf(folder: string): ReadonlyMap<number, string> {
   return new Map(found);
 }
 
+/** Null if the process has ended. */
+export function parentOf(pid: number): number | null {
+  try {
+    return Number(/^PPid:\s*(\d+)/mu.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]);
+  } catch {
+    return null;
+  }
+}
+
 function commandLine(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');

@@ -29,7 +29,7 @@ export async function takeOver(
     const ran = await lab.lab.run(words, { env });
     expect(ran.exit, `${name}: ${words.join(' ')}: ${ran.stderr}`).toBe(0);
   }
-  const before = await captureLab(lab);
+  const before = await captureLab(lab, halted.pid);
   const old = await halted.resume();
   expectNoDuplicateVms(lab);
   if (!halted.isOwner) {
@@ -62,8 +62,8 @@ function effectsIn(points: readonly string[]): readonly string[] {
   return points.filter((point) => /^before (?!store\.|hypervisor\.discard )/u.test(point));
 }
 
-async function captureLab(lab: ChainLab): Promise<Standing> {
-  return { lab: await labState(lab), vms: lab.lab.vms(), files: filesOf(lab.lab.home) };
+async function captureLab(lab: ChainLab, suspended?: number): Promise<Standing> {
+  return { lab: await labState(lab, suspended), vms: lab.lab.vms(), files: filesOf(lab.lab.home) };
 }
 
 const maxBytes = 64 * 1024;

@@ -39,6 +39,12 @@ test('a fenced command terminates its VM if it starts after the other commands f
   expect(lab.lab.vms()).toEqual([]);
 });
 
+test('a fenced recreate ends the SSH session that waited for its setup script', async () => {
+  await run('up');
+  const recreate = ['recreate', '--yes'];
+  expect(await takeOver(lab, await halted(recreate, 'before guest.controlKey'), [recreate])).toBe('fenced');
+});
+
 const directoryWrites = [
   'before store.archive',
   'before store.saveManifest',
