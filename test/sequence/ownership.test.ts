@@ -44,6 +44,25 @@ describe('with a lab', () => {
     await check('one', 'up');
   });
 
+  test.each(['purge --yes', 'destroy --yes'])(
+    'a clone does not become the main lab after %s and a takeover',
+    async (line) => {
+      for (const each of ['clone copy', line]) await check('one', each);
+      await check('two', 'up');
+      const before = projects.data();
+      await check('one/src', 'purge --yes');
+      expect(projects.data()).toEqual(before);
+      await check('one', 'up');
+      expect(projects.data()).toEqual({ ...before, one: [expect.any(String)] });
+    },
+  );
+
+  test('a project with a single lab gets no other when it loses the empty default lab', async () => {
+    await check('one', 'purge --yes');
+    await check('two', 'up');
+    expect(readdirSync(projects.registry)).toEqual(['default.json']);
+  });
+
   test('a rename gives the lab to no other project', async () => {
     await projects.write('copy/paddock.yml', manifest('one'));
     await projects.write('vagrant/Vagrantfile', '');

@@ -7,6 +7,7 @@ import { defaultLabName } from '../../core/state/paths.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { composeState, directories, labRegistry } from '../compose.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
+import { unusedLabName } from './lab-name.ts';
 import { isInPlace } from './ownership.ts';
 import { forgetServer } from '../remote/registry.ts';
 import {
@@ -38,10 +39,25 @@ type ClaimQuery = Pick<LabQuery, 'env' | 'cwd' | 'file'>;
 export async function claimLab(lab: SelectedLab, query: ClaimQuery): Promise<Result<Claim | null>> {
   const claim = await findClaim(lab, query);
   if (!claim.ok || claim.value === null) return claim;
+  const replaced = await replaceMainLab(claim.value.name, query);
+  if (!replaced.ok) return replaced;
   const written = await labRegistry.write(query.env, claim.value);
   if (written.ok) return claim;
   // The default lab needs no record, because its history also names the project.
   return lab.name === defaultLabName ? ok(null) : written;
+}
+
+/** Gives the project that loses this main lab an empty lab instead. Its commands would otherwise act on a clone. */
+async function replaceMainLab(name: string, location: Location): Promise<Result<void>> {
+  const labs = await readLabs(location);
+  if (!labs.ok) return labs;
+  const lost = labs.value.find((lab) => lab.name === name);
+  if (lost === undefined || lost.project === null) return ok(undefined);
+  const { project, identity, priority } = lost;
+  const [main, next] = labsOfProject(labs.value, project);
+  if (main !== lost || next === undefined) return ok(undefined);
+  const replacement = { name: unusedLabName(project, labs.value), project, identity, priority: priority + 1 };
+  return labRegistry.write(location.env, replacement);
 }
 
 /**
