@@ -66,9 +66,10 @@ function commandInThisLab(command: NextCommand): string {
   return `${shellQuote(command)} in this lab`;
 }
 
-const maxFieldLength = 300;
+/** Leaves room for a field that holds a path and several sentences of advice. */
+const maxFieldLength = 1000;
 
-/** Reduces every string to one short line. Fields quote files and programs, which must not forge lines of output. */
+/** Reduces every string to one line of limited length. Fields quote files and programs, which must not forge lines of output. */
 function sanitize(value: unknown): unknown {
   if (typeof value === 'string') return truncate(oneLine(value));
   if (Array.isArray(value)) return value.map(sanitize);

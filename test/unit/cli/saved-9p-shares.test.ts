@@ -122,3 +122,12 @@ it.each([
   expect([answer.reason, answer.message.includes('transport: 9p')]).toEqual(['memory_not_savable', isSuggested]);
   expect(answer.message.includes('read-only, unless uid 88')).toBe(isSuggested);
 });
+
+it('prints all of that advice for a directory with a long path', async () => {
+  const path = `/srv/${'project/'.repeat(20)}a`;
+  const cli = await labWith9p('inputs: []', ({ host, manifests }) => {
+    host.files.set(path, 'folder');
+    manifests.set('paddock.yml', manifests.get('paddock.yml').replace('/srv/a', path));
+  });
+  expect((await cli.run('suspend')).answer.message).toContain('or you recreate the node. ');
+});

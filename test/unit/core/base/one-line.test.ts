@@ -28,8 +28,8 @@ describe('a failure message', () => {
     expect(message).toBe('a\\nb:3:5: groups contain each other: x\\ny > z');
   });
 
-  it('truncates each value to 300 characters', () => {
+  it('truncates each value to 1,000 characters', () => {
     const { message } = describeFailure(failure('usage_error', { problem: 'x'.repeat(5000) }));
-    expect(message).toBe(`${'x'.repeat(299)}…`);
+    expect(message).toBe(`${'x'.repeat(999)}…`);
   });
 });
