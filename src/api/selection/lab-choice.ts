@@ -209,6 +209,8 @@ async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promis
   const { name, project, manifest } = lab;
   const { cwd, file } = request;
   if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
+  // Without a manifest or a state, `up` only fails or offers a new project.
+  if (request.command === 'up' && (await labRegistry.contents(lab.home)) === 'nothing') return;
   if ((await ownershipOf(lab, request, { cwd, manifest })).kind === 'owner') return;
   const convertFrom = conversionSourceIn(cwd) ?? null;
   await request.notify({

@@ -91,6 +91,12 @@ it('plans up, without a warning, for an empty default lab that up would take ove
   expect((await run('copy', 'plan')).stderr).toContain('belongs to');
 });
 
+it('warns that up without a manifest uses the default lab only if that lab has a state', async () => {
+  expect((await run('empty', 'up')).stderr).not.toContain('uses lab default');
+  await storeLab('.paddock', { hasVms: false });
+  expect((await run('empty', 'up')).stderr).toContain('uses lab default');
+});
+
 it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
   await storeLab('.paddock-labs/demo', { hasVms: false });
   const advice = { next: [], message: expect.stringContaining('meta, node-1') };
