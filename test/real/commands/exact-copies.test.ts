@@ -16,6 +16,7 @@ const manifest = ({ root = 1, data = 64, step = 'init', run = init, more = '', i
     10.10.10.10: { nodename: db, vm_disks: [{ path: /data, size: ${data}M, fs: ext4, persistent: true }] }
 `;
 const timeout = 1_800_000;
+const copiedKeyWarning = 'may contain the control key of the lab that built them';
 const checksum = 'sync; echo 3 >/proc/sys/vm/drop_caches; md5sum /data/big';
 const sizeOf = (file) => JSON.parse(execFileSync('qemu-img', ['info', '--output=json', file]))['virtual-size'];
 
@@ -68,7 +69,7 @@ withRealQemu(() => {
     expect(images.map((name) => sizeOf(join(lab.cache, 'images', name)))).toContain(2 * 2 ** 30);
     edit({ root: 2, image: 'big' });
     await other.check('up');
-    expect((await other.check('export other.tar.gz')).stderr).toContain("that lab's control key");
+    expect((await other.check('export other.tar.gz')).stderr).toContain(copiedKeyWarning);
   });
 
   test('an adopted clone keeps its protection and repeats no step', { timeout }, async () => {
@@ -77,8 +78,8 @@ withRealQemu(() => {
     await source.check('up');
     await source.guest('db', 'echo precious >/data/db');
     await source.check('clone copy');
-    expect((await copy.check('export copy.tar.gz')).stderr).toContain("that lab's control key");
-    expect((await source.check('export source.tar.gz')).stderr).not.toContain("that lab's control key");
+    expect((await copy.check('export copy.tar.gz')).stderr).toContain(copiedKeyWarning);
+    expect((await source.check('export source.tar.gz')).stderr).not.toContain(copiedKeyWarning);
     const adopt = () => {
       rmSync(join(copy.home, 'state'), { recursive: true });
       return copy.output('recover --adopt --yes');
