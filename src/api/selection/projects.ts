@@ -24,13 +24,18 @@ import {
 
 type Location = Pick<LabQuery, 'env' | 'cwd'>;
 
-interface Claim {
+interface LabRecord {
   readonly name: string;
   readonly project: string;
   readonly identity: string | null;
   readonly priority: number;
+}
+
+interface Claim extends LabRecord {
   /** The lab that the directory selects, which differs from the claimed lab if the directory already had a lab. */
   readonly selects: string;
+  /** The new main lab of the project that the claim takes the lab from. */
+  readonly replacement: LabRecord | null;
 }
 
 type ClaimQuery = Pick<LabQuery, 'env' | 'cwd' | 'file'>;
@@ -39,7 +44,8 @@ type ClaimQuery = Pick<LabQuery, 'env' | 'cwd' | 'file'>;
 export async function claimLab(lab: SelectedLab, query: ClaimQuery): Promise<Result<Claim | null>> {
   const claim = await findClaim(lab, query);
   if (!claim.ok || claim.value === null) return claim;
-  const replaced = await replaceMainLab(claim.value.name, query);
+  const { replacement } = claim.value;
+  const replaced = replacement === null ? ok(undefined) : await labRegistry.write(query.env, replacement);
   if (!replaced.ok) return replaced;
   const written = await labRegistry.write(query.env, claim.value);
   if (written.ok) return claim;
@@ -47,17 +53,14 @@ export async function claimLab(lab: SelectedLab, query: ClaimQuery): Promise<Res
   return lab.name === defaultLabName ? ok(null) : written;
 }
 
-/** Gives the project that loses this main lab an empty lab instead. Its commands would otherwise act on a clone. */
-async function replaceMainLab(name: string, location: Location): Promise<Result<void>> {
-  const labs = await readLabs(location);
-  if (!labs.ok) return labs;
-  const lost = labs.value.find((lab) => lab.name === name);
-  if (lost === undefined || lost.project === null) return ok(undefined);
+/** The project that loses this main lab gets an empty lab instead. Its commands would otherwise act on a clone. */
+function replacementFor(name: string, labs: readonly RegisteredLab[]): LabRecord | null {
+  const lost = labs.find((lab) => lab.name === name);
+  if (lost === undefined || lost.project === null) return null;
   const { project, identity, priority } = lost;
-  const [main, next] = labsOfProject(labs.value, project);
-  if (main !== lost || next === undefined) return ok(undefined);
-  const replacement = { name: unusedLabName(project, labs.value), project, identity, priority: priority + 1 };
-  return labRegistry.write(location.env, replacement);
+  const [main, next] = labsOfProject(labs, project);
+  if (main !== lost || next === undefined) return null;
+  return { name: unusedLabName(project, labs), project, identity, priority: priority + 1 };
 }
 
 /**
@@ -81,7 +84,8 @@ export async function findClaim(lab: SelectedLab, query: ClaimQuery): Promise<Re
   const keepsCurrent = current !== undefined && (await labRegistry.contents(current.home)) !== 'nothing';
   const priority = (current?.priority ?? 0) + (keepsCurrent ? -1 : 1);
   const identity = directories.identity(project);
-  return ok({ name, project, identity, priority, selects: keepsCurrent ? current.name : name });
+  const selects = keepsCurrent ? current.name : name;
+  return ok({ name, project, identity, priority, selects, replacement: replacementFor(name, labs.value) });
 }
 
 /**
