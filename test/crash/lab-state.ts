@@ -42,18 +42,21 @@ async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly 
   // A running VM may have pooled SSH connections. A connection that outlives its VM is a leak.
   const isPooled = (line) =>
     line.includes('.ssh [mux]') && lab.vms().some(({ uuid }) => line.includes(`/${uuid.slice(0, 8)}.`));
-  const isHeld = (pid, line) => !/ -uuid | --paddock-switch /u.test(line) && parentOf(pid) === suspended;
+  const isHeld = (pid) => suspended !== undefined && parentOf(pid) === suspended;
   const seen = (): readonly string[] =>
     [...processesOf(lab.folder)]
-      .flatMap(([pid, line]) => (isHeld(pid, line) ? [] : line))
-      .filter((line) => !isPooled(line))
-      .map((line) => (/ -uuid /u.exec(line) === null ? line : (/ -name (\S+)/u.exec(line)?.[1] ?? line)))
-      .map((line) => (line.includes(' --paddock-switch ') ? 'switch' : line))
+      .filter(([, line]) => !isPooled(line))
+      .flatMap(([pid, line]) => daemonName(line) ?? (isHeld(pid) ? [] : line))
       .sort();
   // Wait for children of a killed command, such as qemu-img, and for a switch without VMs to exit.
   const isSettled = (lines) => lines.join() !== 'switch' && !lines.some((line) => line.includes('/'));
   for (let round = 0; round < 1200 && !isSettled(seen()); round += 1) await sleep(50);
   return seen();
+}
+
+function daemonName(line: string): string | null {
+  if (line.includes(' --paddock-switch ')) return 'switch';
+  return line.includes(' -uuid ') ? (/ -name (\S+)/u.exec(line)?.[1] ?? line) : null;
 }
 
 function filesOf(home: string): readonly string[] {
