@@ -5,13 +5,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import pLimit from 'p-limit';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { QmpClient } from '../qemu/monitor/qmp.ts';
-import { forwardRule, guestEndpoint, readForwards, readUnanswered } from '../qemu/monitor/replies.ts';
+import { forwardRule, guestEndpoint, readForwards, readTcpSockets, type TcpSockets } from '../qemu/monitor/replies.ts';
 
 export const loopback = '127.0.0.1';
 /** The kernel lowers this to its own limit. */
 const backlog = 4096;
 const qemuTimeoutMs = 60_000;
 const pollIntervalMs = 5;
+/**
+ * Each turn of QEMU's main loop polls its sockets, runs at most one command, and then accepts the connections that the poll
+ * found. On a busy host, two commands can therefore run before QEMU accepts a connection that is older than both.
+ */
+const listingsUntilAccepted = 3;
 
 export interface DialTarget {
   readonly forward: PortForward;
@@ -45,7 +50,7 @@ export class GuestDialer {
     const deadlineMs = performance.now() + timeoutMs;
     do {
       await sleep(pollIntervalMs);
-      if (!(await this.#listUnanswered()).includes(descriptor)) return true;
+      if (!(await this.#listSockets()).unanswered.includes(descriptor)) return true;
     } while (performance.now() < deadlineMs);
     return false;
   }
@@ -54,20 +59,29 @@ export class GuestDialer {
     return this.#enqueue(async () => {
       // A forward that was removed while the client waited must not be opened in QEMU again.
       if (guestPort.server.listening) guestPort.qemuPort ??= await this.#openQemuPort(guestPort.forward);
-      const earlier = await this.#listUnanswered();
+      const earlier = await this.#listSockets();
       const socket = guestPort.qemuPort === null ? null : await connectToQemu(guestPort.qemuPort);
       if (socket === null) {
         guestPort.qemuPort = null;
         return null;
       }
-      // QEMU runs commands in the loop that also accepts connections, so its backlog has room once it has replied.
-      const unanswered = await this.#listUnanswered();
-      return { socket, descriptor: unanswered.find((each) => !earlier.includes(each)) ?? null };
+      return { socket, descriptor: await this.#awaitAccept(earlier) };
     });
   }
 
-  async #listUnanswered(): Promise<readonly number[]> {
-    return readUnanswered(await this.#runHmp('info usernet'));
+  /** Returns the descriptor of the new connection, or null if the guest has answered. QEMU's backlog then has room again. */
+  async #awaitAccept(earlier: TcpSockets): Promise<number | null> {
+    for (let listing = 0; listing < listingsUntilAccepted; listing += 1) {
+      const { all, unanswered } = await this.#listSockets();
+      const descriptor = unanswered.find((each) => !earlier.unanswered.includes(each));
+      if (descriptor !== undefined) return descriptor;
+      if (all.some((each) => !earlier.all.includes(each))) break;
+    }
+    return null;
+  }
+
+  async #listSockets(): Promise<TcpSockets> {
+    return readTcpSockets(await this.#runHmp('info usernet'));
   }
 
   /** Reuses the port that QEMU has for this guest port, which an earlier relay may have opened. */

@@ -213,9 +213,20 @@ export function readForwards(text: string): readonly PortForward[] {
   );
 }
 
-/** Reads from `info usernet` the file descriptors of the forwarded connections that the guest has not answered. */
-export function readUnanswered(text: string): readonly number[] {
-  return [...text.matchAll(/^\s*TCP\[SYN_SENT\]\s+(\d+)\s/gm)].map(([, descriptor]) => Number(descriptor));
+/** QEMU's file descriptors for the TCP sockets of its user networks. */
+export interface TcpSockets {
+  readonly all: readonly number[];
+  /** The forwarded connections that the guest has not answered. */
+  readonly unanswered: readonly number[];
+}
+
+/** Parses the TCP sockets in `info usernet`. */
+export function readTcpSockets(text: string): TcpSockets {
+  const rows = [...text.matchAll(/^\s*TCP\[(\w+)\]\s+(\d+)\s/gm)];
+  return {
+    all: rows.map(([, , descriptor]) => Number(descriptor)),
+    unanswered: rows.filter(([, state]) => state === 'SYN_SENT').map(([, , descriptor]) => Number(descriptor)),
+  };
 }
 
 /** Formats a rule for `hostfwd` and `hostfwd_add`. */
