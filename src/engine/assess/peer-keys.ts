@@ -26,12 +26,14 @@ export function peerKeyTasks(
 ): readonly Task[] {
   if (plan === null || state === null || state.lab === null) return [];
   const name = effectiveControlNode(plan, state.lab);
-  if (name === null || state.lab.control !== name) return [];
+  if (name === null) return [];
   const controlNeed = needs.find((node) => node.name === name);
   const control =
     controlNeed?.need === 'replace' ? (controlNeed.others.replacement ?? instances.get(name)) : state.nodes[name];
   if (control === undefined) return [];
   const runsSetup = controlNeed !== undefined && controlNeed.need !== 'nothing' && controlNeed.need !== 'forward';
+  // A node that gains the role holds no keys until its setup runs.
+  if (!runsSetup && state.lab.control !== name) return [];
   // Setup already delivers the keys of new nodes. Only replaced nodes change their keys after that.
   const peers = needs
     .filter((node) => node.name !== name && (runsSetup ? node.need === 'replace' : !knowsHostKey(control, node)))

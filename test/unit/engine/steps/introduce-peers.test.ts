@@ -63,7 +63,8 @@ function expectIntroduced(fixture: Lab, control = 'meta'): void {
   expect(pendingFor(fixture, control)).toEqual([]);
 }
 
-const toldOf = (fixture: Lab) => fixture.host.effects.filter((effect) => effect === 'script set-up meta');
+const toldOf = (fixture: Lab, control = 'meta') =>
+  fixture.host.effects.filter((effect) => effect === `script set-up ${control}`);
 
 function listened(fixture: Lab): { readonly lab: Lab; readonly warnings: string[] } {
   const warnings: string[] = [];
@@ -122,21 +123,27 @@ describe('a new or recreated peer', () => {
     expect(toldOf(fixture)).toHaveLength(1);
   });
 
-  test('is introduced when the recreated control node is set up before the peer keys change', async () => {
-    const fixture = await runningLab(threeNodes);
-    const { hypervisor } = fixture.ports;
-    const launch: typeof hypervisor.launch = async (running, ...more) => {
-      while (running.node !== 'meta' && toldOf(fixture).length === 0) await setImmediate();
-      return hypervisor.launch(running, ...more);
-    };
-    await recreated(
-      { ...fixture, ports: { ...fixture.ports, hypervisor: { ...hypervisor, launch } } },
-      null,
-      threeNodes,
-    );
-    expectIntroduced(fixture);
-    expect(toldOf(fixture)).toHaveLength(2);
-  });
+  test.each([
+    { role: 'keeps', control: 'meta', address: '10.10.10.10' },
+    { role: 'gains', control: 'node-1', address: '10.10.10.11' },
+  ])(
+    'is introduced when the recreated node that $role the control role is set up before the peer keys change',
+    async ({ control, address }) => {
+      const fixture = await runningLab(threeNodes);
+      const { hypervisor } = fixture.ports;
+      const launch: typeof hypervisor.launch = async (running, ...more) => {
+        while (running.node !== control && toldOf(fixture, control).length === 0) await setImmediate();
+        return hypervisor.launch(running, ...more);
+      };
+      await recreated(
+        { ...fixture, ports: { ...fixture.ports, hypervisor: { ...hypervisor, launch } } },
+        null,
+        threeNodes.replace('vars: {', `vars: { admin_ip: ${address},`),
+      );
+      expectIntroduced(fixture, control);
+      expect(toldOf(fixture, control)).toHaveLength(2);
+    },
+  );
 
   test('needs no introduction step if it is the control node', async () => {
     const fixture = await runningLab();
