@@ -63,7 +63,7 @@ test('a lab keeps running while the package is upgraded, removed and installed a
     await paddock.guest('meta', 'sudo ping -c 1 -W 2 10.10.10.11', { exit: 1 });
     await paddock.check('network heal');
     // The ARP lookup that the partition defeated stays open for another second, and would fail this packet too.
-    await paddock.guest('meta', 'sudo ip neigh flush dev lab0 && sudo ping -c 1 -w 30 10.10.10.11');
+    await paddock.guest('meta', 'sudo ip neigh flush to 10.10.10.11 && sudo ping -c 1 -w 30 10.10.10.11');
     expect(await user.output(readForward)).toBe('SSH-2.0');
     expect(await processes()).toEqual(started);
   };
