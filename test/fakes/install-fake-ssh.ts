@@ -50,7 +50,9 @@ if ! grep -q '^paddock-set-up 1$' "$guest.sent"; then
 fi
 sed -n '/^paddock-set-up 1$/,$p' "$guest.sent" >"$guest.told"
 {
-  sed -n 's/^disk [^ ]* [^ ]* [^ ]* /fake /p' "$guest.told"
+  while read -r keyword serial _ _ path; do
+    [ "$keyword" != disk ] || printf '%s\\n' "paddock-disk $serial /sys/block/vd-$serial/serial" "/dev/vd-$serial $path"
+  done <"$guest.told"
   echo 'paddock-marker 1'
   grep -E '^(uuid|spec-hash) ' "$guest.told"
   sed -n 's/^keep \\(.*\\)/stage \\1 ok/p; s/^stage \\(.*\\)/stage \\1 ok/p' "$guest.told"

@@ -71,10 +71,10 @@ withRealQemu(() => {
   /** Real and fake VMs must give the same state and crash points, which validates the tests on fakes. */
   async function expectSameAsFake(): Promise<void> {
     const same = await runBaseline(real, chain.map(onMini));
-    for (const [at, { points, state }] of undisturbed.entries()) {
+    for (const [at, { pointNames, state }] of undisturbed.entries()) {
       const name = chain[at]?.words.join(' ');
       expect(same[at]?.state, name).toEqual(state);
-      expect(same[at]?.points, name).toBe(points);
+      expect(same[at]?.pointNames.map(withoutUuid), name).toEqual(pointNames.map(withoutUuid));
     }
   }
 
@@ -106,6 +106,10 @@ function onMini(command: ChainedCommand): ChainedCommand {
 
 function miniManifest(manifest: string): string {
   return manifest.replace('local-empty', 'local-mini');
+}
+
+function withoutUuid(point: string): string {
+  return point.replace(/ [\da-f-]{36}\b/u, '');
 }
 
 function seconds(elapsedMs: number): string {
