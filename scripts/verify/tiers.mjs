@@ -54,6 +54,7 @@ const furtherCases = [
   'unit/core/manifest/diagnostic-limit',
   'contract/core/manifest/ansible',
   'contract/core/manifest/host-patterns',
+  'contract/inventory/first-run',
   'contract/inventory/oracle',
   // contract/guest-scripts/copy-failures and contract/host/provision/files
   'contract/guest-scripts/copy-attributes',

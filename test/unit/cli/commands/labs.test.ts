@@ -94,7 +94,8 @@ it('plans up, without a warning, for an empty default lab that up would take ove
 it('warns that up without a manifest uses the default lab only if that lab has a state', async () => {
   expect((await run('empty', 'up')).stderr).not.toContain('uses lab default');
   await storeLab('.paddock', { hasVms: false });
-  expect((await run('empty', 'up')).stderr).toContain('uses lab default');
+  // An unknown node ends the command before it probes the host's accelerator, which can take seconds.
+  expect((await run('empty', 'up absent')).stderr).toContain('uses lab default');
 });
 
 it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
