@@ -22,9 +22,9 @@ async function json(directory: string, line: string, env = {}) {
 }
 
 /** Stores the state of a two-node model lab in a lab directory. */
-async function storeLab(home: string, { hasVms = true } = {}) {
+async function storeLab(home: string, { hasVms = true, manifest = twoNodes } = {}) {
   const model = modelLab();
-  await bringUp(model, twoNodes);
+  await bringUp(model, manifest);
   const layout = { absolute: (path: string) => join(at(home), path) };
   const store = createStateStore({
     layout,
@@ -93,9 +93,9 @@ it('plans up, without a warning, for an empty default lab that up would take ove
 
 it('warns that up without a manifest uses the default lab only if that lab has a state', async () => {
   expect((await run('empty', 'up')).stderr).not.toContain('uses lab default');
-  await storeLab('.paddock', { hasVms: false });
-  // An unknown node ends the command before it probes the host's accelerator, which can take seconds.
-  expect((await run('empty', 'up absent')).stderr).toContain('uses lab default');
+  // With `tcg`, the command does not probe KVM, which can take seconds.
+  await storeLab('.paddock', { hasVms: false, manifest: twoNodes.replace('vm_image', 'vm_accel: tcg, vm_image') });
+  expect((await run('empty', 'up')).stderr).toContain('uses lab default');
 });
 
 it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
