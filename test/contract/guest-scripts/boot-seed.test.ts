@@ -26,7 +26,7 @@ const exists = (path: string) => existsSync(join(root, path));
 const remove = (path: string) => rmSync(join(root, path), { recursive: true });
 const program = (name: string, body: string) => write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
 const belowRoot = (script: string) =>
-  script.replaceAll(/(?<=[ =<>"])\/(?=(?:etc|run|var|sys)\/|dev\/\$)/gu, `${root}/`);
+  script.replaceAll(/(?<=[ =<>"])\/(?=(?:etc|run|var|proc|sys|usr\/lib)\/|dev\/\$)/gu, `${root}/`);
 const markReady = (instance: string) => write('var/lib/paddock/ready', `paddock-marker 1\nuuid ${instance}\nend\n`);
 
 function write(path: string, contents: string | Uint8Array) {
@@ -88,6 +88,15 @@ describe('after its first boot, a guest', needs('Linux', process.platform === 'l
     expect(exists('var/lib/cloud/instance/obj.pkl')).toBe(false);
     runUnit('apply');
     expect([readdirSync(join(root, 'var/lib/cloud/seed')), exists('run/paddock-seed')]).toEqual([[], false]);
+  });
+
+  test('suspends duplicate address detection while its network starts', () => {
+    const setting = 'proc/sys/net/ipv6/conf/eth0/accept_dad';
+    write(setting, '1\n');
+    runUnit('prepare');
+    expect(read(setting)).toBe('0\n');
+    runUnit('apply');
+    expect(read(setting)).toBe('1\n');
   });
 
   test('leaves a working cloud-init alone, which may have modules left to run', () => {
