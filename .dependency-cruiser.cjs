@@ -74,7 +74,7 @@ module.exports = {
     {
       name: 'compose-alone-builds',
       severity: 'error',
-      from: { path: '^src/api/', pathNot: '^src/api/(compose|adapters|remote/adapters)\\.ts$' },
+      from: { path: '^src/api/', pathNot: '^src/api/(compose|compose-state|adapters|remote/adapters)\\.ts$' },
       to: { path: '^src/(host|backends)/' },
     },
     {

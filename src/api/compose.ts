@@ -10,15 +10,14 @@ import { realPath } from '../host/files/fs.ts';
 import { createNewFiles, createManifestFiles } from '../host/files/inputs.ts';
 import { createSshConfigFiles } from '../host/ssh/config.ts';
 import { directories, labRegistry } from '../host/state/lab-registry.ts';
-import { createLayout, userHome } from '../host/state/layout.ts';
-import { createStateStore } from '../host/state/store.ts';
-import { createIdentifiers } from '../host/system/clock-ids.ts';
+import { userHome } from '../host/state/layout.ts';
 import { createPrograms, isInstalled, searchPath } from '../host/system/exec.ts';
 import { system } from '../host/system/platform.ts';
 import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
 import type { OtherLabs } from '../ports/labs.ts';
 import type { Layout, StateStore } from '../ports/state.ts';
 import type { HostInfo } from './adapters.ts';
+import { composeState } from './compose-state.ts';
 import {
   describeLab,
   type Environment,
@@ -31,7 +30,7 @@ import { version } from './version.ts';
 
 export { rehearsalMarker } from '../host/ansible/rehearsal-files.ts';
 
-export { directories, isInstalled, labRegistry, userHome };
+export { composeState, directories, isInstalled, labRegistry, userHome };
 
 /** Builds every port. The adapters are loaded on demand to keep them out of the start-up of read-only commands. */
 export async function compose(environment: Environment): Promise<Result<LabPorts>> {
@@ -66,7 +65,7 @@ export function composeDiscardGuard(
 ): LabPorts['discardGuard'] {
   return async (state, discarded) => {
     const { requireOwnData } = await import('./selection/discard-guard.ts');
-    return requireOwnData({ store, directories, labRegistry }, location, { state, discarded });
+    return requireOwnData({ store }, location, { state, discarded });
   };
 }
 
@@ -77,8 +76,8 @@ export function composeWriteGuard(
   location: LabLocation,
 ): NonNullable<LabPorts['writeGuard']> {
   return async (state, write) => {
-    const { requireOwnWrite } = await import('./selection/write-guard.ts');
-    return requireOwnWrite({ ...ports, directories, labRegistry }, location, { state, write });
+    const { requireOwnWrite } = await import('./selection/discard-guard.ts');
+    return requireOwnWrite(ports, location, { state, write });
   };
 }
 
@@ -150,24 +149,6 @@ export function composeNewFiles(): NewFiles {
 /** The undecoded arguments of this process. Empty if the system does not provide them. */
 export function readRawCommandLine(): Buffer {
   return system.rawCommandLine();
-}
-
-/** Builds the ports that read and write the state. */
-export function composeState({
-  env,
-  home,
-  selected,
-  cwd,
-}: LabLocation): Result<Pick<LabPorts, 'layout' | 'identifiers' | 'processes' | 'store'>> {
-  // An empty value is usually a bug in a script. Falling back to the default could purge the wrong lab.
-  if (home === null && env['PADDOCK_HOME'] === '') {
-    const problem = 'PADDOCK_HOME is set but empty; unset it or specify a directory';
-    return fail(failure('usage_error', { problem }));
-  }
-  const layout = createLayout({ env, home: selected?.home ?? home, cwd, uid: process.getuid?.() ?? 0 });
-  if (!layout.ok) return layout;
-  const ports = { layout: layout.value, identifiers: createIdentifiers(), processes: system.createProcesses() };
-  return ok({ ...ports, store: createStateStore({ ...ports, version }) });
 }
 
 /** Falls back to the project's manifest if the working directory has none. */

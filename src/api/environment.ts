@@ -40,6 +40,8 @@ export interface SelectedLab {
   /** The recorded identity of the project directory. */
   readonly identity?: string | null;
   readonly selectedBy: 'home' | 'name' | 'directory';
+  /** Set if the lab is not registered yet, and `up` gives it to this project. */
+  readonly newProject?: string;
   /** Set for `--lab .`. */
   readonly isNearest?: true;
   /** Set if the lab directory overrides the name of another lab. */

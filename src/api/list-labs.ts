@@ -2,14 +2,16 @@
 import { existsSync } from 'node:fs';
 import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
+import { standingOf } from '../core/plan/lab-use.ts';
 import { defaultLabName } from '../core/state/paths.ts';
-import { directories, labRegistry } from './compose.ts';
+import { labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import type { Summary } from './operations/inspect.ts';
 import { locateLab } from './remote/locate.ts';
-import { isInPlace } from './selection/ownership.ts';
+import { gatherFacts } from './selection/facts.ts';
+import { isInPlace } from './selection/project.ts';
 import { readLabs } from './selection/select-lab.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
@@ -29,15 +31,21 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
   const { selected } = environment;
   const summaries: LabSummary[] = [];
   const unreachable = new Map<string, Failed>();
-  for (const { name, home, project } of [...labs.value, ...(selected?.name === null ? [selected] : [])]) {
+  for (const { name, home, project, identity = null } of [
+    ...labs.value,
+    ...(selected?.name === null ? [selected] : []),
+  ]) {
     const isImplicit = name === defaultLabName || name === null;
     if (isImplicit && (await labRegistry.contents(home)) === 'nothing') continue;
     const lab = { name, home, project };
     const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
     const remote = located.ok ? located.value.remote : undefined;
     const summary = located.ok ? await summarize({ ...environment, selected: located.value }, unreachable) : located;
-    const current = labs.value.filter((each) => each.project === project && isInPlace(directories, each));
-    const isReplaced = current.length > 0 && current.every((each) => each.name !== name);
+    const current = labs.value.filter((each) => each.project === project && isInPlace(each));
+    const caller = { env: environment.env, cwd: project, manifest: null };
+    const isReplaced =
+      (current.length > 0 && current.every((each) => each.name !== name)) ||
+      standingOf(await gatherFacts({ ...lab, identity }, caller, { skipsHistory: true })) === 'stranger';
     summaries.push({
       ...lab,
       ...(remote !== undefined && { server: remote.server }),

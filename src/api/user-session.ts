@@ -8,7 +8,7 @@ import { enterWorkdir, findWorkdirShare } from '../core/guest/workdir.ts';
 import type { GuestTarget } from '../ports/guest.ts';
 import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
-import { isAtOrBelow } from './selection/select-lab.ts';
+import { isAtOrBelow } from './selection/project.ts';
 
 type Caller = Pick<OperationContext, 'env' | 'cwd' | 'selected'>;
 

@@ -3,7 +3,14 @@ import { defaultImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
-import { miniImage, presetManifest, presetNames, type PresetSettings, settingsFor } from '../core/manifest/presets.ts';
+import {
+  initPresets,
+  miniImage,
+  presetManifest,
+  presetNames,
+  type PresetSettings,
+  settingsFor,
+} from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { parseImageSelector } from '../core/image/selector.ts';
@@ -37,7 +44,7 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   const [preset = 'single'] = invocation.arguments;
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
-    return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${presetNames.join(', ')}`);
+    return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${initPresets.join(', ')}`);
   const settings = await readSettings(invocation, () => defaultImage(invocation.env, invocation.readOnlyPorts));
   if (!settings.ok) return settings;
   return ok({

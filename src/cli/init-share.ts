@@ -1,10 +1,10 @@
-// Builds the manifest of `init --share`, which `up` also offers to write.
+// Builds the manifest of `init dev` and `init --share`, which `up` also offers to write.
 import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { directories } from '../api/compose.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { noServer, requestedServer } from '../api/remote/locate.ts';
-import { findCheckout } from '../api/selection/checkout.ts';
+import { findCheckout } from '../api/selection/project.ts';
 import { ok, type Result } from '../core/errors/result.ts';
 import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
 import { type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
@@ -15,8 +15,11 @@ const unsharedNote =
   'note: the node shares no directory. That needs a local lab, and a Git checkout that does not hold your home directory';
 
 export async function manifestOfProject(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
-  if (invocation.arguments.length > 0 || invocation.options['from'] !== undefined)
-    return usageError('--share writes its own manifest, so it takes no preset and no --from');
+  const isDev = invocation.arguments[0] === 'dev';
+  if ((invocation.arguments.length > 0 && !isDev) || invocation.options['from'] !== undefined)
+    return usageError(
+      `${isDev ? 'the preset dev' : '--share'} writes its own manifest, so it takes no other preset and no --from`,
+    );
   const settings = await readSettings(invocation, () => projectImage(invocation), await fittingSizes(invocation));
   if (!settings.ok) return settings;
   const shared = sharedCheckout(invocation);
@@ -25,7 +28,7 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     text: projectManifest({ ...settings.value, user: userName(), sharedDirectory }),
     origin: 'one node',
     exit: 0,
-    json: { template: 'single' },
+    json: { template: isDev ? 'dev' : 'single' },
     lines: shared === null ? [unsharedNote] : [],
   });
 }

@@ -1,18 +1,20 @@
 // Runs one command line, from parsing to output and exit status.
 import { askUser, composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
-import { chooseLab, type LabChoice, withUnknownLab } from '../api/selection/lab-choice.ts';
+import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
+import { operations } from '../api/operations.ts';
 import { selectLab } from '../api/selection/select-lab.ts';
+import { locateLab } from '../api/remote/locate.ts';
 import { rejectOnStall } from '../api/stall.ts';
 import { withConversionHint } from '../api/selection/conversion-hint.ts';
-import { withExistingNodes } from '../api/selection/missing-manifest.ts';
+import { withExistingNodes, withUnknownLab } from '../api/selection/missing-manifest.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import type { LabWork } from '../core/plan/lab-use.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
 import { type CallName, readsManifest, traits } from '../core/traits.ts';
-import { commandArguments } from '../ui/errors.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failureOptions, success, type Output } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
@@ -54,8 +56,8 @@ interface Execution extends Pick<Presentation, 'commandOptions'> {
 interface Attempt extends Pick<Invocation, 'isRemedy'> {
   /** The advice that has been offered for this command, and is not offered again. */
   readonly offered?: readonly string[];
-  /** The user has declined an offer, so the command runs as it would in a script. */
-  readonly isDeclined?: true;
+  /** The user has accepted the offer of a separate lab. */
+  readonly isSeparate?: boolean;
 }
 
 interface Call {
@@ -96,7 +98,7 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
     if (offer !== null && attempt.offered?.includes(offer.advice) !== true)
       return await followOffer(
         offer,
-        { argv, name: command.name },
+        { argv, name: command.name, outcome },
         { ...context, presentation: { ...presentation, commandOptions } },
       );
     return await rejectOnStall(present(outcome, { ...presentation, commandOptions }));
@@ -114,10 +116,14 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
   }
 }
 
-/** Asks, runs the remedy, and repeats the command line. */
+/** Asks, runs the remedy, and repeats the command line. A refusal leaves the error that the question has replaced. */
 async function followOffer(
-  { advice, question, remedy, file }: Offer,
-  { argv, name }: { readonly argv: readonly string[]; readonly name: CallName },
+  { advice, question, remedy, file, isSeparate = false, alternative }: Offer,
+  {
+    argv,
+    name,
+    outcome,
+  }: { readonly argv: readonly string[]; readonly name: CallName; readonly outcome: CommandOutcome },
   { host, presentation, attempt }: Omit<Context, 'choice'>,
 ): Promise<number> {
   const answer = question === undefined || (await askUser({ streams: host.process, signal: host.signal }, question));
@@ -125,13 +131,21 @@ async function followOffer(
     const failures = [failure('declined', { command: name, typed: null, expected: 'y' })];
     return present({ kind: 'failed', failures, report: null }, presentation);
   }
-  if (!answer) return runCli(argv, host, { ...attempt, isDeclined: true });
+  if (!answer) {
+    const exit = await present(outcome, presentation);
+    if (alternative !== undefined) await writeAll(host.process.stderr, `${oneLine(alternative)}\n`);
+    return exit;
+  }
   if (remedy !== undefined) {
-    const exit = await runCli(commandArguments(remedy, presentation.commandOptions), host, { isRemedy: true });
+    const exit = await runCli(remedy, host, { isRemedy: true });
     if (exit !== 0) return presentation.failureExit ?? exit;
   }
   const offered = [...(attempt.offered ?? []), advice];
-  return runCli(file === undefined ? argv : [...argv, '-f', file], host, { ...attempt, offered });
+  return runCli(file === undefined ? argv : [...argv, '-f', file], host, {
+    ...attempt,
+    offered,
+    isSeparate: isSeparate || attempt.isSeparate === true,
+  });
 }
 
 async function execute(command: Command, typed: CommandInput, context: Omit<Context, 'choice'>): Promise<Execution> {
@@ -142,9 +156,9 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     await writeAll(streams.stderr, `${oneLine(line ?? '')}\n`);
   };
   const location = { ...processContext(host, presentation), home: global.home, lab: global.lab ?? null };
-  const { input, lab } = await splitQualifiedNode(command, typed, location);
+  const { input, lab } = await splitQualifiedNode(command, typed, { ...location, streams });
   const isDryRun = flag(input, 'dryRun');
-  const interactive = isInteractive(input, presentation) && context.attempt.isDeclined !== true;
+  const interactive = isInteractive(input, presentation);
   const choice = await chooseLab({
     ...location,
     lab,
@@ -153,9 +167,9 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     file: textOption(input, 'file'),
     needsManifest: needsManifest(command, input),
     dryRun: isDryRun,
-    interactive,
-    mayStartProject: interactive && input.arguments.length === 0,
-    streams,
+    works: interactive ? terminalWork(command) : [],
+    namesNodes: input.arguments.length > 0,
+    isSeparate: context.attempt.isSeparate === true,
     notify,
   });
   const invocation = createInvocation(command, input, { ...context, choice });
@@ -166,13 +180,18 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
   const mayOffer = interactive && outcome.kind === 'failed' && !host.signal.aborted;
   const offer = mayOffer
-    ? await (await import('./offers.ts')).findOffer(command.name, outcome.failures, invocation)
+    ? await (await import('./offers.ts')).findOffer(command.name, outcome.failures, { ...invocation, commandOptions })
     : null;
   return {
     outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome,
     commandOptions,
     offer,
   };
+}
+
+function terminalWork({ name, takesGuestCommand }: Command): readonly LabWork[] {
+  if (takesGuestCommand === true) return ['shell'];
+  return name === 'up' ? ['offer'] : [];
 }
 
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
@@ -184,11 +203,14 @@ async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }
 
-/** Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. */
+/**
+ * Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. After `--`, the word
+ * may be a program, so the lab must also have the node or the group.
+ */
 async function splitQualifiedNode(
   command: Command,
   input: CommandInput,
-  location: Pick<Environment, 'env' | 'cwd' | 'home'> & { readonly lab: string | null },
+  location: Omit<Environment, 'openEvents'> & { readonly lab: string | null },
 ): Promise<{ readonly input: CommandInput; readonly lab: string | null }> {
   const unchanged = { input, lab: location.lab };
   const [first = '', ...rest] = input.arguments;
@@ -197,7 +219,19 @@ async function splitQualifiedNode(
   if (node === undefined || lab === undefined) return unchanged;
   const selected = await selectLab({ ...location, lab: location.lab ?? lab, file: null });
   if (!selected.ok || selected.value.name !== lab) return unchanged;
+  if (input.mayOmitNode === true && (await lacksName(selected.value, node, location))) return unchanged;
   return { lab, input: { ...input, arguments: [node, ...rest] } };
+}
+
+async function lacksName(lab: SelectedLab, name: string, location: Omit<Environment, 'openEvents'>): Promise<boolean> {
+  const located = await locateLab(lab, { ...location, server: null });
+  if (!located.ok) return false;
+  const openEvents = () => Promise.resolve({ emit: () => undefined });
+  const context = openContext(located, { ...location, selected: located.value, openEvents });
+  const nodes = await operations['node names']({}, context);
+  const groups = nodes.ok && !nodes.value.includes(name) ? await operations.groups({}, context) : null;
+  await context.remote?.close();
+  return groups?.ok === true && groups.value.every((group) => group.name !== name);
 }
 
 function isInteractive({ options }: CommandInput, { streams, format }: Presentation): boolean {
@@ -270,7 +304,12 @@ function createPresentation(line: CommandLine, argv: readonly string[], host: Cl
     env,
     format: global.format,
     streams: host.process,
-    commandOptions: { file: typeof file === 'string' ? file : null, image, home: global.home },
+    // The shell in which a suggestion is pasted may not have the PADDOCK_HOME of this command.
+    commandOptions: {
+      file: typeof file === 'string' ? file : null,
+      image,
+      home: global.home ?? (env['PADDOCK_HOME'] || null),
+    },
     color: supportsColor(host),
     failureExit: commands.find((command) => command.name === name)?.failureExit ?? null,
   };

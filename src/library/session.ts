@@ -39,12 +39,14 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const { signal = new AbortController().signal } = options;
   try {
     const request = { ...location, call: null, file };
-    const { home, name, project, selectedBy, isNearest, ignored } = (await callWorker(request, {
+    const { home, name, project, selectedBy, isNearest, newProject, ignored } = (await callWorker(request, {
       env,
       signal,
     })) as SelectedLab;
     // The name of a lab that does not exist yet would not lead `up` to a manifest in a parent directory.
-    const lab = isNearest === true && project === null && file === undefined ? '.' : name;
+    const own = isNearest === true && project === null && file === undefined ? '.' : name;
+    // Another project may take the name of a new lab first.
+    const lab = newProject === undefined ? own : null;
     // An explicit directory would hide a conflict between PADDOCK_HOME and PADDOCK_LAB from the calls.
     const selected =
       selectedBy === 'home'

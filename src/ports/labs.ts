@@ -14,18 +14,21 @@ export interface RegisteredLab {
   readonly identity: string | null;
   /** If several labs have the same project directory, it selects the lab with the highest priority. */
   readonly priority: number;
+  /** The project's `Directories.repositoryMarks`, which recognize a new clone. Absent if they were never read. */
+  readonly repository?: readonly string[] | undefined;
+}
+
+/** Without `identity`, the lab belongs to the directory that is now at `project`. */
+export interface LabRecord extends Pick<RegisteredLab, 'name' | 'priority'> {
+  readonly project: string;
+  readonly identity?: string | null | undefined;
 }
 
 export interface LabRegistry {
   readonly read: (env: Env) => Promise<Result<readonly RegisteredLab[]>>;
-  /** Without `identity`, the lab belongs to the directory that is now at `project`. */
-  readonly write: (
-    env: Env,
-    lab: Pick<RegisteredLab, 'name' | 'priority'> & {
-      readonly project: string;
-      readonly identity?: string | null | undefined;
-    },
-  ) => Promise<Result<void>>;
+  readonly write: (env: Env, lab: LabRecord) => Promise<Result<void>>;
+  /** Returns false, and writes nothing, if the name already has a record. */
+  readonly add: (env: Env, lab: LabRecord) => Promise<Result<boolean>>;
   readonly remove: (env: Env, name: string) => Promise<Result<void>>;
   readonly directoryOf: (env: Env, name: string) => string;
   /** `data`: the directory has nodes or disks, or a server may have them. `state`: it has a state or a server, but no data. */
@@ -55,6 +58,8 @@ export interface Directories {
   readonly renamedTo: (oldPath: string, identity: string) => string | null;
   /** The latest time at which the directory can have left `oldPath`. Null unless it is still in the same parent. */
   readonly renamedAtMs: (oldPath: string, identity: string) => number | null;
+  /** Values of which two clones of one Git repository share at least one. Empty if Git cannot provide any. */
+  readonly repositoryMarks: (directory: string) => Promise<readonly string[]>;
   /** The SHA-256 digest of a manifest file, or null if it is unreadable. */
   readonly manifestDigest: (path: string) => Promise<string | null>;
   /** The file name of the directory's manifest. */

@@ -5,8 +5,9 @@ import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import { failureTexts } from '../core/errors/reasons.ts';
 import type { Failure } from '../core/errors/result.ts';
+import { workOf } from '../core/plan/lab-use.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
-import { type CallName, isCallName, readsManifest, traits } from '../core/traits.ts';
+import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
 
 /** One failure in JSON output. */
 interface FailureJson {
@@ -35,7 +36,7 @@ export interface InvocationOptions {
   readonly file: string | null;
   /** Value of `--image` or PADDOCK_IMAGE. */
   readonly image?: string | undefined;
-  /** Value of `--home`, or null. */
+  /** Value of `--home` or PADDOCK_HOME, or null. */
   readonly home: string | null;
   /** Value of `--lab`, if the working directory might select another lab. */
   readonly lab?: string | null;
@@ -158,12 +159,12 @@ export function formatSuggestions(commands: readonly NextCommand[], options: Inv
   return [...new Set(commands.map((command) => formatSuggestion(command, options)))];
 }
 
-/** Suggests a separate lab in place of a command that would change another project's lab. */
+/** Suggests a separate lab in place of a command that would configure another project's lab or discard its data. */
 export function formatSuggestion(next: NextCommand, options: InvocationOptions): string {
   const { otherProject } = options;
   const command = commandOf(next);
-  const changesLab = command !== undefined && ['lab', 'nodes'].includes(traits[command].changes);
-  return changesLab && otherProject?.isForeign === true ? otherProject.remedy : formatCommand(next, options);
+  const isGuarded = command !== undefined && workOf(command).some((work) => work === 'apply' || work === 'erase');
+  return isGuarded && otherProject?.isForeign === true ? otherProject.remedy : formatCommand(next, options);
 }
 
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab`, `-f` and `--image`. */

@@ -8,7 +8,7 @@ import type { Environment, LabPorts, Streams } from '../api/environment.ts';
 import { openContext } from '../api/open-context.ts';
 import { type Channel, receivePayload, withTransferDirectory } from '../api/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
-import { isInDirectory } from '../api/selection/select-lab.ts';
+import { isInDirectory } from '../api/selection/project.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';

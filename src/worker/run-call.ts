@@ -1,14 +1,13 @@
 // Chooses the lab of a library call, runs its operation and builds the reply.
 import type { Environment } from '../api/environment.ts';
-import { chooseLab } from '../api/selection/lab-choice.ts';
+import { chooseLab, requireClaimable } from '../api/selection/lab-choice.ts';
 import { withExistingNodes } from '../api/selection/missing-manifest.ts';
 import { finishCall, openContext } from '../api/open-context.ts';
 import { suggestedManifest } from '../api/operations.ts';
-import { findManifestConflict } from '../api/selection/project-conflict.ts';
 import { locateLab, requestedServer } from '../api/remote/locate.ts';
 import { selectLab } from '../api/selection/select-lab.ts';
 import type { OperationCall, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
-import { failure, type Failure } from '../core/errors/result.ts';
+import { failure, type Failure, ok } from '../core/errors/result.ts';
 import type { DisplayEvent, Event } from '../core/events.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
 import { readsManifest } from '../core/traits.ts';
@@ -41,15 +40,15 @@ async function select({ cwd, home, lab, remote, file }: CallRequest): Promise<Wo
     const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignored.name}; unset it or omit the lab option`;
     return failed([failure('usage_error', { problem })]);
   }
-  const conflict = selected.value.selectedBy === 'directory' ? await findManifestConflict(selected.value, query) : null;
-  // A new directory at the owner's path may be a later checkout. The guard decides when a call would discard data.
-  if (conflict === null || conflict.directory === conflict.owner) {
-    const server = requestedServer(remote, process.env);
-    const located = server.ok ? await locateLab(selected.value, { ...query, server: server.value }) : server;
-    return located.ok ? { kind: 'result', json: located.value } : failed(located.failures);
+  const own = selected.value.selectedBy === 'directory' ? await requireClaimable(selected.value, query) : ok(undefined);
+  if (!own.ok) {
+    const { name, project } = selected.value;
+    const problem = `lab ${name ?? ''} belongs to ${project ?? ''}; pass lab: '.', another name or temporary: true`;
+    return failed([failure('usage_error', { problem })]);
   }
-  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}', lab: '.' or temporary: true`;
-  return failed([failure('usage_error', { problem })]);
+  const server = requestedServer(remote, process.env);
+  const located = server.ok ? await locateLab(selected.value, { ...query, server: server.value }) : server;
+  return located.ok ? { kind: 'result', json: located.value } : failed(located.failures);
 }
 
 async function run(
@@ -60,7 +59,12 @@ async function run(
   const { home, lab, remote, cwd, file = null } = request;
   const command = call.operation;
   const needsManifest = readsManifest(command);
-  const repeated = { file, home, image: needsManifest ? repeatedImage(process.env) : undefined };
+  // The user's shell may not have the PADDOCK_HOME of this call.
+  const repeated = {
+    file,
+    home: home ?? process.env['PADDOCK_HOME'] ?? null,
+    image: needsManifest ? repeatedImage(process.env) : undefined,
+  };
   const location = { ...caller, env: process.env, cwd, home, streams: process };
   const notify = async (event: Event): Promise<void> => {
     await send(toDisplayEvent(event, repeated));
@@ -73,17 +77,15 @@ async function run(
     remote,
     file,
     needsManifest,
-    interactive: false,
     notify,
   });
   if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, repeated) };
 
   const otherProject = otherProjectOf(choice.value, repeated);
   const selected = choice.value.lab;
-  // The user's shell may not have the PADDOCK_HOME of this call.
   const commandOptions = {
     ...repeated,
-    home: selected.ignored?.home ?? home,
+    home: selected.ignored?.home ?? repeated.home,
     lab: choice.value.labOption,
     otherProject,
   };

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { shellQuote } from '../../src/core/base/text.ts';
 import type { LabState } from '../../src/core/state/model.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { type CommandOptions, type Commands, commandsOf, mergeOptions } from './commands.ts';
@@ -91,7 +92,8 @@ export function openLab(options: LabOptions): Lab {
     ];
     const command = spawnCommand([first ?? process.execPath, ...rest], { ...how, cwd: how.cwd ?? folder, env });
     children.push(command);
-    return options.showsHostWarnings === true ? command : withoutHostWarnings(command);
+    const shown = options.showsHostWarnings === true ? command : withoutHostWarnings(command);
+    return words.includes('--home') ? shown : withoutHomeOption(shown, env['PADDOCK_HOME']);
   };
   const checkUnits = async (args: readonly string[], { env = {} }: CommandOptions) => {
     if (options.checkUnits !== true || !mayBoot(args)) return;
@@ -124,6 +126,18 @@ function withoutHostWarnings(command: RunningCommand): RunningCommand {
     ...command,
     stderr: () => strip(command.stderr()),
     finished: command.finished.then((result) => ({ ...result, stderr: strip(result.stderr) })),
+  };
+}
+
+/** Suggestions repeat PADDOCK_HOME as an option. The commands of a lab all have the variable, so its tests omit that. */
+function withoutHomeOption(command: RunningCommand, home: string | undefined): RunningCommand {
+  if (home === undefined) return command;
+  const strip = (text: string) => text.replaceAll(`${shellQuote(['paddock', '--home', home])} `, 'paddock ');
+  return {
+    ...command,
+    stdout: () => strip(command.stdout()),
+    stderr: () => strip(command.stderr()),
+    finished: command.finished.then((each) => ({ ...each, stdout: strip(each.stdout), stderr: strip(each.stderr) })),
   };
 }
 

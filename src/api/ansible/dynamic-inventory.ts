@@ -12,9 +12,8 @@ import { lastManifestPath, loadManifest } from '../manifest.ts';
 import { describeException, openContext } from '../open-context.ts';
 import { operations } from '../operations.ts';
 import { ansibleHosts } from '../operations/connections.ts';
-import { requireOneLab } from '../selection/ambiguity.ts';
 import { withExistingNodes } from '../selection/missing-manifest.ts';
-import { requireOwnProject } from '../selection/playbook-guard.ts';
+import { requireLabUse, requireOwnPlaybooks } from '../selection/refusal.ts';
 import { locateLab, requestedServer } from '../remote/locate.ts';
 import { selectLab } from '../selection/select-lab.ts';
 import { rejectOnStall } from '../stall.ts';
@@ -46,7 +45,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const found = await selectLab({ env, cwd, file, home: null, lab: null, allowNew: true });
   const selected = found.ok ? await locateLab(found.value, { server: server.value, env, cwd }) : found;
   if (!selected.ok) return blockAll(selected.failures);
-  const clear = requireOneLab(selected.value, 'steps');
+  const clear = await requireLabUse(selected.value, { env, cwd, manifest: null }, 'run', { skipsHistory: true });
   if (!clear.ok) return blockAll(clear.failures);
   const environment: Environment = {
     ...caller,
@@ -96,7 +95,7 @@ async function readRemoteHosts(
   const context = openContext(ok(null), environment);
   const applied = await operations['manifest path']({}, context);
   if (!applied.ok) return blockAll(applied.failures);
-  const own = await requireOwnProject(lab, { ...context, file });
+  const own = await requireOwnPlaybooks(lab, { ...context, file });
   const inventory = own.ok ? await operations.inventory({ file }, context) : own;
   if (!inventory.ok) return blockAll(inventory.failures);
   const { hosts, ...files } = inventory.value;
@@ -119,6 +118,6 @@ async function readOwnState(
   if (!state.value?.lab) return ok(null);
   const usable = checkSshPath(lab.home);
   if (!usable.ok) return usable;
-  const own = await requireOwnProject(lab, location);
+  const own = await requireOwnPlaybooks(lab, location);
   return own.ok ? state : own;
 }

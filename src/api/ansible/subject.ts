@@ -14,7 +14,7 @@ import type { OperationContext } from '../context.ts';
 import type { ReadOnlyPorts } from '../environment.ts';
 import { loadManifest, locateManifest } from '../manifest.ts';
 import { requireLocalTasks } from './rehearsal.ts';
-import { requireOwnProject } from '../selection/playbook-guard.ts';
+import { requireOwnPlaybooks } from '../selection/refusal.ts';
 
 /** The lab may be on a server. */
 export interface LabQueries {
@@ -41,7 +41,7 @@ export async function findSubject(
   const applied = await lab.findManifest();
   if (!applied.ok) return applied;
   const path = file === null || file === '-' ? null : resolve(cwd ?? '/', file);
-  const own = selected === undefined ? ok(undefined) : await requireOwnProject(selected, { ...context, file: path });
+  const own = selected === undefined ? ok(undefined) : await requireOwnPlaybooks(selected, { ...context, file: path });
   if (!own.ok && !onlyLists(args)) return own;
   const loaded = own.ok
     ? await loadLabManifest(ports.value, { file, applied: applied.value.file }, context, lab)

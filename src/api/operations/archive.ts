@@ -8,7 +8,7 @@ import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../selection/new-lab.ts';
-import { isAtOrBelow } from '../selection/select-lab.ts';
+import { isAtOrBelow } from '../selection/project.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { findRehearsal, markRehearsal, rehearsalPath } from '../ansible/rehearsal.ts';
 

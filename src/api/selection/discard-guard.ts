@@ -1,66 +1,66 @@
-// Keeps a command from discarding the data or changing the disks of a lab that the user may not mean.
+// Asks `decideLabUse` about the work that the engine finds only in the state: discarding data and overwriting it.
 import type { Uuid } from '../../core/base/primitives.ts';
-import { fail, failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { labData } from '../../core/plan/discarded-data.ts';
+import { type GuestWrite, hasSameStep } from '../../core/provision/writes.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { Directories, LabRegistry } from '../../ports/labs.ts';
-import type { StateStore } from '../../ports/state.ts';
-import type { LabLocation } from '../environment.ts';
-import { requireOneLab } from './ambiguity.ts';
-import { onSameServer, separateLabCommand, unusedLabName } from './lab-name.ts';
-import { currentDirectory, decideOwnership, isInPlace, readHistory } from './ownership.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
+import { labRegistry } from '../compose-state.ts';
+import type { LabLocation, ReadOnlyPorts } from '../environment.ts';
+import type { Evidence } from './facts.ts';
+import { currentDirectory, isInPlace } from './project.ts';
+import { requireLabUse } from './refusal.ts';
 
-export interface GuardPorts {
-  readonly store: Pick<StateStore, 'operations'>;
-  readonly directories: Directories;
-  readonly labRegistry: LabRegistry;
-}
-
-/** Fails if the command was given two labs, or if it was given none and runs in another project than the lab's. */
 export async function requireOwnData(
-  ports: GuardPorts,
+  ports: Evidence,
   location: LabLocation,
   { state, discarded }: { readonly state: LabState | null; readonly discarded: readonly Uuid[] },
 ): Promise<Result<void>> {
-  const clear = requireOneLab(location.selected, 'discard');
-  if (!clear.ok) return clear;
-  const foreign = await findForeignCaller(ports, location, { state, data: discarded });
-  if (!foreign.ok) return foreign;
-  return foreign.value === null ? ok(undefined) : fail(foreign.value.refusal);
+  const allowed = await check(location, 'discard', { ...ports, state, data: discarded });
+  const { selectedBy, project = null, identity = null, manifest } = location.selected ?? {};
+  // The deleted directory may have been a worktree.
+  if (location.cwd === null && manifest === null && selectedBy === 'directory' && isInPlace({ project, identity }))
+    return fail(failure('usage_error', { problem: 'the working directory no longer exists; select a lab with --lab' }));
+  return allowed;
 }
 
-interface ForeignCaller {
-  readonly refusal: FailureOf<'lab_of_other_project'>;
-  /** The current path of the lab's project. Null if it cannot be found. */
-  readonly ownerDirectory: string | null;
+export async function requireOwnWrite(
+  ports: Evidence & Pick<ReadOnlyPorts, 'manifests' | 'identifiers' | 'layout'>,
+  location: LabLocation,
+  { state, write }: { readonly state: LabState | null; readonly write: GuestWrite },
+): Promise<Result<void>> {
+  const { name, remote, ignored, identity = null } = location.selected ?? {};
+  const data = state === null ? [] : labData(state);
+  const work = write.kind === 'steps' && ignored !== undefined ? 'run' : 'write';
+  // Only the local default lab passes to the project that fills it. Any other empty lab stays with its owner.
+  if (work === 'write' && data.length === 0 && name === defaultLabName && remote === undefined) return ok(undefined);
+  const allowed = await check(location, work, { store: ports.store, state, data });
+  const refusal = allowed.ok ? undefined : allowed.failures[0];
+  if (refusal?.reason !== 'lab_of_other_project' || write.kind === 'disk_fault') return allowed;
+  const projects = {
+    original: currentDirectory({ project: refusal.owner, identity }) ?? refusal.owner,
+    copy: refusal.directory,
+  };
+  const own = await (await import('./own-steps.ts')).readOwnSteps(ports, location, projects);
+  const other = write.steps.filter((step) => own === null || !hasSameStep(own, step));
+  return other.length === 0 ? ok(undefined) : fail({ ...refusal, steps: [...new Set(other.map((step) => step.name))] });
 }
 
-/** Returns null if the user has named the lab, or if the caller's project may change this data. */
-export async function findForeignCaller(
-  { store, directories, labRegistry }: GuardPorts,
-  { selected, cwd, env }: LabLocation,
-  { state, data }: { readonly state: LabState | null; readonly data: readonly Uuid[] },
-): Promise<Result<ForeignCaller | null>> {
-  if (selected?.selectedBy !== 'directory' || selected.name === null) return ok(null);
-  const { name, manifest } = selected;
-  const labs = await labRegistry.read(env);
+async function check(
+  { selected, env, cwd }: LabLocation,
+  work: 'discard' | 'write' | 'run',
+  given: Evidence,
+): Promise<Result<void>> {
+  if (selected === undefined) return ok(undefined);
+  const labs = selected.selectedBy === 'directory' ? await labRegistry.read(env) : ok([]);
   if (!labs.ok) return labs;
   // Another project may have claimed the lab while this command waited for the lock.
-  const recorded = labs.value.find((lab) => lab.name === name && isInPlace(directories, lab));
-  const { project, identity = null } = recorded ?? selected;
-  if (project === null) return ok(null);
-
-  const owner = { name, project, identity };
-  const readEvidence = async () => ({ history: await readHistory(store, state), data });
-  const ownership = await decideOwnership({ directories, readEvidence }, owner, { cwd, manifest });
-  const isOwnerGone = !isInPlace(directories, owner);
-  // The deleted directory may have been a worktree.
-  if (ownership.kind === 'outside' && cwd === null && !isOwnerGone)
-    return fail(failure('usage_error', { problem: 'the working directory no longer exists; select a lab with --lab' }));
-  if (ownership.kind !== 'foreign') return ok(null);
-  const { directory } = ownership;
-  const separateLab = onSameServer(separateLabCommand(ownership, unusedLabName(directory, labs.value)), selected);
-  return ok({
-    refusal: failure('lab_of_other_project', { name, owner: project, directory, isOwnerGone, separateLab }),
-    ownerDirectory: currentDirectory(directories, owner),
-  });
+  const { project, identity = null } =
+    labs.value.find((lab) => lab.name === selected.name && isInPlace(lab)) ?? selected;
+  return requireLabUse(
+    { ...selected, project, identity },
+    { env, cwd, manifest: selected.manifest, hasFile: true },
+    work,
+    given,
+  );
 }

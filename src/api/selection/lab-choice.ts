@@ -1,39 +1,25 @@
 // Chooses the lab for a call, and tells the user which lab that is.
 import { dirname } from 'node:path';
 import { plainCommand } from '../../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import { readImageOverride } from '../../core/manifest/image-override.ts';
+import { decideLabUse, type LabWork, standingOf, workOf } from '../../core/plan/lab-use.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { type CallName, traits } from '../../core/traits.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { directories, labRegistry } from '../compose.ts';
-import type { OperationContext } from '../context.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
-import { requireOneLab } from './ambiguity.ts';
-import { isInOtherProject } from './checkout.ts';
-import { currentDirectory } from './ownership.ts';
-import {
-  findManifestConflict,
-  findProjectConflict,
-  offerSeparateLab,
-  type ProjectConflict,
-} from './project-conflict.ts';
-import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
 import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
-import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
+import { type Caller, type Facts, gatherFacts } from './facts.ts';
+import { unusedLabName } from './lab-name.ts';
+import { currentDirectory } from './project.ts';
+import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
+import { describeConflict, type ProjectConflict, refusalOf, requireLabUse } from './refusal.ts';
+import { type LabQuery, nearestLab, selectLab } from './select-lab.ts';
 
-/** Their only purpose is to run steps, a script or Ansible. */
-const stepCommands: readonly CallName[] = [
-  'provision',
-  'provision --script',
-  'ansible',
-  'ansible-playbook',
-  'run ansible',
-];
-
-interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
+interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'home'> {
   readonly command: CallName;
   readonly lab: string | null;
   /** The working directory selected `lab` in an earlier call, so the user has not named it. */
@@ -43,10 +29,11 @@ interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'strea
   readonly file: string | null;
   readonly needsManifest: boolean;
   readonly dryRun?: boolean;
-  /** The user can answer a question on the terminal. */
-  readonly interactive: boolean;
-  /** The caller can offer to write a manifest. */
-  readonly mayStartProject?: boolean;
+  /** The work that the command's arguments and its terminal add to its traits. */
+  readonly works?: readonly LabWork[];
+  readonly namesNodes?: boolean;
+  /** The user has accepted the offer of a separate lab. */
+  readonly isSeparate?: boolean;
   /** Shows a warning or a note. */
   readonly notify: (event: Event) => Promise<void>;
 }
@@ -59,101 +46,163 @@ export interface LabChoice {
   readonly conflict: ProjectConflict | null;
 }
 
-/** Selects the lab. For `up`, also creates it or offers a separate lab. */
+/** Selects the lab, and applies the verdict of `decideLabUse`. For `up`, also registers a new lab. */
 export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>> {
   const { command, env, cwd, file, needsManifest, home } = request;
+  const { changes, lab: need } = traits[command];
   const server = requestedServer(request.remote, env);
   if (!server.ok) return server;
   const override = readImageOverride(env);
   if (needsManifest && !override.ok) return override;
   // The server may have a lab that this machine does not know.
-  const allowNew = traits[command].lab !== 'required' || (server.value ?? noServer) !== noServer;
+  const allowNew = need !== 'required' || (server.value ?? noServer) !== noServer;
   const query = { env, cwd, file, allowNew, needsManifest, home, lab: request.lab };
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
-  const mayWrite = (traits[command].changes !== 'nothing' || command === 'status') && request.dryRun !== true;
+  const mayWrite = (changes !== 'nothing' || command === 'status') && request.dryRun !== true;
   // `attach` records and reports a move itself.
-  const lab = mayWrite && command !== 'attach' ? await recordMove(selected.value, query) : selected.value;
-  // The discard guard and the write guard cover the commands that discard data or run steps only in some states.
-  if (traits[command].discards || stepCommands.includes(command)) {
-    const clear = requireOneLab(lab, traits[command].discards ? 'discard' : 'steps');
-    if (!clear.ok) return clear;
-  }
+  const records = mayWrite && command !== 'attach';
+  const found = records ? await recordMove(selected.value, query, { isSession: changes === 'guest' }) : selected.value;
+  const separate = command === 'up' ? await considerSeparateLab(found, query, request) : ok(found);
+  if (!separate.ok) return separate;
+  const place = { server: server.value, env, cwd, ignoresLab: need === 'unused' };
+  const located = await locateLab(separate.value, place);
+  const inferred = request.labInferred === true ? ({ selectedBy: 'directory' } as const) : {};
+  const lab = located.ok ? located.value : separate.value;
+  // `up` takes over an empty default lab.
+  const claim = command === 'up' || command === 'plan' ? await findClaim(lab, query) : ok(null);
+  if (!claim.ok) return claim;
+  const isClaimed = claim.value !== null && located.ok;
+  const conflict = isClaimed ? ok(null) : await applyVerdict({ ...lab, ...inferred }, request, located.ok);
+  if (!conflict.ok) return conflict;
   if (lab.ignored !== undefined)
     await request.notify({ kind: 'warning', node: null, warning: warning('lab_option_ignored', lab.ignored) });
-  if (traits[command].changes === 'nodes' && request.dryRun !== true) await preserveProject(lab, query);
+  if (changes === 'nodes' && request.dryRun !== true) await preserveProject(lab, query);
   if (['up', 'status', 'destroy', 'purge'].includes(command)) await noteEarlierLabs(lab, request);
-  const locate = (): Promise<Result<SelectedLab>> =>
-    locateLab(lab, { server: server.value, env, cwd, ignoresLab: traits[command].lab === 'unused' });
-  if (command === 'up') return chooseForUp(lab, query, request, locate);
-  const located = await locate();
-  return located.ok ? ok(await completeChoice(located.value, query, request)) : located;
+  if (!located.ok) return located;
+  const chosen = command === 'up' ? await registerForUp(lab, query, request) : ok(lab);
+  if (!chosen.ok) return chosen;
+  if (chosen.value === null) return chooseLab(request);
+  return ok({
+    lab: { ...chosen.value, ...inferred },
+    labOption: await labOption(lab, query),
+    conflict: conflict.value,
+  });
 }
 
-/** A command that accepts an unused name fails only when it finds no lab. The name is then probably mistyped. */
-export async function withUnknownLab(
-  failures: readonly Failure[],
-  { selected, env }: Pick<OperationContext, 'selected' | 'env'>,
-): Promise<readonly Failure[]> {
-  const name = selected?.selectedBy === 'name' && selected.remote === undefined ? selected.name : null;
-  if (name === null || selected?.isNearest === true || failures.every(({ reason }) => reason !== 'no_deployment'))
-    return failures;
-  const labs = await labRegistry.read(env);
-  if (!labs.ok || labs.value.some((lab) => lab.name === name)) return failures;
-  return failures.map((each) => (each.reason === 'no_deployment' ? { ...each, unknownLab: name } : each));
+function callerOf({ manifest }: SelectedLab, { env, cwd, file }: Pick<LabQuery, 'env' | 'cwd' | 'file'>): Caller {
+  return { env, cwd, manifest, hasFile: file !== null };
 }
 
-async function chooseForUp(
+/** Refuses the command or warns. Returns the conflict that changes the command's suggestions. */
+async function applyVerdict(
+  lab: SelectedLab,
+  request: LabRequest,
+  isLocated: boolean,
+): Promise<Result<ProjectConflict | null>> {
+  const works = [...workOf(request.command), ...(request.works ?? [])].filter((work) => work !== 'offer');
+  if (works.length === 0) return ok(null);
+  const caller = callerOf(lab, request);
+  const facts = await gatherFacts(lab, caller, { skipsHistory: works.every((work) => work === 'read') });
+  const verdict = decideLabUse(facts, works);
+  if (verdict === 'use' || verdict === 'create') return ok(null);
+  const found = await describeConflict(lab, caller, facts);
+  // A separate lab would otherwise be suggested without the server that this lab cannot move to.
+  const server = isLocated || request.remote === null ? [] : ['--remote', request.remote];
+  const conflict = found && { ...found, separateLab: [...found.separateLab, ...server] };
+  if (verdict === 'refuse') return fail(refusalOf(lab, works, conflict));
+  if (request.labInferred === true && conflict?.isForeign !== true) return ok(null);
+  await warn(lab, { facts, conflict, isSession: works.includes('shell') }, request);
+  return ok(facts.caller === 'other' || works.includes('shell') ? conflict : null);
+}
+
+async function warn(
+  { name, home, project, manifest }: SelectedLab,
+  { facts, conflict, isSession }: { facts: Facts; conflict: ProjectConflict | null; isSession: boolean },
+  { command, cwd, file, notify }: LabRequest,
+): Promise<void> {
+  const about = { lab: name ?? '', owner: project ?? '' };
+  if (conflict !== null && (manifest !== null || isSession || standingOf(facts) === 'stranger')) {
+    if (conflict.move !== undefined) {
+      const attach = plainCommand(['attach', conflict.move.selectedLab, conflict.directory]);
+      const fate = conflict.owner === conflict.directory ? 'was replaced' : 'no longer exists';
+      await notify({
+        kind: 'note',
+        text: `note: ${conflict.owner} ${fate}. If this is the same project, run: ${attach}`,
+      });
+    }
+    const { separateLab } = conflict;
+    return notify({ kind: 'warning', node: null, warning: warning('lab_of_other_project', { ...about, separateLab }) });
+  }
+  // Without a manifest or a state, `up` only fails or offers a new project.
+  if (file !== null || cwd === null || command === 'plan') return;
+  if (command === 'up' && (await labRegistry.contents(home)) === 'nothing') return;
+  const convertFrom = conversionSourceIn(cwd) ?? null;
+  await notify({ kind: 'warning', node: null, warning: warning('outside_project', { ...about, convertFrom }) });
+}
+
+/** Fails if the name is another project's, or with the error that a terminal turns into the offer of a separate lab. */
+async function considerSeparateLab(
   lab: SelectedLab,
   query: LabQuery,
   request: LabRequest,
-  locate: () => Promise<Result<SelectedLab>>,
-): Promise<Result<LabChoice>> {
-  // The CLI answers this failure with the offer of a manifest.
-  if (await startsProject(lab, request)) {
-    const text = `note: if you answer no, up uses lab ${lab.name ?? ''}, which belongs to ${lab.project ?? ''}`;
-    await request.notify({ kind: 'note', text });
-    return fail(failure('nothing_desired', { command: 'up' }));
+): Promise<Result<SelectedLab>> {
+  if (lab.selectedBy === 'name' && query.file === null && lab.name !== defaultLabName) {
+    const claimed = await requireClaimable(lab, query);
+    return claimed.ok ? ok(lab) : claimed;
   }
-  const conflict = await findManifestConflict(lab, query);
-  const isNamed = lab.selectedBy === 'name' && query.file === null && lab.name !== defaultLabName;
-  if (isNamed && conflict !== null && conflict.directory !== conflict.owner)
-    return fail(failure('lab_name_taken', conflict));
-  if (conflict !== null && lab.selectedBy === 'directory' && request.interactive) {
-    await suggestAttach(conflict, request);
-    const accepted = await offerSeparateLab(conflict, request);
-    if (accepted === null) return fail(failure('declined', { command: 'up', typed: null, expected: 'y' }));
-    // The project's manifest may be in a parent of the working directory.
-    if (accepted) return chooseLab({ ...request, lab: conflict.suggestedName, file: lab.manifest });
-  }
-  const located = await locate();
-  if (!located.ok) {
-    // The error alone would suggest using the other project's lab without the server.
-    const server = request.remote === null ? [] : ['--remote', request.remote];
-    if (conflict !== null && lab.selectedBy === 'directory')
-      await warnOfConflict({ ...conflict, separateLab: [...conflict.separateLab, ...server] }, request);
-    return located;
-  }
-  // Projects compete for the default lab, so the engine records that claim under the lock, after every check.
-  const isContested =
-    lab.name === defaultLabName &&
-    located.value.remote === undefined &&
-    (await labRegistry.contents(lab.home)) !== 'data';
-  const claimed = await (isContested ? findClaim : claimLab)(lab, query);
-  if (!claimed.ok) return claimed;
-  if (claimed.value !== null && lab.selectedBy === 'name') {
-    const { project, selects } = claimed.value;
-    const caveat = selects === lab.name ? '' : `; without --lab, commands there still use lab ${selects}`;
-    await request.notify({ kind: 'note', text: `created lab ${lab.name ?? ''} for ${project}${caveat}` });
-  }
-  const { project, identity = null } = claimed.value ?? lab;
-  const chosen = await rememberServer({ ...located.value, project, identity }, query);
-  return chosen.ok ? ok(await completeChoice(chosen.value, query, request)) : chosen;
+  // A conversion has choices, so it is never offered.
+  const mayWriteManifest = query.file === null && request.namesNodes !== true && !conversionSourceIn(query.cwd);
+  if (request.works?.includes('offer') !== true || (lab.manifest === null && !mayWriteManifest)) return ok(lab);
+  const caller = callerOf(lab, query);
+  const facts = await gatherFacts(lab, caller);
+  const conflict = decideLabUse(facts, ['offer']) === 'create' ? await describeConflict(lab, caller, facts) : null;
+  if (conflict === null) return ok(lab);
+  if (request.isSeparate !== true) return fail(refusalOf(lab, ['apply'], conflict));
+  const manifest = query.file === null ? (facts.project?.manifest ?? null) : lab.manifest;
+  return selectSeparate(conflict.suggestedName, { ...query, file: manifest });
 }
 
-async function startsProject(lab: SelectedLab, request: LabRequest): Promise<boolean> {
-  if (request.mayStartProject !== true || lab.manifest !== null || request.file !== null) return false;
-  return (await isInOtherProject(lab, request)) && conversionSourceIn(request.cwd) === undefined;
+async function selectSeparate(name: string, query: LabQuery): Promise<Result<SelectedLab>> {
+  const lab = await selectLab({ ...query, lab: name });
+  // Another command has just taken the name, which the claim then reports.
+  return lab.ok ? ok({ ...lab.value, project: null }) : lab;
+}
+
+/** Fails with `lab_name_taken` if the selected manifest is that of another project than the lab's. */
+export async function requireClaimable(lab: SelectedLab, query: LabQuery): Promise<Result<void>> {
+  if (lab.manifest === null) return ok(undefined);
+  // A named lab supplies its own manifest where the working directory has none.
+  const caller = { ...callerOf(lab, query), ...(query.file === null && { cwd: dirname(lab.manifest) }) };
+  return requireLabUse({ ...lab, selectedBy: 'directory' }, caller, 'claim');
+}
+
+/** Returns null if another command has registered the name since the selection, which must then be repeated. */
+async function registerForUp(
+  lab: SelectedLab,
+  query: LabQuery,
+  { notify }: LabRequest,
+): Promise<Result<SelectedLab | null>> {
+  // Projects compete for the default lab, so the engine records that claim under the lock, after every check.
+  const isContested =
+    lab.name === defaultLabName && lab.remote === undefined && (await labRegistry.contents(lab.home)) !== 'data';
+  const claimed = await (isContested ? findClaim : claimLab)(lab, query);
+  if (!claimed.ok) return claimed;
+  if (claimed.value === null && (await isTaken(lab, query))) return ok(null);
+  if (claimed.value !== null && (lab.selectedBy === 'name' || lab.newProject !== undefined)) {
+    const { project, selects } = claimed.value;
+    const caveat = selects === lab.name ? '' : `; without --lab, commands there still use lab ${selects}`;
+    await notify({ kind: 'note', text: `created lab ${lab.name ?? ''} for ${project}${caveat}` });
+  }
+  const { project, identity = null } = claimed.value ?? lab;
+  const { newProject: _, ...registered } = lab;
+  return rememberServer({ ...registered, project, identity }, query);
+}
+
+async function isTaken({ name, project, selectedBy }: SelectedLab, { env }: LabQuery): Promise<boolean> {
+  if (project !== null || name === defaultLabName || selectedBy === 'home') return false;
+  const labs = await labRegistry.read(env);
+  return labs.ok && labs.value.some((lab) => lab.name === name && lab.project !== null);
 }
 
 /** Precedes the first connection, so that a repeated `up` cannot create a local lab after that connection has failed. */
@@ -176,50 +225,6 @@ export async function rememberServerOf(
   return remembered.ok && remembered.value.remote !== undefined;
 }
 
-async function completeChoice(selected: SelectedLab, query: LabQuery, request: LabRequest): Promise<LabChoice> {
-  const { command } = request;
-  const lab: SelectedLab = request.labInferred === true ? { ...selected, selectedBy: 'directory' } : selected;
-  const choice = { lab, labOption: await labOption(selected, query), conflict: null };
-  const { changes } = traits[command];
-  const concernsChange = changes === 'lab' || changes === 'nodes' || command === 'plan';
-  // `import` refuses another project's lab.
-  const needsCheck = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
-  // `up` takes over an empty default lab, so its plan has no conflict.
-  const claim = needsCheck && command === 'plan' ? await findClaim(lab, query) : null;
-  if (claim?.ok === true && claim.value !== null) return choice;
-  const conflict = needsCheck ? await findProjectConflict(lab, query) : null;
-  if (request.labInferred === true && conflict?.isForeign !== true) return choice;
-  if (needsCheck && command !== 'plan') await warnOutsideProject(lab, request);
-  if (conflict !== null && lab.manifest !== null) await warnOfConflict(conflict, request);
-  return { ...choice, conflict };
-}
-
-async function warnOfConflict(conflict: ProjectConflict, request: LabRequest): Promise<void> {
-  await suggestAttach(conflict, request);
-  const { name, owner, separateLab } = conflict;
-  await request.notify({
-    kind: 'warning',
-    node: null,
-    warning: warning('lab_of_other_project', { lab: name, owner, separateLab }),
-  });
-}
-
-/** Outside every project, a command falls back to the default lab, which the user may have forgotten. */
-async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promise<void> {
-  const { name, project, manifest } = lab;
-  const { cwd, file } = request;
-  if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
-  // Without a manifest or a state, `up` only fails or offers a new project.
-  if (request.command === 'up' && (await labRegistry.contents(lab.home)) === 'nothing') return;
-  if ((await ownershipOf(lab, request, { cwd, manifest })).kind === 'owner') return;
-  const convertFrom = conversionSourceIn(cwd) ?? null;
-  await request.notify({
-    kind: 'warning',
-    node: null,
-    warning: warning('outside_project', { lab: name, owner: project, convertFrom }),
-  });
-}
-
 /** A new checkout with a separate lab would otherwise hide the labs of the directory that it has replaced. */
 async function noteEarlierLabs(lab: SelectedLab, { env, notify }: LabRequest): Promise<void> {
   if (lab.manifest === null || (lab.selectedBy !== 'directory' && lab.isNearest !== true)) return;
@@ -227,27 +232,19 @@ async function noteEarlierLabs(lab: SelectedLab, { env, notify }: LabRequest): P
   const labs = await labRegistry.read(env);
   for (const other of labs.ok ? labs.value : []) {
     if (other.name === lab.name || other.project !== directory) continue;
-    if (currentDirectory(directories, other) !== null || (await labRegistry.contents(other.home)) !== 'data') continue;
+    if (currentDirectory(other) !== null || (await labRegistry.contents(other.home)) !== 'data') continue;
     const purge = plainCommand(['purge', '--lab', other.name]);
+    const attach = plainCommand(['attach', other.name, directory]);
     await notify({
       kind: 'note',
-      text: `note: lab ${other.name} belongs to an earlier directory at ${directory}, and may still be running. If you no longer need its data, run: ${purge}`,
+      text: `note: lab ${other.name} belongs to an earlier directory at ${directory}, and may still be running. If this is the same project, run: ${attach}`,
     });
+    await notify({ kind: 'note', text: `note: if you no longer need the data of lab ${other.name}, run: ${purge}` });
   }
 }
 
-/** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */
-async function suggestAttach({ owner, directory, move }: ProjectConflict, request: LabRequest): Promise<void> {
-  if (move === undefined) return;
-  const attach = plainCommand(['attach', move.selectedLab, directory]);
-  await request.notify({
-    kind: 'note',
-    text: `note: ${owner} ${owner === directory ? 'was replaced' : 'no longer exists'}. If this is the same project, run: ${attach}`,
-  });
-}
-
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
-async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | null> {
+export async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | null> {
   if (lab.selectedBy === 'home') return null;
   if (lab.isNearest === true && query.file === null) return nearestLab;
   if (lab.selectedBy === 'name') return lab.name;
@@ -256,15 +253,20 @@ async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | nu
   return local.ok && local.value.name === lab.name ? null : lab.name;
 }
 
-/**
- * Runs `create`, which writes the manifest at `path`, and gives the project a lab if the user named one or the selected
- * lab belongs to another project. Returns the name of the new lab, or null.
- */
+interface NewProject {
+  readonly path: string;
+  /** The project never takes the default lab. */
+  readonly isSeparate: boolean;
+  /** Writes the manifest at `path`. */
+  readonly create: () => Promise<Result<unknown>>;
+}
+
+/** Gives a new manifest its own lab if the user named one or the selected lab is not free. Returns the new lab's name. */
 export async function initProject(
   location: Pick<LabQuery, 'env' | 'cwd' | 'home' | 'lab'>,
-  path: string,
-  create: () => Promise<Result<unknown>>,
+  project: NewProject,
 ): Promise<Result<string | null>> {
+  const { path, isSeparate, create } = project;
   const query = { ...location, file: path, allowNew: true };
   if (location.home !== null || location.env['PADDOCK_HOME'] !== undefined) {
     const created = await create();
@@ -273,16 +275,30 @@ export async function initProject(
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
   // A new manifest in another directory starts a project, even below an existing project.
-  const caller = { cwd: dirname(path), manifest: path, startsProject: true };
-  const conflict = await findProjectConflict(selected.value, { ...query, file: null }, caller);
+  const caller = { env: location.env, cwd: dirname(path), manifest: path, startsProject: true };
+  const candidate = { ...selected.value, selectedBy: 'directory' } as const;
+  const facts = await gatherFacts(candidate, caller);
   const isNamed = selected.value.selectedBy === 'name';
-  if (isNamed && conflict !== null && conflict.directory !== conflict.owner)
-    return fail(failure('lab_name_taken', conflict));
-  const lab = conflict === null || isNamed ? selected : await selectLab({ ...query, lab: conflict.suggestedName });
+  if (isNamed && decideLabUse(facts, ['claim']) === 'refuse')
+    return fail(refusalOf(candidate, ['claim'], await describeConflict(candidate, caller, facts)));
+  const isOwn =
+    candidate.project !== null &&
+    standingOf(facts) === 'owner' &&
+    (await labRegistry.contents(candidate.home)) === 'data';
+  const avoidsDefault = isSeparate && candidate.name === defaultLabName && !isOwn;
+  const needsLab = avoidsDefault || candidate.newProject !== undefined || decideLabUse(facts, ['offer']) === 'create';
+  const labs = await labRegistry.read(location.env);
+  if (!labs.ok) return labs;
+  const lab =
+    needsLab && !isNamed
+      ? await selectSeparate(unusedLabName(directories.realPath(dirname(path)), labs.value), query)
+      : selected;
   if (!lab.ok) return lab;
   const created = await create();
   if (!created.ok) return created;
   const claimed = await claimLab(lab.value, query);
   if (!claimed.ok) return claimed;
+  if (claimed.value === null && (await isTaken(lab.value, query)))
+    return initProject(location, { ...project, create: () => Promise.resolve(ok(undefined)) });
   return ok(claimed.value !== null && lab.value.selectedBy === 'name' ? lab.value.name : null);
 }

@@ -1,10 +1,7 @@
 // Derives the name of a new lab from its project directory.
 import { createHash } from 'node:crypto';
-import { basename, join } from 'node:path';
-import type { NextCommand } from '../../core/errors/classes.ts';
+import { basename } from 'node:path';
 import type { RegisteredLab } from '../../ports/labs.ts';
-import type { SelectedLab } from '../environment.ts';
-import { conversionSourceIn } from './conversion-hint.ts';
 
 export function unusedLabName(directory: string, labs: readonly Pick<RegisteredLab, 'name'>[]): string {
   const words = basename(directory)
@@ -24,20 +21,4 @@ export function uniqueLabName(directory: string, identity: string | null, labs: 
     .update(`${directory} ${identity ?? ''}`)
     .digest('hex');
   return unusedLabName(`${unusedLabName(directory, []).slice(0, 23)}-${digest.slice(0, 8)}`, labs);
-}
-
-/** The command that gives a project a separate lab. It works in any directory. */
-export function separateLabCommand(
-  { directory, manifest }: { readonly directory: string; readonly manifest: string | null },
-  name: string,
-): NextCommand {
-  if (manifest !== null) return ['up', '-f', manifest, '--lab', name];
-  const convertFrom = conversionSourceIn(directory);
-  const source = convertFrom === undefined ? [] : ['--from', join(directory, convertFrom)];
-  return ['init', ...source, '-f', join(directory, 'paddock.yml'), '--lab', name];
-}
-
-/** The separate lab for a copy of a remote project belongs on the same server. */
-export function onSameServer(command: NextCommand, { remote }: Pick<SelectedLab, 'remote'>): NextCommand {
-  return remote === undefined ? command : [...command, '--remote', remote.server];
 }

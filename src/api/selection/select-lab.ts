@@ -1,23 +1,27 @@
-// Selects a lab and its manifest. Selection writes nothing and never parses a manifest, so a broken or deleted file
-// cannot redirect a command to another lab.
+// Selects a lab and its manifest, and writes nothing. A manifest is parsed only in a project that has no lab, so a
+// broken or deleted file cannot redirect a command from its lab to another.
 import { dirname, join, resolve } from 'node:path';
 import { nearestName } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { labData } from '../../core/plan/discarded-data.ts';
+import { standingOf } from '../../core/plan/lab-use.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
 import { defaultLabName, isLabName } from '../../core/state/paths.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { composeState, directories, labRegistry } from '../compose.ts';
 import type { LabLocation, SelectedLab } from '../environment.ts';
-import { uniqueLabName } from './lab-name.ts';
+import { gatherFacts, manifestDirectory, readState, workdirsOfLab } from './facts.ts';
+import { uniqueLabName, unusedLabName } from './lab-name.ts';
 import {
-  type Caller,
-  decideOwnership,
-  type OwnershipEvidence,
+  findCheckoutManifest,
+  isAtOrBelow,
+  isInDirectory,
   isInPlace,
-  type Ownership,
-  readHistory,
-} from './ownership.ts';
+  projectsAround,
+  readWorkdirs,
+} from './project.ts';
+
+type Labs = readonly RegisteredLab[];
+type Candidate = RegisteredLab & Pick<SelectedLab, 'newProject'>;
 
 /** In place of a name, selects the nearest manifest's own lab. */
 export const nearestLab = '.';
@@ -40,45 +44,22 @@ export async function selectLab(query: LabQuery): Promise<Result<SelectedLab>> {
   if (!labs.ok) return labs;
   const name = query.lab ?? query.env['PADDOCK_LAB'];
   if (name === nearestLab) return selectNearest(labs.value, query);
-  const found = name === undefined ? selectByProject(labs.value, query) : selectByName(labs.value, name, query);
+  const found = name === undefined ? await selectByProject(labs.value, query) : selectByName(labs.value, name, query);
   if (!found.ok) return found;
-  const { home, identity } = found.value;
+  const { priority: _priority, repository: _repository, ...lab }: Candidate = found.value;
   const project = currentProject(labs.value, found.value, query);
-  const searched = [...searchPath(query.cwd, project), ...(name === undefined || project === null ? [] : [project])];
-  return ok({
-    name: found.value.name,
-    home,
-    project,
-    identity,
-    selectedBy: name === undefined ? 'directory' : 'name',
-    manifest: query.file === null ? await findManifest(searched) : manifestArgument(labs.value, query),
-  });
-}
-
-/** Applies the ownership rule. A lab without a project belongs to every caller. */
-export async function ownershipOf(
-  { name, home, project, identity = null }: Pick<SelectedLab, 'name' | 'home' | 'project' | 'identity'>,
-  { env, cwd }: Pick<LabQuery, 'env' | 'cwd'>,
-  caller: Caller,
-  readEvidence = (): Promise<OwnershipEvidence> => localEvidence({ env, cwd, home }),
-): Promise<Ownership> {
-  if (name === null || project === null) return { kind: 'owner' };
-  return decideOwnership({ directories, readEvidence }, { name, project, identity }, caller);
-}
-
-/** Contacts no server, so the data of a remote lab is unknown. */
-async function localEvidence(location: LabLocation & { readonly home: string }): Promise<OwnershipEvidence> {
-  const ports = composeState(location);
-  if (!ports.ok) return { history: [], data: null };
-  const read = await ports.value.store.read();
-  const state = read.ok ? read.value : null;
-  const data = state === null ? [] : labData(state);
-  const isUnknown = !read.ok || (data.length === 0 && (await labRegistry.contents(location.home)) === 'data');
-  return { history: await readHistory(ports.value.store, state), data: isUnknown ? null : data };
+  const root = lab.newProject ?? project;
+  const searched = [...searchPath(query.cwd, root), ...(name === undefined || project === null ? [] : [project])];
+  const isUnused = name !== undefined && !labs.value.includes(found.value);
+  const manifest =
+    query.file === null
+      ? ((await findManifest(searched)) ?? (isUnused ? await findCheckoutManifest(query) : null))
+      : manifestArgument(labs.value, query);
+  return ok({ ...lab, project, selectedBy: name === undefined ? 'directory' : 'name', manifest });
 }
 
 /** Reads all labs. If a lab has no recorded project, its history supplies the directory. */
-export async function readLabs({ env, cwd }: Pick<LabQuery, 'env' | 'cwd'>): Promise<Result<readonly RegisteredLab[]>> {
+export async function readLabs({ env, cwd }: Pick<LabQuery, 'env' | 'cwd'>): Promise<Result<Labs>> {
   const labs = await labRegistry.read(env);
   if (!labs.ok) return labs;
   const complete = async (lab: RegisteredLab): Promise<RegisteredLab> =>
@@ -88,7 +69,7 @@ export async function readLabs({ env, cwd }: Pick<LabQuery, 'env' | 'cwd'>): Pro
 
 /** Finds a lab by name. With `allowNew`, an unused name gives a lab without a project. */
 export function selectByName(
-  labs: readonly RegisteredLab[],
+  labs: Labs,
   name: string,
   { env, allowNew }: Pick<LabQuery, 'env' | 'allowNew'>,
 ): Result<RegisteredLab> {
@@ -98,27 +79,30 @@ export function selectByName(
   }
   const lab = labs.find((each) => each.name === name);
   if (lab !== undefined) return ok(lab);
-  if (allowNew === true)
-    return ok({ name, home: labRegistry.directoryOf(env, name), project: null, identity: null, priority: 0 });
+  if (allowNew === true) return ok(unusedLab(name, env));
   const names = labs.map((each) => each.name);
   return fail(failure('lab_unknown', { name, nearest: nearestName(name, names) }));
 }
 
+function unusedLab(name: string, env: LabQuery['env']): RegisteredLab {
+  return { name, home: labRegistry.directoryOf(env, name), project: null, identity: null, priority: 0 };
+}
+
 /** Returns the lab that a project directory selects, without considering its parents. */
-export function labOfProject(labs: readonly RegisteredLab[], directory: string): RegisteredLab | undefined {
+export function labOfProject(labs: Labs, directory: string): RegisteredLab | undefined {
   return labsOfProject(labs, directory)[0];
 }
 
 /** The selected lab comes first, and the labs of an earlier directory at this path come last. */
-export function labsOfProject(labs: readonly RegisteredLab[], directory: string): readonly RegisteredLab[] {
-  const rank = (lab: RegisteredLab): number => Number(isInPlace(directories, lab));
+export function labsOfProject(labs: Labs, directory: string): Labs {
+  const rank = (lab: RegisteredLab): number => Number(isInPlace(lab));
   return labs
     .filter(({ project }) => project === directory)
     .sort((a, b) => rank(b) - rank(a) || b.priority - a.priority);
 }
 
 /** The labs that are still attached to an earlier path of the directory, with the selected lab first. */
-export function labsBeforeMove(labs: readonly RegisteredLab[], directory: string): readonly RegisteredLab[] {
+export function labsBeforeMove(labs: Labs, directory: string): Labs {
   const identity = directories.identity(directory);
   const oldPath = labs.find((lab) => lab.identity === identity && lab.project !== directory)?.project ?? null;
   if (identity === null || oldPath === null) return [];
@@ -127,29 +111,29 @@ export function labsBeforeMove(labs: readonly RegisteredLab[], directory: string
 }
 
 /** A file system snapshot has the identity of its source, so a project has moved only if it has left its old path. */
-export function hasMovedTo(labs: readonly RegisteredLab[], lab: RegisteredLab, directory: string): boolean {
-  return !isInPlace(directories, lab) && labsBeforeMove(labs, directory).includes(lab);
+export function hasMovedTo(labs: Labs, lab: RegisteredLab, directory: string): boolean {
+  return !isInPlace(lab) && labsBeforeMove(labs, directory).includes(lab);
 }
 
 /** Follows a move that is not recorded yet, if the command runs in the moved directory. */
-function currentProject(labs: readonly RegisteredLab[], lab: RegisteredLab, query: LabQuery): string | null {
-  if (isInPlace(directories, lab)) return lab.project;
+function currentProject(labs: Labs, lab: RegisteredLab, query: LabQuery): string | null {
+  if (isInPlace(lab)) return lab.project;
   return enclosingDirectories(labs, query).find((directory) => hasMovedTo(labs, lab, directory)) ?? lab.project;
 }
 
 /** The directories around the manifest in `-f`, then those around the working directory, nearest first. */
-export function enclosingDirectories(labs: readonly RegisteredLab[], query: LabQuery): readonly string[] {
+export function enclosingDirectories(labs: Labs, query: LabQuery): readonly string[] {
   const manifest = manifestArgument(labs, query);
   const starts = [manifest === null ? null : dirname(manifest), query.cwd].filter((start) => start !== null);
   return starts.flatMap((start) => directories.ancestorsOf(directories.realPath(start)));
 }
 
 /** Never selects another project's lab. A project without a lab gets an unused name, which `up` registers. */
-async function selectNearest(labs: readonly RegisteredLab[], query: LabQuery): Promise<Result<SelectedLab>> {
+async function selectNearest(labs: Labs, query: LabQuery): Promise<Result<SelectedLab>> {
   const argument = manifestArgument(labs, query);
   const start = argument === null ? query.cwd : dirname(argument);
   if (start === null) return fail(failure('working_directory_gone', { wanted: 'the nearest manifest' }));
-  const candidatesIn = (path: string): readonly RegisteredLab[] => [
+  const candidatesIn = (path: string): Labs => [
     ...labsOfProject(labs, path).filter((lab) => lab.identity === directories.identity(path)),
     ...labsBeforeMove(labs, path).filter((lab) => hasMovedTo(labs, lab, path)),
     ...labsOfProject(labs, path),
@@ -160,33 +144,92 @@ async function selectNearest(labs: readonly RegisteredLab[], query: LabQuery): P
     directory = ancestor;
     break;
   }
-  const manifest = query.file === null ? await findManifest([directory]) : argument;
+  let manifest = query.file === null ? await findManifest([directory]) : argument;
   const [lab] = candidatesIn(directory);
   if (lab !== undefined) {
     const own = { name: lab.name, home: lab.home, identity: lab.identity, project: directory };
-    const { kind } = await ownershipOf(own, query, { cwd: start, manifest });
+    const facts = await gatherFacts(own, { env: query.env, cwd: start, manifest });
     // Another project can claim the default lab while it is empty, so that lab stays guarded.
     const selectedBy = lab.name === defaultLabName ? 'directory' : 'name';
-    if (kind === 'owner' || kind === 'checkout') return ok({ ...own, selectedBy, isNearest: true, manifest });
+    const standing = standingOf(facts);
+    if (standing === 'owner' || standing === 'successor') return ok({ ...own, selectedBy, isNearest: true, manifest });
+    if (standing === 'stranger' && query.file === null)
+      ({ directory, manifest } = facts.project ?? { directory, manifest });
   }
   const name = uniqueLabName(directory, directories.identity(directory), labs);
-  const home = labRegistry.directoryOf(query.env, name);
-  return ok({ name, home, project: null, selectedBy: 'name', isNearest: true, manifest });
+  return ok({
+    name,
+    home: unusedLab(name, query.env).home,
+    project: null,
+    selectedBy: 'name',
+    isNearest: true,
+    manifest,
+  });
 }
 
-function selectByProject(labs: readonly RegisteredLab[], query: LabQuery): Result<RegisteredLab> {
-  const named = labs.filter(({ name }) => name !== defaultLabName);
+/** A project whose manifest has `workdir` never falls back to the lab of an enclosing project or to the default lab. */
+async function selectByProject(labs: Labs, query: LabQuery): Promise<Result<Candidate>> {
+  const { env, cwd } = query;
+  const file = manifestArgument(labs, query);
+  const recognize = (directory: string) => ({
+    isRecorded: labOfProject(labs, directory) !== undefined || labsBeforeMove(labs, directory).length > 0,
+  });
+  const aroundFile = file === null ? [] : await projectsAround(dirname(file), query, recognize);
+  const around = aroundFile.length > 0 || cwd === null ? aroundFile : await projectsAround(cwd, query, recognize);
+  const start = file !== null && (aroundFile.length > 0 || around.length === 0) ? dirname(file) : cwd;
+  const fallback = await selectEnclosing(labs, query);
+  if (start === null) return fallback;
+  const [nearest] = around;
+  if (nearest !== undefined && recognize(nearest.directory).isRecorded) {
+    if (!fallback.ok || isInPlace(fallback.value) || hasMovedTo(labs, fallback.value, nearest.directory))
+      return fallback;
+    if (standingOf(await gatherFacts(fallback.value, { env, cwd: start, manifest: null })) === 'owner') return fallback;
+  }
+  const separate = (newProject: string) => ok({ ...unusedLab(unusedLabName(newProject, labs), env), newProject });
+  if ((await readWorkdirs(file)).length > 0)
+    return separate(
+      nearest === undefined || (nearest.manifest === null && nearest.mark !== 'record')
+        ? directories.realPath(start)
+        : nearest.directory,
+    );
+  // A submodule belongs to the project whose share contains it.
+  const holder = around.at(-1);
+  const isUnserved = holder !== undefined && (holder === nearest || !recognize(holder.directory).isRecorded);
+  const workdirs = isUnserved ? await readWorkdirs(holder.manifest) : [];
+  if (isUnserved && workdirs.some((share) => holder === nearest || isAtOrBelow(start, share)))
+    return separate(holder.directory);
+  const sharing =
+    (nearest?.manifest ?? null) === null && file === null ? await findSharingLab(labs, { env, cwd: start }) : undefined;
+  return sharing === undefined ? fallback : ok(sharing);
+}
+
+/** The main lab of the only project that has the directory in a share with `workdir`. */
+async function findSharingLab(
+  labs: Labs,
+  { env, cwd }: Pick<LabQuery, 'env'> & { cwd: string },
+): Promise<RegisteredLab | undefined> {
+  const sharing: RegisteredLab[] = [];
+  for (const lab of labs.filter((each) => labOfProject(labs, each.project ?? '') === each)) {
+    const workdirs = await workdirsOfLab(lab, await readState(lab.home, env));
+    if (!workdirs.some((share) => isAtOrBelow(cwd, share))) continue;
+    if ((await gatherFacts(lab, { env, cwd, manifest: null })).caller === 'own') sharing.push(lab);
+  }
+  return sharing.length === 1 ? sharing[0] : undefined;
+}
+
+async function selectEnclosing(labs: Labs, query: LabQuery): Promise<Result<RegisteredLab>> {
   for (const directory of enclosingDirectories(labs, query)) {
     const lab = labOfProject(labs, directory);
     const [moved, ...others] = labsBeforeMove(labs, directory);
     if (lab !== undefined && (moved === undefined || lab.identity === directories.identity(directory))) return ok(lab);
     if (moved === undefined) continue;
-    // A project whose only lab is the default needs no `attach`.
-    if (moved.name === defaultLabName && others.length === 0) return ok(moved);
+    // A project needs no `attach` if its only lab is the default lab or works in the checkout.
+    const workdirs = await workdirsOfLab({ ...moved, project: directory }, await readState(moved.home, query.env));
+    if (others.length === 0 && (moved.name === defaultLabName || workdirs.length > 0)) return ok(moved);
     return fail(failure('project_moved', { name: moved.name, directory }));
   }
   // The deleted directory may have been the project of any lab.
-  if (query.cwd === null && named.length > 0)
+  if (query.cwd === null && labs.some(({ name }) => name !== defaultLabName))
     return fail(failure('usage_error', { problem: 'the working directory no longer exists; select a lab with --lab' }));
   return selectByName(labs, defaultLabName, query);
 }
@@ -229,21 +272,13 @@ async function findIgnoredName(
 }
 
 /** A copied guest keeps the instance ID of its source. */
-async function shareGuests(labs: readonly { readonly home: string }[], { env, cwd }: LabQuery): Promise<boolean> {
-  const ids: string[] = [];
-  for (const { home } of labs) {
-    const ports = composeState({ env, cwd, home });
-    const state = ports.ok ? await ports.value.store.read() : ports;
-    if (state.ok) ids.push(...Object.values(state.value?.nodes ?? {}).map(instanceIdOf));
-  }
+async function shareGuests(labs: readonly { readonly home: string }[], { env }: LabQuery): Promise<boolean> {
+  const states = await Promise.all(labs.map(({ home }) => readState(home, env)));
+  const ids = states.flatMap((state) => Object.values(state?.nodes ?? {}).map(instanceIdOf));
   return new Set(ids).size < ids.length;
 }
 
-async function findExistingLab(
-  labs: readonly RegisteredLab[],
-  name: string,
-  query: LabQuery,
-): Promise<RegisteredLab | undefined> {
+async function findExistingLab(labs: Labs, name: string, query: LabQuery): Promise<RegisteredLab | undefined> {
   const nearest = name === nearestLab ? await selectNearest(labs, query) : null;
   const lab = labs.find((each) => each.name === (nearest?.ok === true ? nearest.value.name : name));
   // The default lab is listed before its first use.
@@ -251,7 +286,7 @@ async function findExistingLab(
 }
 
 /** Returns null for stdin and for a saved manifest in a lab directory, because neither is part of a project. */
-function manifestArgument(labs: readonly RegisteredLab[], { file, cwd }: LabQuery): string | null {
+function manifestArgument(labs: Labs, { file, cwd }: LabQuery): string | null {
   if (file === null || file === '-') return null;
   const path = resolve(cwd ?? '/', file);
   return labs.some(({ home }) => isInDirectory(path, home)) ? null : path;
@@ -277,21 +312,10 @@ async function projectFromHistory(location: LabLocation): Promise<string | null>
   const state = composeState(location);
   if (!state.ok) return null;
   const archive = await state.value.store.operations();
-  const applied = (archive.ok ? archive.value.operations : []).flatMap(({ operation: { manifest, steps } }) =>
-    manifest === null || manifest.path === '-' || isInDirectory(manifest.path, state.value.layout.home)
-      ? []
-      : [{ path: manifest.path, steps }],
-  );
+  const applied = (archive.ok ? archive.value.operations : [])
+    .map(({ operation }) => operation)
+    .filter((each) => !isAtOrBelow(manifestDirectory(each) ?? state.value.layout.home, state.value.layout.home));
   const origin =
     applied.find(({ steps }) => steps.some(({ action }) => action.kind === 'create_root_disk')) ?? applied[0];
-  return origin === undefined ? null : directories.realPath(dirname(origin.path));
-}
-
-/** True if the file, which need not exist, is in `directory` or below it. A symlinked file stays where the link is. */
-export function isInDirectory(file: string, directory: string): boolean {
-  return isAtOrBelow(dirname(file), directory);
-}
-
-export function isAtOrBelow(directory: string, ancestor: string): boolean {
-  return directories.ancestorsOf(directories.realPath(directory)).includes(directories.realPath(ancestor));
+  return origin === undefined ? null : manifestDirectory(origin);
 }

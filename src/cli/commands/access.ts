@@ -1,15 +1,15 @@
 // Commands that connect to a guest: `ssh`, `exec`, `console` and `cp`.
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
-import { isInOtherProject } from '../../api/selection/checkout.ts';
-import { oneLine } from '../../core/base/text.ts';
+import { isAtOrBelow } from '../../api/selection/project.ts';
+import { requireLabUse } from '../../api/selection/refusal.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { parseCopyRequest } from '../../core/guest/copy.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
+import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
@@ -49,7 +49,7 @@ export const sshCommand: Command = {
     const forwarding = readForwarding(invocation, words);
     if (!forwarding.ok) return forwarding;
     if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
-    const allowed = await checkProject(invocation, node === null && words.length > 0);
+    const allowed = await checkBareCommand(invocation, node === null && words.length > 0);
     if (!allowed.ok) return allowed;
     return runSession({ command: 'ssh', node, argv: shellCommand(words), forwarding: forwarding.value }, context);
   },
@@ -80,7 +80,7 @@ export const execCommand: Command = {
     if (argv.length === 0) {
       return usageError('missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>');
     }
-    const allowed = await checkProject(invocation, node === null && !all);
+    const allowed = await checkBareCommand(invocation, node === null && !all);
     if (!allowed.ok) return allowed;
     if (all) return execOnSeveral({ nodes: null, argv }, invocation);
     if (node !== null) {
@@ -159,19 +159,11 @@ async function splitNode(
   return groups.ok && groups.value.some(({ name }) => name === node) ? { node, argv } : { node: null, argv: words };
 }
 
-/**
- * A project without a lab falls back to the default lab. A command that names neither that lab nor a node is refused
- * there. Scripts rely on the other forms, so those only warn on a terminal.
- */
-async function checkProject(invocation: Invocation, omitsNode: boolean): Promise<Result<void>> {
-  const { selected: lab, environment } = invocation;
-  if (lab === undefined || !(omitsNode || hasTerminal(invocation))) return ok(undefined);
-  if (!(await isInOtherProject(lab, invocation))) return ok(undefined);
-  const owner = `lab ${lab.name ?? ''} belongs to ${oneLine(lab.project ?? '')}`;
-  const advice = 'To give this project its own lab, run paddock up --lab NAME';
-  if (omitsNode) return usageError(`${owner}. To use that lab, name it with --lab. ${advice}`);
-  environment.streams.stderr.write(`warning: ${owner}. ${advice}\n`);
-  return ok(undefined);
+/** Only the lab's names show whether the first word is a node, so `chooseLab` cannot know this kind of work. */
+async function checkBareCommand({ selected, env, cwd }: Invocation, isBare: boolean): Promise<Result<void>> {
+  if (selected === undefined || !isBare) return ok(undefined);
+  const skipsHistory = cwd !== null && isAtOrBelow(cwd, selected.project ?? cwd);
+  return requireLabUse(selected, { env, cwd, manifest: selected.manifest }, 'bare', { skipsHistory });
 }
 
 function rootShellRequest(node: string, { environment, env, options }: Invocation): RequestOf<'console'> {

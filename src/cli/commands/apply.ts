@@ -82,7 +82,7 @@ export const upCommand: Command = {
   name: 'up',
   summary: 'Create, start and provision the nodes in the manifest',
   details:
-    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command. Without a manifest, up on a terminal offers to write that of init --share.',
+    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command. Without a manifest, up on a terminal offers to run init dev.',
   arguments: [nodesArgument],
   options: [
     fileOption,

@@ -52,7 +52,7 @@ const attachCommand: Command = {
     const names = { name, nameOnServer: alias === null ? null : given };
     const recorded = await attachServer(invocation.environment, names, invocation.global.remote ?? null);
     if (!recorded.ok) return recorded;
-    const { attachLab } = await import('../../api/selection/projects.ts');
+    const { attachLab } = await import('../../api/attach-lab.ts');
     const attached = await attachLab(invocation, name, directory.value);
     if (!attached.ok) return attached;
     const { project, previous, moved, switchedFrom } = attached.value;
@@ -73,7 +73,7 @@ const forgetCommand: Command = {
   examples: ['paddock forget web', 'paddock forget web --detach'],
   async run(invocation) {
     const [name = ''] = invocation.arguments;
-    const { forgetLab } = await import('../../api/selection/projects.ts');
+    const { forgetLab } = await import('../../api/attach-lab.ts');
     const forgotten = await forgetLab(invocation.environment, name, { detach: flag(invocation, 'detach') });
     if (!forgotten.ok) return forgotten;
     const lines = [`removed lab ${name} from the list`];

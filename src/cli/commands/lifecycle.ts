@@ -162,7 +162,10 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     if (!preview.ok) return preview;
     const view = { command, ...preview.value };
     const exact = commandLine(command, { ...request, yes: false, expectPlan: view.planHash, scope: request.nodes });
-    const text = destructionText(view, formatCommand(exact, invocation.commandOptions));
+    const { commandOptions, selected } = invocation;
+    // Another project must name the lab to delete its data.
+    const named = commandOptions.otherProject?.isForeign === true && { lab: selected?.name ?? null };
+    const text = destructionText(view, formatCommand(exact, { ...commandOptions, ...named }));
     return success({ json: destructionJson(view), text });
   }
   const change = await operations[command](request, invocation);

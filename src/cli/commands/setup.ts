@@ -1,14 +1,15 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
 import { dirname, join, relative } from 'node:path';
 import { directories } from '../../api/compose.ts';
-import { findCheckout } from '../../api/selection/checkout.ts';
-import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
+import { findCheckout } from '../../api/selection/project.ts';
+import { initProject, labOption, rememberServerOf } from '../../api/selection/lab-choice.ts';
+import { selectLab } from '../../api/selection/select-lab.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { oneLine } from '../../core/base/text.ts';
 import type { CommandFormatter } from '../../core/errors/classes.ts';
 import type { Result } from '../../core/errors/result.ts';
-import { presetNames } from '../../core/manifest/presets.ts';
+import { initPresets } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand, takesManifest } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
@@ -35,14 +36,14 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset, inventory or Vagrantfile',
   details:
-    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    'The preset dev has one node that works in this Git checkout, and gets a lab that is named after the directory. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',
       required: false,
       variadic: false,
-      description: `One of ${presetNames.join(', ')} (default: single)`,
-      choices: presetNames,
+      description: `One of ${initPresets.join(', ')} (default: single)`,
+      choices: initPresets,
     },
   ],
   options: [
@@ -50,7 +51,7 @@ export const initCommand: Command = {
     {
       flags: '--share',
       description:
-        'Write one node that works in this Git checkout, with your user name, up to half of this host, and $PADDOCK_IMAGE or u24. The manifest goes to the root of the checkout',
+        'Like the preset dev, but take the default lab if it is free. Both use your user name, up to half of this host, and $PADDOCK_IMAGE or u24, and write to the root of the checkout',
     },
     {
       flags: '--image <name>',
@@ -106,7 +107,7 @@ export const initCommand: Command = {
   ],
   examples: [
     'paddock init',
-    'paddock init --share',
+    'paddock init dev',
     'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
@@ -114,7 +115,8 @@ export const initCommand: Command = {
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {
-    const file = textOption(invocation, 'file') ?? (flag(invocation, 'share') ? projectFile(invocation) : defaultFile);
+    const file =
+      textOption(invocation, 'file') ?? (describesCheckout(invocation) ? projectFile(invocation) : defaultFile);
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
     if (!path.ok) return path;
@@ -142,13 +144,14 @@ export const initCommand: Command = {
     };
     const { describeCompanions, writeCompanions } = await import('../init-companions.ts');
     const companions: Companion[] = [];
-    const written = await initProject(location, path.value, async () => {
+    const create = async (): Promise<Result<unknown>> => {
       const files = invocation.newFiles();
       const created = await writeCompanions(files, dirname(path.value), manifest.value);
       if (!created.ok) return created;
       companions.push(...created.value);
       return files[replaces ? 'replace' : 'create'](path.value, text);
-    });
+    };
+    const written = await initProject(location, { path: path.value, isSeparate: isDevPreset(invocation), create });
     if (!written.ok) return written;
     const beside = describeCompanions(companions);
     warn([...warnings, ...beside.warnings]);
@@ -157,10 +160,13 @@ export const initCommand: Command = {
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
     const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
-    // A command without -f cannot find a new lab through its manifest.
-    const labOption = location.lab ?? (commandOptions.file === null ? null : lab);
+    // A command without -f cannot find the lab through its manifest.
+    const query = { ...location, file: commandOptions.file, allowNew: true };
+    const selected = await selectLab(query);
+    const labName = location.lab ?? (selected.ok ? await labOption(selected.value, query) : lab);
+    if (selected.ok && selected.value.selectedBy === 'name') commandOptions.lab = labName;
     const run: CommandFormatter = (command) =>
-      formatCommand(command, takesManifest(command) ? commandOptions : { ...commandOptions, lab: labOption });
+      formatCommand(command, takesManifest(command) ? commandOptions : { ...commandOptions, lab: labName });
     const next = manifest.value.next?.(run) ?? [run(['plan']), run(['up'])];
     return {
       kind: 'result',
@@ -183,14 +189,22 @@ export const initCommand: Command = {
   },
 };
 
-/** The manifest of `init --share`, relative to the working directory. */
+function isDevPreset(invocation: Invocation): boolean {
+  return invocation.arguments[0] === 'dev';
+}
+
+function describesCheckout(invocation: Invocation): boolean {
+  return isDevPreset(invocation) || flag(invocation, 'share');
+}
+
+/** The manifest of `init dev`, relative to the working directory. */
 export function projectFile(invocation: Invocation): string {
   const root = findCheckout(invocation);
   return root === null ? defaultFile : join(relative(directories.realPath(invocation.cwd ?? root), root), defaultFile);
 }
 
 async function buildManifest(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
-  if (flag(invocation, 'share')) return (await import('../init-share.ts')).manifestOfProject(invocation, path);
+  if (describesCheckout(invocation)) return (await import('../init-share.ts')).manifestOfProject(invocation, path);
   const from = textOption(invocation, 'from');
   if (from === null) return (await import('../init-settings.ts')).manifestOfPreset(invocation);
   return (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path });

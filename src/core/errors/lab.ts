@@ -14,6 +14,11 @@ export function adviceForIgnoredName({ name, homeFrom }: IgnoredName): string {
   return `To use lab ${name}, ${homeFrom === '--home' ? 'omit --home and ' : ''}unset PADDOCK_HOME`;
 }
 
+function describeRefusedWork({ steps, isApplied }: { steps?: readonly string[]; isApplied?: true }): string {
+  if (steps !== undefined) return `run new or changed steps (${steps.join(', ')})`;
+  return isApplied ? 'configure or provision it' : 'discard its data or change its disks';
+}
+
 export const labTexts = {
   lab_unknown: defineError<{ name: string; nearest: string | null }>({
     class: 'usage',
@@ -54,19 +59,24 @@ export const labTexts = {
     separateLab: NextCommand;
     /** The steps that the owner's project lacks, or defines differently. */
     steps?: readonly string[];
+    /** The command applies a manifest or runs its steps, whatever they contain. */
+    isApplied?: true;
+    /** The name of the lab that `separateLab` would create. */
+    suggestedName?: string;
   }>({
     class: 'conflict',
     message: (f) =>
-      `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would ${f.steps === undefined ? 'discard its data or change its disks' : `run new or changed steps (${f.steps.join(', ')})`} from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
+      `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would ${describeRefusedWork(f)} from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
     next: (f) => [f.separateLab],
     explanation:
       "The working directory is in a project that uses another project's lab, as a copy or a worktree does. A command that discards data, changes disks or runs different steps there needs --lab.",
     details: [
+      'If the lab has a share with workdir, a Git root also marks a project, and no other project may discard data, apply a manifest or run steps. Only a new clone of the same repository at the same path keeps such a lab. The following rules are for other labs.',
       "A manifest or a Vagrantfile marks a project. The refusal also applies after the lab's project was renamed or deleted, and in a new directory at its path.",
       'It covers deleting disk data, adding, growing or reattaching a disk, and stop --force on a suspended node.',
       "While the owner's directory exists, it also covers fault disk, and running a step that the owner's manifest lacks or defines differently. If that manifest cannot be read, every step counts as different.",
       'The comparison of a playbook includes its arguments, its inputs, roles/, group_vars/, host_vars/ and ansible.cfg, but no other files or inventory variables.',
-      'Other commands that change the lab only warn, and ssh, exec and cp do not.',
+      'Other commands that change the lab only warn. ssh and exec warn on a terminal, and need a node or --lab to run a command.',
       '--lab NAME, --home, PADDOCK_LAB and PADDOCK_HOME lift the refusal; --yes and -f do not.',
       "It does not apply outside every project, in a new checkout with a byte-identical manifest after the owner's directory has gone, or where up -f created the nodes from the owner's manifest.",
     ],

@@ -10,6 +10,9 @@ const { MiB, GiB } = bytesPerUnit;
 
 export const presetNames = Object.keys(presets) as readonly PresetName[];
 
+/** `dev` describes the caller's checkout, so `projectManifest` writes it. */
+export const initPresets: readonly string[] = ['dev', ...presetNames];
+
 /** The values that fill a preset. They are written without quotes, so the caller validates them first. */
 export interface PresetSettings {
   readonly image: string;
@@ -54,7 +57,7 @@ export interface ProjectSettings extends PresetSettings {
 const systemAccountPattern =
   /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
 
-/** The manifest of `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
+/** For `init dev` and `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
 export function projectManifest({ user, sharedDirectory, ...settings }: ProjectSettings): string {
   const vars = [machineVars(settings)];
   if (userNamePattern.test(user) && !systemAccountPattern.test(user))

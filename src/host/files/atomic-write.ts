@@ -69,12 +69,16 @@ export function removeTemporaryFile(path: string): Promise<Result<void>> {
  * Atomically and durably replaces `path` with a private file. Concurrent writers are safe because each uses its own
  * temporary file. Throws system errors.
  */
-export async function replacePrivateFile(path: string, text: string): Promise<void> {
+export async function replacePrivateFile(
+  path: string,
+  text: string,
+  publish: typeof renameWithoutReplacing = rename,
+): Promise<void> {
   const directory = dirname(path);
   const temporary = join(directory, `.draft-${randomUUID()}`);
   try {
     await createPrivateFile(temporary, text);
-    await rename(temporary, path);
+    await publish(temporary, path);
     await syncDirectory(directory);
   } catch (error) {
     await rm(temporary, { force: true });

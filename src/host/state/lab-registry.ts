@@ -1,15 +1,24 @@
 // The user's labs and their project directories. A record is kept outside the lab directory so that it survives a
 // purge. Otherwise a repeated purge in the same project would select another lab.
-import { type BigIntStats, lstatSync, readdirSync, statSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { type BigIntStats, existsSync, lstatSync, readdirSync, statSync } from 'node:fs';
+import { readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
-import type { Directories, LabRegistry, RegisteredLab } from '../../ports/labs.ts';
-import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
-import { ancestorsOf, fileFailure, listDirectory, readPrivateFile, realPath, removeIfKind } from '../files/fs.ts';
+import type { Directories, LabRecord, LabRegistry, RegisteredLab } from '../../ports/labs.ts';
+import { ensureDirectory, renameWithoutReplacing, replacePrivateFile } from '../files/atomic-write.ts';
+import {
+  ancestorsOf,
+  errorCode,
+  fileFailure,
+  listDirectory,
+  readPrivateFile,
+  realPath,
+  removeIfKind,
+} from '../files/fs.ts';
 import { findDefaultManifest, manifestDigest } from '../files/inputs.ts';
+import { repositoryMarks } from '../files/repository.ts';
 import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from '../remote/lab-files.ts';
 import { labDirectoryOf, type LayoutOptions, registryDirectory } from './layout.ts';
 
@@ -23,11 +32,14 @@ const recordSchema = z.object({
   identity: z.string().nullable(),
   /** A directory with several labs selects the lab with the highest priority. */
   priority: z.int(),
+  /** Recognizes a new clone at the project's path. */
+  repository: z.array(z.string()).optional(),
 });
 
 export const labRegistry: LabRegistry = {
   read: readRegistry,
   write: writeRecord,
+  add: (env, lab) => storeRecord(env, lab, renameWithoutReplacing),
   remove: removeRecord,
   directoryOf: labDirectoryOf,
   contents: labContents,
@@ -44,6 +56,7 @@ export const directories: Directories = {
   createdAtMs,
   renamedTo,
   renamedAtMs,
+  repositoryMarks,
   manifestDigest,
   findManifest: findDefaultManifest,
 };
@@ -70,18 +83,27 @@ async function readRecord(env: Env, name: string): Promise<Result<RegisteredLab>
   }
 }
 
-async function writeRecord(
+async function writeRecord(env: Env, lab: LabRecord): Promise<Result<void>> {
+  const stored = await storeRecord(env, lab, rename);
+  return stored.ok ? ok(undefined) : stored;
+}
+
+async function storeRecord(
   env: Env,
-  { name, project, priority, identity = directoryIdentity(project) }: Parameters<LabRegistry['write']>[1],
-): Promise<Result<void>> {
+  { name, project, priority, identity = directoryIdentity(project) }: LabRecord,
+  publish: typeof renameWithoutReplacing,
+): Promise<Result<boolean>> {
   const created = await ensureDirectory(realPath(registryDirectory(env)));
   if (!created.ok) return created;
   const path = recordPath(env, name);
+  const isInRepository = ancestorsOf(project).some((directory) => existsSync(join(directory, '.git')));
+  const repository =
+    isInRepository && identity === directoryIdentity(project) ? await repositoryMarks(project) : undefined;
   try {
-    await replacePrivateFile(path, `${JSON.stringify({ project, identity, priority })}\n`);
-    return ok(undefined);
+    await replacePrivateFile(path, `${JSON.stringify({ project, identity, priority, repository })}\n`, publish);
+    return ok(true);
   } catch (error) {
-    return fail(fileFailure(error, { path, doing: 'write it' }));
+    return errorCode(error) === 'EEXIST' ? ok(false) : fail(fileFailure(error, { path, doing: 'write it' }));
   }
 }
 

@@ -8,6 +8,8 @@ test('up and recreate print the commands for accessing the nodes', async () => {
   for (const args of [['up'], ['recreate', 'db', '--yes']]) {
     const { exit, stdout } = await run(...args);
     expect(exit).toBe(0);
-    expect(stdout).toMatch(/^Shell: +paddock ssh .*\nAnsible: +paddock ansible-playbook PLAYBOOK$/m);
+    expect(stdout).toMatch(
+      /^Shell: +paddock --home \S+ ssh .*\nAnsible: +paddock --home \S+ ansible-playbook PLAYBOOK$/m,
+    );
   }
 });

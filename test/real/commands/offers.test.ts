@@ -53,24 +53,32 @@ withRealQemu(() => {
     await from('shop/api').check(['ssh', '--', 'hostname >made']);
     expect(readFileSync(join(lab.folder, 'shop/api/made'), 'utf8')).toBe('dev\n');
     await from('shop/api').check('plan --exit-code', { env: { PADDOCK_IMAGE: undefined } });
+    expect(await from('shop/api').json('status')).toMatchObject({ lab: 'shop' });
   });
 
   test('a project without a lab runs a command in the default lab only if it names that lab or a node', async () => {
-    cpSync(join(lab.folder, 'shop'), join(lab.folder, 'fork'), { recursive: true });
-    for (const directory of ['blog', 'fork', 'fork/api']) {
-      for (const line of ['exec -- hostname', 'ssh -- hostname'])
-        expect(await from(directory).run(line), directory).toMatchObject({ exit: 255, stdout: '' });
-      for (const line of ['exec dev hostname', 'exec --lab default -- hostname'])
-        expect(await from(directory).check(line)).toMatchObject({ stdout: 'dev\n', stderr: '' });
-    }
+    await from('shop').check('purge --yes');
+    for (const line of ['forget shop', 'up --lab default']) await from('shop').check(line);
+    for (const line of ['exec -- hostname', 'ssh -- hostname'])
+      expect(await from('blog').run(line)).toMatchObject({ exit: 255, stdout: '' });
+    const warned = { stdout: 'dev\n', stderr: expect.stringContaining('lab default belongs to') };
+    expect(await from('blog').check('exec dev hostname')).toMatchObject(warned);
+    expect(await from('blog').check('exec --lab default -- hostname')).toMatchObject({ stdout: 'dev\n', stderr: '' });
     expect(await lab.output('exec -- hostname')).toBe('dev\n');
-    const terminal = inTerminal(lab, 'cd fork && paddock ssh');
+    const terminal = inTerminal(lab, 'cd blog && paddock ssh');
     await terminal.shows(/lab default belongs to/u);
     await expectShell(terminal);
   });
 
-  test('a second checkout uses the default lab if the user declines, and otherwise gets its own', async () => {
-    expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(0);
+  test('a copy of the checkout never reaches its node', async () => {
+    cpSync(join(lab.folder, 'shop'), join(lab.folder, 'fork'), { recursive: true });
+    for (const directory of ['fork', 'fork/api'])
+      for (const line of ['exec -- hostname', 'ssh -- hostname', 'exec dev hostname'])
+        expect(await from(directory).run(line), directory).toMatchObject({ exit: 255, stdout: '' });
+  });
+
+  test('a second checkout changes nothing if the user declines, and otherwise gets its own lab', async () => {
+    expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(4);
     expect(readdirSync(join(lab.folder, 'blog'))).toEqual(['.git']);
     expect(await (await answer('cd blog && paddock up', 'y\n')).ended).toBe(0);
     expect(await from('blog').output('--lab blog exec -- ls')).toBe('paddock.yml\n');

@@ -114,11 +114,11 @@ describe.each(tested)('$name', ({ name, options }) => {
 
 test("a change to the host keeps the name of another user's lab", async () => {
   const [form] = forms['network connect'];
-  const { answer } = await runWithoutTerminal('network connect', form, '--lab web', { PADDOCK_HOME: undefined });
+  const { answer } = await runWithoutTerminal('network connect', form, '--lab web');
   expect(answer.next).toEqual(['paddock --lab web network connect --yes']);
 });
 
-async function runWithoutTerminal(name: string, form: Form, option: string, env = {}) {
+async function runWithoutTerminal(name: string, form: Form, option: string) {
   const saved = await savedLab();
   saved.manifests.set('other.yml', twoNodes);
   for (const line of form.before ?? []) await succeed(saved, line);
@@ -135,7 +135,9 @@ async function runWithoutTerminal(name: string, form: Form, option: string, env 
   const cli = form.prepare?.(saved) ?? saved;
   vi.spyOn(contexts, 'openContext').mockReturnValue(contextOf({ ...cli, ports: withoutTerminal(cli.ports) }));
   vi.spyOn(contexts, 'finishCall').mockResolvedValue([]);
-  const { stdout } = await runInProcess(['--json', ...wordsOf(line)], createTestDirectory(), { env });
+  const { stdout } = await runInProcess(['--json', ...wordsOf(line)], createTestDirectory(), {
+    env: { PADDOCK_HOME: undefined },
+  });
   return { line, answer: JSON.parse(stdout) };
 }
 

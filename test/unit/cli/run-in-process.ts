@@ -15,6 +15,8 @@ export interface InProcessOptions {
   readonly stdin?: string;
   readonly env?: { readonly [name: string]: string };
   readonly signal?: AbortSignal;
+  /** Makes stdin and stderr a terminal, and answers each yes-or-no question on it. */
+  readonly answer?: () => string | Promise<string>;
   /** Replaces the stream that captures the output. */
   readonly stdout?: Writable;
 }
@@ -32,11 +34,13 @@ export async function runInProcess(
 ): Promise<InProcessResult> {
   const out = collector();
   const err = collector();
+  const terminal = options.answer && openTerminal(err.stream, options.answer);
   const exit = await runCli(argv, {
     process: {
       stdin: options.stdin === undefined ? new PassThrough().end() : Readable.from([Buffer.from(options.stdin)]),
       stdout: options.stdout ?? out.stream,
       stderr: err.stream,
+      ...terminal,
       env: {
         PATH: process.env['PATH'] ?? '',
         HOME: home,
@@ -52,4 +56,13 @@ export async function runInProcess(
     signal: options.signal ?? new AbortController().signal,
   });
   return { exit, stdout: out.text(), stderr: err.text() };
+}
+
+function openTerminal(screen: Writable, answer: NonNullable<InProcessOptions['answer']>) {
+  const [stdin, stderr] = [0, 1].map(() => Object.assign(new PassThrough(), { isTTY: true, columns: 1000 }));
+  stderr.on('data', async (chunk) => {
+    screen.write(chunk);
+    if (String(chunk).includes('[Y/n]')) stdin.write(`${await answer()}\n`);
+  });
+  return { stdin, stderr };
 }

@@ -122,7 +122,7 @@ describe('text output', () => {
     expect(typed).toEqual({
       exit: 2,
       stdout: '',
-      stderr: expect.stringMatching(/^error: no manifest found.*\nnext: paddock init\n$/) as string,
+      stderr: expect.stringMatching(/^error: no manifest found.*\nnext: paddock --home \S+ init\n$/) as string,
     });
   });
 
@@ -157,7 +157,7 @@ describe('plan and validate', () => {
 
   it('suggest a file placeholder for a manifest read from stdin', async () => {
     const typed = await runInProcess(['plan', '-f', '-'], home, { stdin: lab });
-    expect(typed.stdout).toContain('next: paddock up -f FILE\n');
+    expect(typed.stdout).toContain(`next: paddock --home ${home}/home up -f FILE\n`);
   });
 
   it('write nothing and work without QEMU', async () => {

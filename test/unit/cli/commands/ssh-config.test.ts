@@ -39,7 +39,9 @@ describe('ssh-config', () => {
     expect((await install()).warnings ?? []).toEqual([]);
     const server = 'pg.lab: { vm_address: 10.10.10.11, nodename: node-1, vm_alias: [pg.lab] }';
     writeFileSync(join(home, 'paddock.yml'), `all: { hosts: { 10.10.10.10: { nodename: meta }, ${server} } }`);
-    expect((await install()).warnings).toEqual([expect.stringMatching(/\(pg\.lab\).*paddock ssh-config --remove$/u)]);
+    expect((await install()).warnings).toEqual([
+      expect.stringMatching(/\(pg\.lab\).*paddock --home \S+ ssh-config --remove$/u),
+    ]);
     expect(readFileSync(join(home, 'home', 'keys', 'ssh_config'), 'utf8')).toContain('Host node-1 pg.lab ');
   });
 

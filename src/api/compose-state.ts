@@ -1,0 +1,29 @@
+// The part of the composition root that the selection of a lab needs. The other ports depend on that selection.
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { createManifestFiles } from '../host/files/inputs.ts';
+import { directories, labRegistry } from '../host/state/lab-registry.ts';
+import { createLayout, userHome } from '../host/state/layout.ts';
+import { createStateStore } from '../host/state/store.ts';
+import { createIdentifiers } from '../host/system/clock-ids.ts';
+import { system } from '../host/system/platform.ts';
+import type { LabLocation, LabPorts } from './environment.ts';
+import { version } from './version.ts';
+
+export { createManifestFiles, directories, labRegistry, userHome };
+
+export function composeState({
+  env,
+  home,
+  selected,
+  cwd,
+}: LabLocation): Result<Pick<LabPorts, 'layout' | 'identifiers' | 'processes' | 'store'>> {
+  // An empty value is usually a bug in a script. Falling back to the default could purge the wrong lab.
+  if (home === null && env['PADDOCK_HOME'] === '') {
+    const problem = 'PADDOCK_HOME is set but empty; unset it or specify a directory';
+    return fail(failure('usage_error', { problem }));
+  }
+  const layout = createLayout({ env, home: selected?.home ?? home, cwd, uid: process.getuid?.() ?? 0 });
+  if (!layout.ok) return layout;
+  const ports = { layout: layout.value, identifiers: createIdentifiers(), processes: system.createProcesses() };
+  return ok({ ...ports, store: createStateStore({ ...ports, version }) });
+}
