@@ -11,10 +11,10 @@ const { lab, close } = await openCompatLab();
 afterAll(close);
 
 const declarations = readFileSync(join(packageRoot, 'dist', 'library.d.cts'), 'utf8');
-const released = () => fixtures('library.d.cts.txt', () => declarations);
 
 test('a program written against released declarations still compiles', async () => {
-  for (const { version, text } of await released()) expect(compare(text, [declarations]), version).toEqual([[]]);
+  for (const { version, text } of await fixtures('library.d.cts.txt', () => declarations))
+    expect(compare(text, [declarations]), version).toEqual([[]]);
 });
 
 test('the comparison follows the recursive type of the manifest', () => {
@@ -74,8 +74,9 @@ describe('the comparison of declarations', () => {
   ] as const;
   let results: string[][] = [];
 
-  beforeAll(async () => {
-    const [{ text }] = await released();
+  beforeAll(() => {
+    // The edits quote these declarations, also in a run that records another release.
+    const text = readFileSync(join(import.meta.dirname, 'golden', '0.2', 'library.d.cts.txt'), 'utf8');
     for (const [name, from] of edits) expect(text, name).toContain(from);
     results = compare(
       text,
