@@ -12,14 +12,15 @@ import { observeCommands, valuesOf } from './json-lines.ts';
 import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runCompat } from './released.ts';
 
 // An archive has format 3 only if it holds a closed node, format 4 only with the options of 0.6, format 5 only with a
-// `vm_internet` list, and format 6 only with server addresses. The default tier takes the first release of each format,
-// and 0.3 wrote format 1.
+// `vm_internet` list, format 6 only with server addresses, and format 7 only with a forward to `localhost`. The default
+// tier takes the first release of each format, and 0.3 wrote format 1.
 test.each([
   ['archive', 2],
   ['archive-closed', 1],
   ['archive-options', 1],
   ['archive-list', 1],
   ['archive-addresses', 1],
+  ['archive-loopback', 1],
 ])('a released %s is imported with its data and steps, and can be copied again', async (name, formats) => {
   for (const { version, text } of firstRows(
     formats,
@@ -43,6 +44,21 @@ test.each([
     await observe('imported', ['disk export db /data data.qcow2', 'disk import db /data data.qcow2 --yes']);
     accessPatterns(lab, 'read');
     await expectReleasedBy(version, `${name}.txt`, lines);
+  }
+});
+
+test('an archive of format 7 keeps its forward to localhost, and grants no SSH agent', async () => {
+  const name = 'archive-loopback';
+  for (const { text } of await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name))) {
+    const { lab, json } = openArchiveLab(name);
+    const archive = join(lab.folder, 'lab.tar.gz');
+    writeFileSync(archive, Buffer.from(text, 'base64'));
+    const description = JSON.parse(execFileSync('tar', ['-xOf', archive, 'paddock-lab.json'], { encoding: 'utf8' }));
+    expect(description.version).toBe(7);
+    await json('import lab.tar.gz --no-start');
+    const { ports, sessions } = lab.state().lab.applied.db;
+    expect(ports).toMatchObject([{ guestAddress: '127.0.0.1', guestPort: 3000 }]);
+    expect(sessions).toBeUndefined();
   }
 });
 

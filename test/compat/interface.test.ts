@@ -1,9 +1,10 @@
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
 import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
 import { expectReleased, openCompatLab, packageRoot, runCompat } from './released.ts';
 
@@ -49,6 +50,25 @@ test('init keeps its templates and their sizes', async () => {
     lines.push(...values.map((line) => `${template}: ${line}`));
   }
   await expectReleased('templates.txt', lines);
+});
+
+test('init --share keeps its manifest', async () => {
+  const cwd = join(lab.folder, 'shop');
+  mkdirSync(join(cwd, '.git'), { recursive: true });
+  const { exit, stdout } = await runCompat(lab, ['init', '--share', '--image', 'u24', '--json'], { cwd });
+  expect(exit, stdout).toBe(0);
+  const manifest = join(cwd, 'paddock.yml');
+  const resolved = JSON.parse(JSON.stringify(await json('validate', '-f', manifest)).replaceAll(cwd, 'CHECKOUT'));
+  const values = [
+    ...valuesOf(parse(readFileSync(manifest, 'utf8')), /./u),
+    ...valuesOf(resolved, /^\.(envelope|nodes)/u),
+    `data disks = ${resolved.nodes[0].disks.length}`,
+  ];
+  const dependsOnHost = /\.(vm_cpu|vm_mem|node_admin_username|cpus|memoryBytes|user) = /u;
+  await expectReleased('init-share.txt', [
+    ...keysOf(JSON.parse(stdout)).map((key) => `init: ${key}`),
+    ...values.filter((line) => !dependsOnHost.test(line)),
+  ]);
 });
 
 test('PADDOCK_MIRROR keeps the layout of a mirror', async () => {

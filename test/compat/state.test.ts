@@ -8,7 +8,7 @@ import { decodeNodeFile, decodeStateFile, encodeNodeFile, encodeStateFile } from
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { valuesOf } from './json-lines.ts';
-import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
+import { expectReleasedBy, fixtures, manifestPath, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState, stateFile } from './state-files.ts';
 
 const { lab, json, close } = await openCompatLab();
@@ -48,6 +48,25 @@ test('a state with server addresses opens unchanged, and its node.json is encode
     // A resumed creation recognizes its own file by its bytes.
     const { state } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
     expect(encodeNodeFile(state.nodes.db, contents.deploymentId)).toBe(nodeFile);
+  }
+});
+
+test('a state of schema 8 keeps its SSH agent, work directory and forward to localhost', async () => {
+  for (const { version, text } of await fixtures('state-sessions.json', recordSessions)) {
+    expect(JSON.parse(text).schema).toBe(8);
+    const { value: state } = await openFileStore(homeWithState(text)).read();
+    expect(state.lab.applied.dev).toMatchObject({
+      sessions: { forwardAgent: true, workdirs: ['/src'] },
+      ports: [{ guestAddress: '127.0.0.1', guestPort: 3000 }],
+    });
+    const lines = await inspectState(text, { status: /\.observed$/u });
+    await expectReleasedBy(version, 'state-sessions.txt', lines);
+
+    const args = ['plan', '--json', '-f', manifestPath('sessions'), '--home', homeWithState(text)];
+    expect(JSON.parse((await runCompat(lab, args)).stdout)).toMatchObject({
+      nodes: [{ outcome: 'unchanged', changes: [] }],
+      steps: [{ name: 'first', nodes: [{ status: 'done' }] }],
+    });
   }
 });
 
@@ -130,4 +149,12 @@ async function recordAddresses() {
   for (const command of ['up', 'stop web', 'suspend db']) await real.check(command, { timeoutMs: 500_000 });
   const nodeFile = readFileSync(join(real.home, labPaths.nodeRecord(real.state().nodes.db.folder)), 'utf8');
   return { state: portableState(real), nodeFile: nodeFile.replaceAll(real.cache, '/cache') };
+}
+
+/** The state of a stopped node with `vm_forward_agent`, a `workdir` share and a forward to `localhost`. */
+async function recordSessions(): Promise<string> {
+  const real = openRealCompatLab({ isolateNetwork: true }, 'sessions');
+  onTestFinished(() => real.close());
+  for (const command of ['up', 'stop']) await real.check(command, { timeoutMs: 500_000 });
+  return portableState(real);
 }

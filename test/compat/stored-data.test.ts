@@ -20,6 +20,7 @@ const manifests = [
   'real-servers',
   'list',
   'addresses',
+  'sessions',
 ];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {

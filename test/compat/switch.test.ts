@@ -15,6 +15,7 @@ const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
 const withoutCuts = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'];
+const withoutBlocking = [...withoutCuts, '0.6.0', '0.7.0', '0.8.0'];
 /** The default tier takes the first release of each level. */
 const repeatedLevels = ['0.3.0', '0.5.0'];
 const patience = { timeout: 60_000 };
@@ -52,6 +53,10 @@ test('the switch keeps the filter and the names of level 6', async () => {
   await request({ ports: original });
 });
 
+test('the switch keeps the blocked addresses of level 7', async () => {
+  await expectBlockedAddresses();
+});
+
 test('commands configure a released switch, and replace it only for a cut that it lacks', async () => {
   const bundle = () => readFileSync(join(packageRoot, 'dist', 'switch.cjs'), 'utf8');
   for (const { version, text } of await fixtures('switch.cjs.txt', bundle)) {
@@ -64,6 +69,7 @@ test('commands configure a released switch, and replace it only for a cut that i
     const released = spawn(process.execPath, [script, ...args.slice(0, 2)], { stdio: 'ignore' });
     onTestFinished(() => void released.kill());
     await vi.waitFor(async () => expect(await request({ ports })).toHaveLength(2), patience);
+    if (!withoutBlocking.includes(version)) await expectBlockedAddresses();
 
     await json('network', 'delay', 'db', '30ms');
     expect(portLines(await request({}))).toContain('db: delayMs = 30');
@@ -93,6 +99,15 @@ test.each([
 ])('a port with %j needs a switch of level %i', (fields, level) => {
   expect(requiredLevel([{ socket: '/plain' }, { socket: '/port', ...fields }])).toBe(level);
 });
+
+async function expectBlockedAddresses() {
+  const original = await request({});
+  const ports = original.with(0, { ...original[0], gateway: 'self', blocked: ['203.0.113.11'] });
+  const reply = await exchange({ ports });
+  expect(reply).toMatchObject({ ports });
+  expect(reply.level).toBeGreaterThanOrEqual(7);
+  await request({ ports: original });
+}
 
 /** Returns the ports in the reply. */
 async function request(message: object): Promise<{ socket: string }[]> {

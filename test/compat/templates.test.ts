@@ -4,17 +4,25 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { writeProject } from '../lab/ansible-project.ts';
 import { copyMiniImages, prepareMiniImage } from '../lab/mini-image.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { fixtures, openRealCompatLab } from './released.ts';
 
 const id = '0123456789abcdef';
+const withSessions = {
+  sessions: { forwardAgent: true, workdirs: ['/src'] },
+  ports: [{ guestAddress: '127.0.0.1', guestPort: 3000 }],
+};
 
 test.each([
-  ['template-list.json', 'one-node', ['meta']],
-  ['template-addresses.json', 'addresses', ['db', 'web']],
-])('a released %s is listed as intact', async (name, manifest, nodes) => {
+  ['template-list.json', 'one-node', ['meta'], { schema: 5 }],
+  ['template-addresses.json', 'addresses', ['db', 'web'], { schema: 6 }],
+  ['template-sessions.json', 'sessions', ['dev'], { schema: 7, frozen: { nodes: [{ applied: withSessions }] } }],
+  ['template-passwords.json', 'passwords', ['meta'], { schema: 7, passwords: expect.any(String) }],
+])('a released %s is listed as intact', async (name, manifest, nodes, contents) => {
   for (const { version, text } of await fixtures(name, () => recordTemplate(manifest))) {
+    expect(JSON.parse(text), version).toMatchObject(contents);
     const cache = temporaryDirectory('paddock-compat-');
     const directory = join(cache, cachePaths.templates(process.getuid()), id);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -35,9 +43,13 @@ test.each([
 async function recordTemplate(manifest: string): Promise<string> {
   const cache = temporaryDirectory('paddock-compat-');
   copyMiniImages(prepareMiniImage(), cache);
-  const lab = openRealCompatLab({ cache, isolateNetwork: true }, manifest);
+  // Only QEMU 10 can save the memory of a node with a virtiofs share.
+  const lab = openRealCompatLab({ cache, isolateNetwork: true, qemu10: manifest === 'sessions' }, manifest);
   onTestFinished(() => lab.close());
-  await lab.check('up --cache', { timeoutMs: 500_000 });
-  const [{ directory }] = (await lab.json('image list')).templates;
+  const tasks = [{ raw: `echo '{{ lookup("password", "creds/db") }}' >password` }];
+  writeProject(lab.folder, { 'site.yml': [{ hosts: 'all', gather_facts: false, tasks }] });
+  const { saved } = (await lab.json('up --cache', { timeoutMs: 500_000 })).cache;
+  // The build may also have saved a checkpoint.
+  const { directory } = (await lab.json('image list')).templates.find((template) => template.id === saved);
   return readFileSync(join(directory, 'template.json'), 'utf8');
 }
