@@ -158,7 +158,7 @@ const guestTests = [
   'real/recovery/crash-points',
   'real/remote/changes',
   'real/remote/lab',
-  'real/upgrade-0.8',
+  'real/upgrade-0.9',
   'wide/debian/settings',
   'stock/closed-node',
 ];

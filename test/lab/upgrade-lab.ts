@@ -11,20 +11,28 @@ import { spawnCommand } from './run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
-type UpgradeOptions = Pick<LabOptions, 'isolateNetwork' | 'qemu11'> & Pick<CommandOptions, 'under'>;
+interface UpgradeOptions
+  extends Pick<LabOptions, 'isolateNetwork' | 'qemu11' | 'homeName'>,
+    Pick<CommandOptions, 'under' | 'env'> {
+  /** The working directory of both builds, relative to the test directory. */
+  readonly directory?: string;
+}
 
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
-export function openUpgradeLab(version: Version, manifest: string, { under = [], ...options }: UpgradeOptions = {}) {
+export function openUpgradeLab(version: Version, manifest: string, upgradeOptions: UpgradeOptions = {}) {
+  const { under = [], env = {}, directory = '.', ...options } = upgradeOptions;
   const release = buildRelease(version);
   buildCommand();
   const cache = temporaryDirectory('paddock-upgrade-');
   cpSync(release.images, join(cache, 'images'), { recursive: true });
-  const lab = openLab({ ...options, manifest, cache }).with({ under });
+  const opened = openLab({ ...options, manifest, cache });
+  const cwd = join(opened.folder, directory);
+  const lab = opened.with({ under, env, cwd });
   onTestFinished(() => lab.close());
   const runRelease = (...args: string[]) => {
     const node = options.qemu11 === true ? join(lab.folder, '.host/node') : process.execPath;
     const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, release.program, ...args];
-    return spawnCommand(argv, { cwd: lab.folder, env: lab.env, timeoutMs }).finished;
+    return spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
   const current = (...args: string[]) => lab.output(args, { timeoutMs });
