@@ -220,7 +220,7 @@ async function splitQualifiedNode(
   const selected = await selectLab({ ...location, lab: location.lab ?? lab, file: null });
   if (!selected.ok || selected.value.name !== lab) return unchanged;
   if (input.mayOmitNode === true && (await lacksName(selected.value, node, location))) return unchanged;
-  return { lab, input: { ...input, arguments: [node, ...rest] } };
+  return { lab, input: { options: input.options, arguments: [node, ...rest] } };
 }
 
 async function lacksName(lab: SelectedLab, name: string, location: Omit<Environment, 'openEvents'>): Promise<boolean> {
