@@ -32,8 +32,30 @@ async function composeWithClaim(environment: Environment): Promise<Result<LabPor
   if (!ports.ok || selected === undefined) return ports;
   return ok({
     ...ports.value,
-    claimLab: ({ kind }) => claimLab(selected, { env, cwd, file: kind === 'stdin' ? '-' : null }),
+    async claimLab({ kind }) {
+      const claimed = await claimLab(selected, { env, cwd, file: kind === 'stdin' ? '-' : null });
+      if (claimed.ok && claimed.value !== null) await uninstallSshNames(environment, ports.value);
+      return claimed;
+    },
   });
+}
+
+/** A project that takes over an empty lab has not asked for the SSH names that the lab's earlier project installed. */
+async function uninstallSshNames(environment: Environment, { events }: LabPorts): Promise<void> {
+  const ports = composeSshConfig(environment);
+  const config = userSshConfig(environment.env).path;
+  const excluded = ports.ok ? await ports.value.sshConfig.exclude(config) : ports;
+  if (!excluded.ok)
+    events.emit({
+      kind: 'warning',
+      node: null,
+      warning: warning('ssh_config_not_updated', { causes: excluded.failures }),
+    });
+  else if (excluded.value === 'excluded')
+    events.emit({
+      kind: 'note',
+      text: `note: ${config} no longer includes this lab, which has passed to another project`,
+    });
 }
 
 /** Keeps the client out of the start-up of local commands. */

@@ -5,6 +5,7 @@ import type { NextCommand } from '../core/errors/classes.ts';
 import type { PortUnusableFields } from '../core/errors/host.ts';
 import type { PortHolder } from '../core/errors/hints.ts';
 import type { Result } from '../core/errors/result.ts';
+import type { InstalledFragment } from '../core/guest/ssh-user-names.ts';
 import type { Event } from '../core/events.ts';
 import type { UserData } from '../core/guest/cloud-init.ts';
 import type { ImageSelector } from '../core/image/selector.ts';
@@ -217,6 +218,14 @@ export interface SshConfigFiles {
   readonly fragment: string;
   /** Reads the fragment. Null if it does not exist. */
   current(): Promise<Result<string | null>>;
+  /**
+   * Turns a generated configuration into the text to write. It lacks the names for which the user sets `HostName`, in
+   * the files that the lab was installed in, and in the default file if that includes the fragment.
+   */
+  withoutUserNames(
+    text: string,
+    files: { readonly defaultConfig: string; readonly installingIn?: string },
+  ): Promise<InstalledFragment>;
   /** Writes the fragment atomically, with private permissions. */
   write(text: string): Promise<Result<void>>;
   /** Adds the `Include` before the first `Host` or `Match`, unless it is there. A named lab follows the other labs. */

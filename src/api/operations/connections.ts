@@ -24,6 +24,8 @@ interface ConfigRequest {
 
 interface Installation extends Pick<LabSshConfig, 'hosts'> {
   readonly lab: string | null;
+  /** The names of `hosts` that were not installed, because the user's configuration defines them. */
+  readonly leftOut: readonly string[];
   readonly fragment: string;
   /** If this failed, the fragment exists and the user can include it manually. */
   readonly included: Awaited<ReturnType<SshConfigPorts['sshConfig']['include']>>;
@@ -80,11 +82,20 @@ export async function installSshConfig(
   if (!lab.ok) return lab;
   const { sshConfig, layout } = ports.value;
   await sshConfig.updateIncludeAfterMove(config);
-  const written = await sshConfig.write(lab.value.text);
+  const files = { defaultConfig: userSshConfig(context.env).path, installingIn: config };
+  const { text, leftOut } = await sshConfig.withoutUserNames(lab.value.text, files);
+  const written = await sshConfig.write(text);
   if (!written.ok) return written;
   const included = await sshConfig.include(config);
   const conflicts = included.ok ? await sshConfig.conflicts(config) : [];
-  return ok({ lab: layout.name ?? null, hosts: lab.value.hosts, fragment: sshConfig.fragment, included, conflicts });
+  return ok({
+    lab: layout.name ?? null,
+    hosts: lab.value.hosts,
+    leftOut,
+    fragment: sshConfig.fragment,
+    included,
+    conflicts,
+  });
 }
 
 export async function removeSshConfig(

@@ -9,7 +9,7 @@ import type { OperationContext } from '../context.ts';
 import { loadManifest } from '../manifest.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../operations/ansible.ts';
-import type { LabSshConfig } from '../operations/connections.ts';
+import { type LabSshConfig, userSshConfig } from '../operations/connections.ts';
 import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
 import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
@@ -106,7 +106,8 @@ export async function refreshSshConfig(lab: RemoteLab, context: OperationContext
   if (installed.value === null) return [];
   const config = await readConfigToInstall(lab, context);
   if (!config.ok && !config.failures.some(({ reason }) => reason === 'no_deployment')) return config.failures;
-  const text = config.ok ? config.value.text : '';
+  const files = { defaultConfig: userSshConfig(context.env).path };
+  const { text } = await ports.value.sshConfig.withoutUserNames(config.ok ? config.value.text : '', files);
   const written = text === installed.value ? ok(undefined) : await ports.value.sshConfig.write(text);
   return written.ok ? [] : written.failures;
 }

@@ -89,7 +89,7 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
   if (!servers.ok) return servers;
   const installed = await operations['ssh-config install']({ config: target.path }, invocation);
   if (!installed.ok) return installed;
-  const { lab, hosts, fragment, included, conflicts } = installed.value;
+  const { lab, hosts, leftOut, fragment, included, conflicts } = installed.value;
   const paths = { config: target.path, fragment };
   if (!included.ok) {
     // Print the Include line so that the user or a script can add it manually.
@@ -97,7 +97,8 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
     const report = { json: { ...paths, line }, text: line, status: 'error' as const };
     return { kind: 'failed', failures: included.failures, report };
   }
-  const names = hosts.flatMap((host) => host.names).filter((name) => servers.value.includes(name));
+  const kept = hosts.flatMap((host) => host.names).filter((name) => !leftOut.includes(name));
+  const names = kept.filter((name) => servers.value.includes(name));
   const undo = [
     'ssh-config',
     '--remove',
@@ -105,21 +106,21 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
   ];
   const redirected = names.length === 0 ? [] : [warning('server_names_redirected', { names, undo })];
   const warnings = warningMessages(redirected, invocation.commandOptions);
-  const suffix = lab === null ? '' : `.${lab}`;
+  const example = kept.find((name) => lab !== null && name === `${hosts[0]?.names[0] ?? ''}.${lab}`) ?? kept[0];
   return success({
-    json: { ...paths, outcome: included.value, conflicts, warnings },
+    json: { ...paths, outcome: included.value, installed: kept, leftOut, conflicts, warnings },
     text: [
       included.value === 'included'
         ? `${target.path} now includes the lab; Paddock keeps the entries up to date`
         : `${target.path} already includes the lab`,
+      ...(kept.length === 0 ? [] : [`installed: ${kept.join(', ')}`]),
+      ...(leftOut.length === 0
+        ? []
+        : [`left out, because your SSH configuration sets their HostName: ${leftOut.join(', ')}`]),
       ...conflicts.map(conflictWarning),
       ...warnings.map((text) => `warning: ${text}`),
       ...target.notes,
-      ...hosts
-        .slice(0, 1)
-        .map(
-          ({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name.includes('.') ? name : name + suffix])}`,
-        ),
+      ...(example === undefined ? [] : [`next: ${shellQuote([...target.ssh, example])}`]),
     ].join('\n'),
   });
 }

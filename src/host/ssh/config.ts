@@ -1,8 +1,8 @@
 // Writes the lab's SSH config fragment and maintains its Include line in the user's own SSH config.
 // The user's file is handled as latin1, so that every other byte is preserved whatever its encoding.
 import { randomUUID } from 'node:crypto';
-import { constants, existsSync, type Stats } from 'node:fs';
-import { type FileHandle, lstat, mkdir, open, rename, rmdir, unlink } from 'node:fs/promises';
+import { existsSync, type Stats } from 'node:fs';
+import { lstat, mkdir, open, rename, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
@@ -11,19 +11,20 @@ import {
   includedFragments,
   labDirectoryOfSshConfig,
   includeLine,
+  rehearsalName,
   type CreatedForInclude,
   withInclude,
   withIncludeAfter,
   withMovedInclude,
   withoutInclude,
 } from '../../core/guest/ssh.ts';
+import { recordedConfigs, type SshDirective, withoutUserNames } from '../../core/guest/ssh-user-names.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { SshConfigFiles, SshNameConflict } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic, renameWithoutReplacing } from '../files/atomic-write.ts';
 import { errorCode, readPrivateFile, safeReadFlags, syncDirectory } from '../files/fs.ts';
-
-const maxConfigBytes = 1024 * 1024;
+import { maxConfigBytes, readFollowingSymlinks, readUserConfig } from './user-config.ts';
 
 /** The user's config as it was read. If it is absent, `missing` says whether its directory is absent too. */
 type UserFile =
@@ -53,6 +54,19 @@ export function createSshConfigFiles(layout: Pick<Layout, 'absolute' | 'name'>):
     fragment,
     current,
     conflicts: (config) => findConflicts(config, fragment),
+    async withoutUserNames(text, { defaultConfig, installingIn }) {
+      const installed = await current();
+      const recorded = recordedConfigs((installed.ok ? installed.value : null) ?? '');
+      const configs = [...new Set([...recorded, ...(installingIn === undefined ? [] : [installingIn])])];
+      const ownPaths = [fragment, findPreviousPath(installed, fragment)];
+      const hostNames: SshDirective[] = [];
+      for (const config of new Set([...configs, defaultConfig])) {
+        const user = await readUserConfig(config, dirname(defaultConfig));
+        if (configs.includes(config) || user.included.some((path) => ownPaths.includes(path)))
+          hostNames.push(...user.hostNames);
+      }
+      return withoutUserNames(text, { hostNames, configs, labSuffix: rehearsalName('', layout.name) });
+    },
     async write(text) {
       const created = await ensureDirectory(dirname(fragment));
       return created.ok ? writeFileAtomic(fragment, text, { existing: 'replace' }) : created;
@@ -143,20 +157,6 @@ async function editConfig(
   if (edited === null) return ok(false);
   const refused = await replaceUserFile(path, file, edited);
   return refused === null ? ok(true) : toFailure(refused);
-}
-
-/** Returns an empty string if the file cannot be read. */
-async function readFollowingSymlinks(path: string): Promise<string> {
-  let handle: FileHandle | null = null;
-  try {
-    handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-    const stats = await handle.stat();
-    return stats.isFile() && stats.size <= maxConfigBytes ? await handle.readFile('latin1') : '';
-  } catch {
-    return '';
-  } finally {
-    await handle?.close();
-  }
 }
 
 /** Reads the config for editing. The file and its directory must belong to the user, be writable and not be links. */

@@ -32,6 +32,20 @@ test("the agent is forwarded only while the client's manifest agrees with the se
   expect([await probe(), await output('ssh-config')]).toEqual([1, expect.stringContaining('ForwardAgent no')]);
 });
 
+test("the installed SSH configuration leaves out the user's own host, also after an update", async () => {
+  const hostNames = async () =>
+    (await shell('for h in meta meta.default; do ssh -TG $h | grep ^hostname; done')).stdout;
+  await shell("printf '\\nHost meta\\n  HostName server.example\\n' >>~/.ssh/config");
+  for (const command of ['ssh-config --install', 'up']) {
+    await check(command);
+    expect(await hostNames()).toBe('hostname server.example\nhostname 127.0.0.1\n');
+  }
+});
+
+test('a first word after -- selects the node', async () => {
+  expect(await output('exec -- meta hostname')).toBe('meta\n');
+});
+
 test('up --remote in a new checkout writes a manifest without a share', async () => {
   const terminal = inTerminal(
     'mkdir -p ../second/.git && cd ../second && paddock up --remote server --image local-mini',

@@ -213,11 +213,15 @@ export async function refreshSshConfig(
   const rehearsal = await findRehearsal();
   const config = rehearsal.ok ? renderLabSshConfig(ports.layout, state.value, rehearsal.value !== null) : rehearsal;
   if (!config.ok) return config.failures;
-  if (config.value.text === installed.value) return [];
+  const { text } =
+    finished.config === null
+      ? config.value
+      : await ports.sshConfig.withoutUserNames(config.value.text, { defaultConfig: finished.config });
+  if (text === installed.value) return [];
   // If the lab directory has moved, the Include line in the user's configuration must point to the new location.
   const includeUpdated =
     finished.config === null ? ok(undefined) : await ports.sshConfig.updateIncludeAfterMove(finished.config);
-  const written = await ports.sshConfig.write(config.value.text);
+  const written = await ports.sshConfig.write(text);
   return [includeUpdated, written].flatMap((result) => (result.ok ? [] : result.failures));
 }
 

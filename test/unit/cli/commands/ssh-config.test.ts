@@ -1,6 +1,8 @@
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { configuredNames } from '../../../../src/core/guest/ssh.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createStateStore } from '../../../../src/host/state/store.ts';
@@ -104,6 +106,70 @@ describe('ssh-config', () => {
     expect(await runInProcess([...nowhere, 'ssh-config', '--install'], home)).toMatchObject({ exit: 4, stdout: '' });
     expect(existsSync(join(home, '.ssh'))).toBe(false);
     expect((await runInProcess([...nowhere, 'ssh-config', '--remove'], home)).exit).toBe(0);
+  });
+});
+
+describe("the names of the user's own hosts", () => {
+  const write = (file, text) => {
+    mkdirSync(dirname(join(home, file)), { recursive: true, mode: 0o700 });
+    writeFileSync(join(home, file), text, { mode: 0o600 });
+  };
+  const install = async (...words) =>
+    JSON.parse((await runInProcess(['ssh-config', '--install', '--json', ...words], home)).stdout);
+  const fragment = (lab = 'home') => readFileSync(join(home, lab, 'keys', 'ssh_config'), 'utf8');
+  // Even a refused command of this kind updates the entries.
+  const refresh = () => runInProcess(['resume', 'absent'], home);
+  const all = ['meta', '10.10.10.10', 'node-1', 'pg.lab', '10.10.10.11'];
+
+  it.each([
+    ['Host meta\n  HostName server.example\n', ['meta']],
+    ['host="other" "meta" # pg.lab\r\n\thostname=server.example\r\n', ['meta']],
+    ['Host meta 10.10.10.10\n  HostName %h\n', ['meta', '10.10.10.10']],
+    ['Host node-? m* !meta\n  HostName %h.example\n', ['node-1']],
+    ['Match originalhost pg.lab,other user me\n  HostName server.example\n', ['pg.lab']],
+    ['Host meta\n  User me\n  # HostName old\nHost other\n  HostName meta\n', []],
+    ['Host *\n  HostName %h\nHost 10.*\n  HostName %h\n', []],
+    ['HostName %h.example\nMatch all\n  HostName %h.example\n', []],
+    ['Include conf.d/*.conf\n', ['meta', 'pg.lab']],
+    ['Host other\n  Include conf.d/*.conf\n', []],
+    ['Host node-1\n  Include ~/body config\n', ['node-1']],
+  ])('%j keeps %j', async (text, leftOut) => {
+    write('.ssh/config', text);
+    write('.ssh/conf.d/a.conf', 'Include "~/more hosts"\nHost meta\n  HostName server.example\n');
+    write('more hosts', 'Host pg.lab\n  HostName server.example\n');
+    write('body', 'HostName server.example\n');
+    const installed = all.filter((name) => !leftOut.includes(name));
+    await install();
+    expect(configuredNames(fragment())).toEqual(installed);
+    expect(await install()).toMatchObject({ installed, leftOut });
+  });
+
+  it('keep their meaning for OpenSSH, while NODE.LAB reaches the node', async () => {
+    mkdirSync(join(home, '.paddock-labs'), { mode: 0o700 });
+    renameSync(join(home, 'home'), join(home, '.paddock-labs', 'shop'));
+    write('.ssh/config', 'Host meta*\n  HostName server.example\n');
+    const env = { PADDOCK_HOME: join(home, '.paddock-labs', 'shop') };
+    const { stdout } = await runInProcess(['ssh-config', '--install'], home, { env });
+    const hostOf = (name) => /^hostname (.*)$/mu.exec(execFileSync('ssh', ['-TG', '-F', config(), name]).toString())[1];
+    expect(['meta', 'meta.shop', 'node-1'].map(hostOf)).toEqual(['server.example', '127.0.0.1', '127.0.0.1']);
+    expect(stdout).toMatch(/^installed: 10\.10\.10\.10, meta\.shop, node-1,.*\nleft out.*: meta\n/mu);
+    expect(stdout).toMatch(/^next: ssh .* meta\.shop$/mu);
+  });
+
+  it.each(['.ssh/config', 'my config'])('in %s stay out when the entries are updated', async (file) => {
+    write(file, 'Host meta\n  HostName server.example\n');
+    await install('--config', file);
+    appendFileSync(join(home, file), 'Host node-1\n  HostName server.example\n');
+    await refresh();
+    expect(configuredNames(fragment())).toEqual(['10.10.10.10', 'pg.lab', '10.10.10.11']);
+  });
+
+  it('count in the default file only if that includes the lab', async () => {
+    write('.ssh/config', 'Host meta\n  HostName server.example\n');
+    expect(await install('--config', 'mine')).toMatchObject({ installed: all });
+    write('.ssh/config', `Include ${join(home, 'mine')}\nHost meta\n  HostName server.example\n`);
+    await refresh();
+    expect(configuredNames(fragment())).toEqual(all.slice(1));
   });
 });
 

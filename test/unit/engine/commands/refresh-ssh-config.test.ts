@@ -24,6 +24,7 @@ function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPor
     sshConfig: {
       fragment: '/home/u/.paddock/keys/ssh_config',
       current: () => Promise.resolve(ok(fragment)),
+      withoutUserNames: (text) => Promise.resolve({ text, leftOut: [] }),
       write: (text) => {
         fragment = text;
         return Promise.resolve(ok(undefined));
