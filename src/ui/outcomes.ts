@@ -205,6 +205,7 @@ function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand
 }
 
 function needsManualRepair(failure: Failure): boolean {
+  if (failure.reason === 'share_not_mounted') return failure.repair !== undefined;
   if ('deadEnd' in failure) return needsAnotherDisk(failure.deadEnd);
   return manualRepairReasons.has(failure.reason) || ('remedy' in failure && failure.remedy === null);
 }

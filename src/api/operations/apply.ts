@@ -171,6 +171,11 @@ async function applyManifest(
     const { converge } = await import('../../engine/commands/nodes/apply.ts');
     report = await converge(ports, planned.value, prefetch);
   }
+  const hasWorkdir = manifest.desired?.nodes.some(({ sessions }) => sessions?.workdirs !== undefined) ?? true;
+  if (report.ok && hasWorkdir && application.command === 'up' && planned.value.wait === 'ready') {
+    const { requireWorkdirs } = await import('../../engine/provision/shares.ts');
+    report = await requireWorkdirs(ports, report.value);
+  }
   if (!report.ok) return report;
   const { operationId } = report.value;
   const { scope, source, desired } = planned.value;

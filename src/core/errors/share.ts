@@ -1,9 +1,20 @@
 // Errors about shared directories and their servers.
 import type { NodeName } from '../base/primitives.ts';
-import { defineError, type NextCommand } from './classes.ts';
+import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 
 const appArmorRemedy =
   '. AppArmor restricts user namespaces on this host (kernel.apparmor_restrict_unprivileged_userns is 1). Use virtiofsd 1.13 or newer with an AppArmor profile that allows userns, or set that sysctl to 0';
+
+/** `host` means that the node has fallen back to 9p. */
+export type WorkdirRepair = 'restart' | 'host' | 'guest';
+
+const workdirRepairs: Record<WorkdirRepair, (node: NodeName, run: CommandFormatter) => string> = {
+  restart: () => '',
+  host: (node, run) =>
+    `. The node uses 9p because virtiofs was unavailable. Fix the host as doctor says and run ${run(['restart', node])}, or remove workdir from the share`,
+  guest: (node, run) =>
+    `. Fix the cause in the guest, where ${run(['console', node, '--root'])} opens a shell, or change the share in the manifest`,
+};
 
 export const shareTexts = {
   /** `problem` says why virtiofsd cannot run in a user namespace. `appArmor` means that AppArmor restricts them. */
@@ -62,21 +73,28 @@ export const shareTexts = {
   /** `next` comes before the `up` that mounts the share. */
   share_not_mounted: defineError<{
     node: NodeName;
-    /** Absent for a session in a work directory. */
+    /** Absent for a work directory. */
     step?: string;
+    /** Set if `up` ends without a work directory. Repeating it does not help. */
+    repair?: WorkdirRepair;
     guest: string;
     problem: string | null;
     next: readonly NextCommand[];
   }>({
     class: 'conflict',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: ${f.step === undefined ? 'the command' : `step ${f.step}`} was not started, because the share ${f.guest} is not mounted${f.problem === null ? '' : ` (${f.problem})`}`,
+    message({ node, step, repair, guest, problem }, run) {
+      const unmounted = `the share ${guest} is not mounted${problem === null ? '' : ` (${problem})`}`;
+      if (repair !== undefined)
+        return `node ${node}: ${unmounted}, and ssh and exec need it for workdir${workdirRepairs[repair](node, run)}`;
+      return `node ${node}: ${step === undefined ? 'the command' : `step ${step}`} was not started, because ${unmounted}`;
+    },
     next: (f) => (f.step === undefined ? f.next : [...f.next, ['up', f.node]]),
     explanation:
       "Steps do not run on a node until all of its shares are mounted, because they would use the guest's own disk instead. Fix the cause and run up, or skip the steps with --no-provision.",
     details: [
       'Inside a share with workdir: true, ssh and exec also need that share. They still work from other directories.',
+      'up fails while a share with workdir: true is not mounted, even without steps.',
     ],
     commands: ['up', 'doctor'],
   }),

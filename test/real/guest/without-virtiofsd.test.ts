@@ -53,6 +53,26 @@ withRealQemu(() => {
     expect(lab.vms()).toEqual([]);
   });
 
+  test('up fails while an imported image without 9p cannot mount its work directory', async () => {
+    const sharing = oneNode
+      .replace('local-mini', 'local-own')
+      .replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src, workdir: true }]');
+    const opened = openLab({ manifest: sharing });
+    onTestFinished(() => opened.close());
+    const cwd = join(opened.folder, 'src');
+    mkdirSync(cwd);
+    const own = opened.with({ env: { PADDOCK_CACHE: join(opened.folder, 'cache') } });
+    const images = join(opened.cache, 'images');
+    const { digest } = JSON.parse(readFileSync(join(images, 'local-mini.amd64.json'), 'utf8'));
+    await own.check(['image', 'import', join(images, `${digest.replace(':', '-')}.qcow2`), '--name', 'own']);
+    const failed = { exit: 4, json: { reason: 'share_not_mounted', next: ['paddock doctor'] } };
+    expect(await own.runJson('up', { under: hiding })).toMatchObject(failed);
+    expect(await own.runJson('up', { under: hiding })).toMatchObject(failed);
+    await own.check('restart meta');
+    await own.check('up');
+    expect(await own.output('exec -- pwd', { cwd })).toBe('/src\n');
+  });
+
   test(
     'an ordinary user writes through 9p with the uid of the host',
     async () => {
