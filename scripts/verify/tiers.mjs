@@ -134,6 +134,7 @@ const guestTests = [
   'real/commands/archive',
   'real/commands/cache',
   'real/commands/changes',
+  'real/commands/checkout-sessions',
   'real/commands/clone',
   'real/commands/allowed-destinations',
   'real/commands/blocked-addresses',

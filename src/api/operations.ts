@@ -90,6 +90,7 @@ const table = {
   'group members': nodes.groupMembers,
   'node names': nodes.listNodeNames,
   'check access': access.checkAccess,
+  'find program': access.findProgram,
   exec: access.exec,
   'exec nodes': access.execOnNodes,
   session: access.runSession,

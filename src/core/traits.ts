@@ -141,6 +141,7 @@ export const traits = {
 
   'check access': query,
   'find guest': query,
+  'find program': query,
   exec: session,
   'exec nodes': { ...session, runsOn: 'server', reportedAs: 'exec' },
   session,

@@ -1,7 +1,7 @@
 // Operations that connect to a guest.
 import { basename, join, resolve } from 'node:path';
 import { describeFailure } from '../../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/copy.ts';
 import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
 import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
@@ -86,13 +86,50 @@ export function overview(_request: EmptyRequest, context: OperationContext): Pro
   return withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview()));
 }
 
+interface PossibleProgram {
+  /** The default node. */
+  readonly node: string;
+  /** Why the node could not be asked. Empty if it has the program. */
+  readonly failures: readonly Failure[];
+}
+
+/**
+ * In a lab with a `workdir` share, asks the login shell of the default node for a program or a builtin. Returns null
+ * if it has none of that name, and in any other lab.
+ */
+export async function findProgram(
+  { name, command }: { readonly name: string; readonly command: string },
+  context: OperationContext,
+): Promise<Result<PossibleProgram | null>> {
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const { readStateOrLastValid } = await import('../../engine/inspect/orphans.ts');
+  const read = await readStateOrLastValid(ports.value);
+  const state = read.ok ? read.value.state : null;
+  if (!state?.lab || Object.values(state.lab.applied).every(({ sessions }) => sessions?.workdirs === undefined))
+    return ok(null);
+  const { defaultNode } = await import('../../engine/commands/guests/access.ts');
+  const node = defaultNode(state);
+  if (node === undefined) return ok(null);
+  const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
+  // Unlike `command -v`, `type` also finds the builtins of fish.
+  const probe = { argv: ['type', name], stdin: 'none', signal: context.signal } as const;
+  const answer = await withGuest({ node, command }, context, (access, guest) => captureCommand(access, guest, probe));
+  if (!answer.ok) return ok({ node, failures: answer.failures });
+  const { exitStatus } = answer.value;
+  if (exitStatus === 0) return ok({ node, failures: [] });
+  // Shells report an unknown name with 1 or 127.
+  return ok([1, 127].includes(exitStatus) ? null : { node, failures: [failure('exec_failed', { node, exitStatus })] });
+}
+
 /** Runs a command on one node and captures its output. */
 export function exec(
   { node, argv, inputBase64, ...options }: ExecRequest,
   context: OperationContext,
 ): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
-    const target = options.cwd === undefined ? forUserSession(guest, context) : ok(withAgent(guest, context));
+    const target =
+      options.cwd === undefined ? await forUserSession(guest, context, ports.events) : ok(withAgent(guest, context));
     if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
@@ -109,7 +146,8 @@ export function runSession(request: SessionRequest, context: OperationContext): 
   const { node, argv, command, ...session } = request;
   const { signal, env } = context;
   return withGuest({ node, command }, context, async (ports, found) => {
-    const target = session.forwarding?.forwardOnly === true ? ok(found) : forUserSession(found, context);
+    const target =
+      session.forwarding?.forwardOnly === true ? ok(found) : await forUserSession(found, context, ports.events);
     if (!target.ok) return target;
     const guest = target.value;
     if (session.forwarding?.forwardAgent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
@@ -177,8 +215,8 @@ export async function execOnNodes(
   const { argv, parallel } = request;
   return withPorts(context, (ports) => {
     // A server has neither the agent nor the directory of its client.
-    const prepare = (target: GuestTarget): Result<GuestTarget> =>
-      ports.client === undefined ? forUserSession(target, context) : ok(target);
+    const prepare = (target: GuestTarget): Promise<Result<GuestTarget>> =>
+      ports.client === undefined ? forUserSession(target, context, ports.events) : Promise.resolve(ok(target));
     return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
   });
 }

@@ -10,6 +10,7 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import { splitNode } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
@@ -45,7 +46,9 @@ export const sshCommand: Command = {
   failureExit: sshErrorStatus,
   async run(invocation) {
     const context = readingStateOnce(invocation);
-    const { node, argv: words } = await splitNode(invocation, context);
+    const split = await splitNode('ssh', invocation, context);
+    if (!split.ok) return split;
+    const { node, argv: words } = split.value;
     const forwarding = readForwarding(invocation, words);
     if (!forwarding.ok) return forwarding;
     if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
@@ -76,7 +79,9 @@ export const execCommand: Command = {
   async run(invocation) {
     const all = flag(invocation, 'all');
     const context = readingStateOnce(invocation);
-    const { node, argv } = all ? { node: null, argv: invocation.arguments } : await splitNode(invocation, context);
+    const split = all ? ok({ node: null, argv: invocation.arguments }) : await splitNode('exec', invocation, context);
+    if (!split.ok) return split;
+    const { node, argv } = split.value;
     if (argv.length === 0) {
       return usageError('missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>');
     }
@@ -144,20 +149,6 @@ export const cpCommand: Command = {
     return copied.ok ? success({ json: { copied: copied.value }, text: '' }) : copied;
   },
 };
-
-/** After `--`, the first word selects the nodes only if the lab has a node or a group of that name. */
-async function splitNode(
-  { arguments: words, mayOmitNode }: Invocation,
-  context: OperationContext,
-): Promise<Pick<RequestOf<'exec'>, 'node' | 'argv'>> {
-  const [node = null, ...argv] = words;
-  if (node === null || mayOmitNode !== true) return { node, argv };
-  const nodes = await operations['node names']({}, context);
-  // A lab whose state is damaged can still have running nodes.
-  if (!nodes.ok || nodes.value.includes(node)) return { node, argv };
-  const groups = await operations.groups({}, context);
-  return groups.ok && groups.value.some(({ name }) => name === node) ? { node, argv } : { node: null, argv: words };
-}
 
 /** Only the lab's names show whether the first word is a node, so `chooseLab` cannot know this kind of work. */
 async function checkBareCommand({ selected, env, cwd }: Invocation, isBare: boolean): Promise<Result<void>> {

@@ -8,9 +8,12 @@ const interruptionEffects = {
 } as const;
 
 export const cliTexts = {
-  usage_error: defineError<{ problem: string }>({
+  /** `alternatives` are the command lines that the user may have meant. */
+  usage_error: defineError<{ problem: string; alternatives?: readonly NextCommand[] }>({
     class: 'usage',
     message: (f) => f.problem,
+    next: (f) => f.alternatives ?? [],
+    alternativesFrom: 1,
     explanation: 'An argument or option is missing or invalid. Run the command with --help.',
   }),
   unknown_command: defineError<{ name: string; suggested: readonly string[] }>({

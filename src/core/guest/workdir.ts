@@ -15,7 +15,10 @@ export interface WorkdirShare {
 const failureStatus = 125;
 
 /** Finds the innermost share that contains a directory. No path may contain a link. */
-export function findWorkdirShare(shares: readonly WorkdirShare[], directory: string): WorkdirShare | undefined {
+export function findWorkdirShare<Share extends Pick<WorkdirShare, 'host'>>(
+  shares: readonly Share[],
+  directory: string,
+): Share | undefined {
   const enclosing = shares.filter(({ host }) => `${directory}/`.startsWith(`${host}/`));
   return enclosing.sort((a, b) => b.host.length - a.host.length)[0];
 }

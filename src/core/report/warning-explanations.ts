@@ -182,6 +182,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The shared directory was replaced on the host, and the guest still uses the old one. To share the new directory, run paddock restart NODE.',
   share_source_unusable:
     'The path of a share is no longer a usable directory, so the next start will fail. Restore the directory, or edit vm_shares and run paddock reload --shares NODE.',
+  session_starts_at_home:
+    "In a project with workdir, ssh or exec starts in the guest's home directory. Change to a shared directory, or run paddock up if workdir is new.",
   shares_detached:
     "A restore returns a node to the shares that it had at the save. To attach the manifest's shares again, run paddock reload --shares NODE.",
 

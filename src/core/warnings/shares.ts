@@ -40,6 +40,11 @@ export const shareWarningTexts = {
     `${staleSource(f)}. To share the directory that replaced it, run ${run(['restart', f.node])}`,
   share_source_unusable: (f: OnShare & { problem: string }) =>
     `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
+  /** `isApplied` is false if only the manifest gives the node a work directory. */
+  session_starts_at_home: (f: OnNode & { isApplied: boolean }, run: CommandFormatter) =>
+    f.isApplied
+      ? "the command starts in the guest's home directory, because no share with workdir contains your working directory"
+      : `the command starts in the guest's home directory, because the manifest's workdir is not applied. To apply it, run ${run(['up', f.node])}`,
   remount_pending: (f: OnNode, run: CommandFormatter) =>
     `shares: the guest has unmounted them for a save of its memory. To mount them, run ${run(['up', f.node])}`,
   shares_detached: (f: OnNode, run: CommandFormatter) =>

@@ -119,7 +119,7 @@ export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Re
   if (!lab.ok) return lab;
   const { state, lab: labRecord } = lab.value;
   const nodes = Object.values(state.nodes).filter((node) => node.phase !== 'destroyed');
-  const name = query.node ?? nodes.find((node) => node.name === labRecord.control || nodes.length === 1)?.name;
+  const name = query.node ?? defaultNode(state);
   if (name === undefined)
     return fail(failure('usage_error', { problem: 'the lab has no control node; specify a node' }));
   const selected = selectNodes([name], { nodes, skipped: [] });
@@ -127,6 +127,12 @@ export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Re
   const record = nodes.find((node) => node.name === name);
   if (record === undefined) throw new Error(`selected node ${name} is not in the state`);
   return ok({ state, lab: labRecord, record, registration: registrationStatus(lab.value, record.name) });
+}
+
+/** The control node, or the only node. */
+export function defaultNode(state: LabState): string | undefined {
+  const nodes = existingNodes(state);
+  return nodes.find(({ name }) => name === state.lab?.control || nodes.length === 1)?.name;
 }
 
 /** Finds the selected nodes, whether or not they are running. */

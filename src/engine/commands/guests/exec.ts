@@ -38,7 +38,7 @@ export interface ProvisionRequest extends ParallelRequest, ProvisionCommand {
 interface ExecRequest extends ParallelRequest {
   readonly argv: readonly string[];
   /** Adapts each target to the caller's session. */
-  readonly prepare?: (target: GuestTarget) => Result<GuestTarget>;
+  readonly prepare?: (target: GuestTarget) => Promise<Result<GuestTarget>>;
 }
 
 type NodeExit = Pick<ProvisionedNode, 'exitStatus' | 'timedOut' | 'failure'>;
@@ -55,7 +55,7 @@ export interface NodeOutput extends GuestOutput {
 export function execOnNodes(ports: EnginePorts, request: ExecRequest): Promise<Result<ProvisionReport>> {
   const { argv, signal } = request;
   return runOnNodes(ports, { ...request, command: 'exec' }, async (target, onOutput) => {
-    const prepared = request.prepare?.(target) ?? ok(target);
+    const prepared = (await request.prepare?.(target)) ?? ok(target);
     const exit = prepared.ok
       ? await runCommand(ports, prepared.value, { command: argv, stdin: 'none', signal, onOutput })
       : prepared;
