@@ -14,6 +14,8 @@ interface CodeBlock {
 }
 
 interface ReaderOptions {
+  /** The name of the working directory. */
+  readonly project?: string;
   /** The built images that a local mirror publishes, by the name that the page uses. */
   readonly images?: Readonly<Record<string, string>>;
   /** Directories to copy, by their name in the home directory. Commands run in `project`. */
@@ -34,12 +36,18 @@ export function codeBlocks(page: string, languages = ['sh', 'console', 'yaml']):
 }
 
 /** Prepares a home directory with `paddock` on the PATH, which lasts until the end of the test. */
-export async function openReader({ images = {}, directories = {}, install, isolateNetwork = false }: ReaderOptions) {
+export async function openReader({
+  images = {},
+  directories = {},
+  install,
+  isolateNetwork = false,
+  project = 'project',
+}: ReaderOptions) {
   const mirror = await startMirror();
   onTestFinished(() => mirror.close());
   const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
   onTestFinished(() => lab.close());
-  const cwd = join(lab.folder, 'project');
+  const cwd = join(lab.folder, project);
   const bin = join(lab.folder, 'prefix', 'bin');
   for (const directory of [cwd, bin]) mkdirSync(directory, { recursive: true });
   for (const [name, source] of Object.entries(directories)) {

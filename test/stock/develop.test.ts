@@ -1,7 +1,7 @@
 /** @module-tag root */
 // Follows docs/develop.md as an ordinary user with an empty home, with the Ubuntu stand-in as u24.
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
@@ -32,7 +32,8 @@ socket.onclose = () => process.exit(1);`;
 test('a developer follows the page', { timeout: timeoutMs }, async () => {
   prepareDebianImage();
   const reader = await openReader({
-    directories: { project: createProject(), sshd: unpackSshd() },
+    project: 'shop',
+    directories: { shop: createProject(), sshd: unpackSshd() },
     isolateNetwork: true,
   });
   const { lab, cwd, env, run, follow } = reader;
@@ -75,12 +76,11 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   expect((await run('! paddock exec -- git push')).stderr).toContain('Permission denied (publickey');
   expect((await followAll(rest)).at(-1)).toBe('from the host');
   expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('First');
-  expect((await run('ssh dev ssh-add -l')).stdout).toContain('ED25519');
+  expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
   expect(await client.finished).toMatchObject({ exit: 0, stdout: 'true\nfirst\nlast\n' });
 
   // The test has no systemd user instance, so it runs the unit's command itself.
   const [, directory, command] = /^WorkingDirectory=%h(.*)\nExecStart=(.*)$/mu.exec(codeBlocks(page, ['ini'])[0].text);
-  symlinkSync(cwd, join(lab.folder, directory));
   await run(`paddock stop && cd ~${directory} && ${command}`);
   expect((await run('paddock exec -- systemctl is-system-running --wait')).stdout).toBe('running');
 });
