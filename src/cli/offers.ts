@@ -112,6 +112,7 @@ async function offerManifest(next: NextCommand, invocation: Invocation, failure:
   return {
     question: `${ownerLine(failure)}There is no manifest here. Write ${file} with one ${system} node${access}, and start it?`,
     remedy: commandArguments(['init', 'dev', '--image', image.value, ...server], commandOptions),
+    alternative: `To write that manifest later, run: ${formatCommand(['init', 'dev'], commandOptions)}`,
     ...(file.includes('/') && { file }),
   };
 }

@@ -78,7 +78,7 @@ describe('with the default lab in a checkout', () => {
   releaseTest('a submodule and a directory outside every project use the lab', async () => {
     await repository('shop/vendor/lib');
     expect(await check('shop/vendor/lib', 'recreate --yes')).toMatchObject({
-      stderr: expect.not.stringContaining('belongs'),
+      stderr: expect.stringContaining(`uses lab default of ${projects.at('shop')}`),
     });
     await check('.', 'purge --yes');
     expect(projects.data()).toEqual({});
@@ -133,7 +133,17 @@ describe('with the default lab in a checkout', () => {
     await check('shop', 'status');
     await projects.move('shop', 'shop.old');
     git('.', 'clone', 'shop.old', 'shop');
-    expect(await labOf('shop')).toBe('default');
+    const back = `paddock attach default ${projects.at('shop.old')}`;
+    expect(await check('shop', 'status')).toMatchObject({ lab: 'default', stderr: expect.stringContaining(back) });
+  });
+
+  test('a moved project does not start with the directory that has taken its path', async () => {
+    await projects.move('shop', 'moved');
+    await repository('shop');
+    await check('moved', 'stop');
+    await expectRefusal('moved', 'restart', 'share_not_mounted');
+    await check('moved', (await expectRefusal('moved', 'start', 'share_not_mounted')).next[0]);
+    await check('moved', 'restart');
   });
 
   test("the question of ssh does not build the other project's lab", async () => {

@@ -6,6 +6,7 @@ import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
+import { requireProjectShares } from '../moved-shares.ts';
 import { type NodesRequest, selectNode, selectNodes } from './nodes.ts';
 
 export interface ChangeRequest extends NodesRequest {
@@ -63,6 +64,8 @@ type Scope = ChangeResult['scope'];
 export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend') {
   return (request: PowerRequest, context: OperationContext): Promise<Result<ChangeResult>> =>
     changeNodes(request, context, async (ports, scope) => {
+      const shared = command === 'start' || command === 'restart' ? await requireProjectShares(context, scope) : null;
+      if (shared?.ok === false) return shared;
       const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');
       return lifecycle[command](ports, stateRequest(request, scope, context));
     });
@@ -145,6 +148,8 @@ export function restoreSnapshot(
   const { name, yes = false, diskOnly = false, keepClock = false, parallel } = request;
   const wait = request.wait === false ? 'running' : 'ready';
   return changeNodes(request, context, async (ports, scope) => {
+    const shared = await requireProjectShares(context, scope);
+    if (!shared.ok) return shared;
     const snapshots = await import('../../engine/commands/snapshots/restore.ts');
     return snapshots.restoreSnapshot(ports, {
       name,

@@ -74,7 +74,7 @@ export async function gatherFacts(
   const holdsCaller = (share: string): boolean =>
     cwd !== null && isAtOrBelow(cwd, share) && (holder === null || !isAtOrBelow(holder, share));
   if (caller.startsProject !== true && !isCaptured && isInPlace(owner) && workdirs.some(holdsCaller))
-    return { caller: 'own' };
+    return { caller: 'own', isNested: around[0]?.mark === 'repository' && isBelowOwner };
 
   const start = caller.startsProject === true ? cwd : null;
   const nearest = (projects: readonly Project[]) => (isExclusive ? projects[0] : withoutGitRoots(inquiry, projects));

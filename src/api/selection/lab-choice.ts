@@ -63,6 +63,7 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   // `attach` records and reports a move itself.
   const records = mayWrite && command !== 'attach';
   const found = records ? await recordMove(selected.value, query, { isSession: changes === 'guest' }) : selected.value;
+  await noteTakeover(selected.value, found, request);
   const separate = command === 'up' ? await considerSeparateLab(found, query, request) : ok(found);
   if (!separate.ok) return separate;
   const place = { server: server.value, env, cwd, ignoresLab: need === 'unused' };
@@ -131,8 +132,12 @@ async function warn(
         text: `note: ${conflict.owner} ${fate}. If this is the same project, run: ${attach}`,
       });
     }
-    const { separateLab } = conflict;
-    return notify({ kind: 'warning', node: null, warning: warning('lab_of_other_project', { ...about, separateLab }) });
+    const { separateLab, isOwnerGone } = conflict;
+    return notify({
+      kind: 'warning',
+      node: null,
+      warning: warning('lab_of_other_project', { ...about, separateLab, isOwnerGone }),
+    });
   }
   // Without a manifest or a state, `up` only fails or offers a new project.
   if (file !== null || cwd === null || command === 'plan') return;
@@ -223,6 +228,18 @@ export async function rememberServerOf(
   const located = selected.ok ? await locateLab(selected.value, { ...location, server }) : selected;
   const remembered = located.ok ? await rememberServer(located.value, query) : located;
   return remembered.ok && remembered.value.remote !== undefined;
+}
+
+/** The directory that a new clone has replaced may still exist, and its user may expect it to keep the lab. */
+async function noteTakeover(before: SelectedLab, after: SelectedLab, { notify }: LabRequest): Promise<void> {
+  const { name, project, identity = null } = before;
+  const original = identity === (after.identity ?? null) ? null : currentDirectory({ project, identity });
+  if (original === null || original === project) return;
+  const attach = plainCommand(['attach', name ?? '', original]);
+  await notify({
+    kind: 'note',
+    text: `note: lab ${name ?? ''} now belongs to this clone. To return it, run: ${attach}`,
+  });
 }
 
 /** A new checkout with a separate lab would otherwise hide the labs of the directory that it has replaced. */

@@ -27,15 +27,17 @@ function isFailedSearch(failure: Failure): boolean {
   return failure.reason === 'manifest_not_found' && !failure.isExplicit;
 }
 
-/** A command that accepts an unused name fails only when it finds no lab. The name is then probably mistyped. */
+/** A command that finds no lab probably has a mistyped name, or runs outside its project. */
 export async function withUnknownLab(
   failures: readonly Failure[],
   { selected, env }: Pick<OperationContext, 'selected' | 'env'>,
 ): Promise<readonly Failure[]> {
-  const name = selected?.selectedBy === 'name' && selected.remote === undefined ? selected.name : null;
-  if (name === null || selected?.isNearest === true || failures.every(({ reason }) => reason !== 'no_deployment'))
-    return failures;
-  const labs = await labRegistry.read(env);
-  if (!labs.ok || labs.value.some((lab) => lab.name === name)) return failures;
-  return failures.map((each) => (each.reason === 'no_deployment' ? { ...each, unknownLab: name } : each));
+  if (selected === undefined || selected.remote !== undefined || selected.isNearest === true) return failures;
+  const { name, selectedBy, manifest } = selected;
+  const labs = failures.some(({ reason }) => reason === 'no_deployment') ? await labRegistry.read(env) : null;
+  if (name === null || labs?.ok !== true) return failures;
+  const isUnknown = selectedBy === 'name' && labs.value.every((lab) => lab.name !== name);
+  const isElsewhere = selectedBy === 'directory' && manifest === null && labs.value.some((lab) => lab.name !== name);
+  const facts = { ...(isUnknown && { unknownLab: name }), ...(isElsewhere && { hasOtherLabs: true as const }) };
+  return failures.map((each) => (each.reason === 'no_deployment' ? { ...each, ...facts } : each));
 }

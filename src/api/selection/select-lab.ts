@@ -152,7 +152,8 @@ async function selectNearest(labs: Labs, query: LabQuery): Promise<Result<Select
     // Another project can claim the default lab while it is empty, so that lab stays guarded.
     const selectedBy = lab.name === defaultLabName ? 'directory' : 'name';
     const standing = standingOf(facts);
-    if (standing === 'owner' || standing === 'successor') return ok({ ...own, selectedBy, isNearest: true, manifest });
+    if (['owner', 'nested', 'successor'].includes(standing))
+      return ok({ ...own, selectedBy, isNearest: true, manifest });
     if (standing === 'stranger' && query.file === null)
       ({ directory, manifest } = facts.project ?? { directory, manifest });
   }

@@ -161,10 +161,10 @@ export const engineTexts = {
     commands: ['start <node>'],
   }),
   /** `unknownLab` is the selected name, if no lab has it. */
-  no_deployment: defineError<{ command: string; unknownLab?: string }>({
+  no_deployment: defineError<{ command: string; unknownLab?: string; hasOtherLabs?: true }>({
     class: 'conflict',
     message: (f) =>
-      `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}`,
+      `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}${f.hasOtherLabs ? ' for this directory. To use the lab of a project, go there or add --lab' : ''}`,
     next: (f) => {
       if (f.unknownLab !== undefined) return [['list']];
       // A user who runs stop does not want a new lab, and may have meant another lab directory.

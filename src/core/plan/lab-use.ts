@@ -27,6 +27,7 @@ const table = {
   overridden: [_,   _,    _,   _,   _,     _,    _, _,    _,    X,    _,  X,      _,    _],
   newcomer:   [_,   _,    _,   _,   _,     _,    C, _,    _,    _,    _,  _,      _,    _],
   owner:      [_,   _,    _,   _,   _,     _,    _, _,    _,    _,    _,  _,      _,    _],
+  nested:     [_,   _,    _,   _,   W,     _,    _, _,    _,    _,    _,  _,      _,    _],
   outside:    [_,   _,    _,   _,   W,     _,    _, _,    _,    _,    _,  _,      _,    X],
   stranger:   [W,   W,    X,   W,   W,     X,    _, C,    X,    X,    W,  X,      X,    X],
   repository: [_,   W,    X,   _,   W,     _,    _, C,    _,    _,    _,  _,      _,    X],
@@ -48,6 +49,8 @@ export interface LabFacts {
   readonly caller: 'own' | 'none' | 'repository' | 'other';
   /** The lab has a share with `workdir`, or it is the lab of the home directory and the caller is in a Git checkout. */
   readonly isExclusive?: boolean;
+  /** The caller is in the lab's share, but in a repository without a manifest, such as a submodule. */
+  readonly isNested?: boolean;
   readonly isEmpty?: boolean;
   /** The default lab is empty, and its project has no manifest. */
   readonly isAbandoned?: boolean;
@@ -73,6 +76,7 @@ export function decideLabUse(facts: LabFacts, works: readonly LabWork[]): Verdic
 export function standingOf(facts: LabFacts): Standing {
   if (facts.overrides !== undefined) return facts.overrides === 'clone' ? 'mistaken' : 'overridden';
   if (facts.isNew === true) return 'newcomer';
+  if (facts.isNested === true) return 'nested';
   if (facts.caller === 'own' || (facts.isNewCheckout === true && facts.hasOwnersPath === true)) return 'owner';
   if (facts.caller === 'none') return 'outside';
   if (facts.isExclusive === true) return 'stranger';

@@ -10,8 +10,11 @@ import { type Caused, describeCauses, type OnNode } from './fields.ts';
 export const labWarningTexts = {
   lab_option_ignored: (f: IgnoredName) =>
     `ignoring ${f.nameFrom === '--lab' ? '--lab ' : 'PADDOCK_LAB='}${f.name}, because ${f.homeFrom} selects ${f.home}. ${adviceForIgnoredName(f)}`,
-  lab_of_other_project: (f: { lab: string; owner: string; separateLab: readonly string[] }, run: CommandFormatter) =>
-    `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
+  lab_of_other_project: (
+    f: { lab: string; owner: string; separateLab: readonly string[]; isOwnerGone?: boolean },
+    run: CommandFormatter,
+  ) =>
+    `lab ${f.lab} belongs to ${f.isOwnerGone === true ? 'the project that was in ' : ''}${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
   outside_project: (f: { lab: string; owner: string; convertFrom: string | null }, run: CommandFormatter) =>
     `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.convertFrom === null ? '' : `. For a lab from this project, run: ${run(['init', '--from', f.convertFrom])}`}`,
   ssh_config_not_updated: (f: Caused, run: CommandFormatter) => `ssh configuration: ${describeCauses(f, run)}`,
