@@ -149,6 +149,7 @@ const guestTests = [
   'real/commands/reload-disks',
   'real/commands/resize',
   'real/commands/vm-faults',
+  'real/commands/worktrees',
   'real/compat/copies',
   'real/guest/clock',
   'real/guest/login-fallback',
