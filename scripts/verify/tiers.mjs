@@ -108,6 +108,7 @@ const furtherCases = [
   'sequence/raw-disks',
   'sequence/rebuilds',
   'sequence/regressions',
+  'sequence/released-selection',
   'sequence/removed-disks',
   'sequence/reports',
   // crash/every-point and crash/every-command/recreate
