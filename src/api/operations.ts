@@ -160,5 +160,7 @@ export const operations = Object.fromEntries(
 /** Returns the manifest and the image that a suggested command must name. */
 export async function suggestedManifest(context: OperationContext): Promise<ManifestOptions> {
   const path = await operations['manifest path']({}, context);
-  return path.ok ? path.value : { file: null };
+  if (!path.ok) return { file: null };
+  const { keepingLab } = await import('./selection/suggested-manifest.ts');
+  return { ...path.value, ...(await keepingLab(path.value.file, context)) };
 }

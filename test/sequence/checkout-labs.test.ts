@@ -141,6 +141,7 @@ describe('with the default lab in a checkout', () => {
     await projects.move('shop', 'moved');
     await repository('shop');
     await check('moved', 'stop');
+    await expectRefusal('shop', 'purge --yes');
     await expectRefusal('moved', 'restart', 'share_not_mounted');
     await check('moved', (await expectRefusal('moved', 'start', 'share_not_mounted')).next[0]);
     await check('moved', 'restart');

@@ -73,7 +73,8 @@ export async function gatherFacts(
   const holder = around.find((each) => each.manifest !== null && !isOwner(each.directory))?.directory ?? null;
   const holdsCaller = (share: string): boolean =>
     cwd !== null && isAtOrBelow(cwd, share) && (holder === null || !isAtOrBelow(holder, share));
-  if (caller.startsProject !== true && !isCaptured && isInPlace(owner) && workdirs.some(holdsCaller))
+  const shares = caller.startsProject === true || isCaptured || !isInPlace(owner) ? [] : workdirs.filter(holdsCaller);
+  if (shares.length > 0 && (await isStillShared(inquiry, shares)))
     return { caller: 'own', isNested: around[0]?.mark === 'repository' && isBelowOwner };
 
   const start = caller.startsProject === true ? cwd : null;
@@ -151,6 +152,14 @@ function withoutGitRoots({ owner }: Inquiry, projects: readonly Project[]): Proj
   return projects.find(
     ({ mark, directory }) => mark !== 'repository' && !(mark === 'vagrantfile' && isInOwner(directory)),
   );
+}
+
+/** After a move, the nodes keep the old path of a share, which an unrelated directory may have taken. */
+async function isStillShared({ owner, history }: Inquiry, shares: readonly string[]): Promise<boolean> {
+  if (shares.some((share) => isAtOrBelow(share, owner.project) || isAtOrBelow(owner.project, share))) return true;
+  const [last] = history.flatMap((each) => manifestPath(each) ?? []);
+  const name = last === undefined ? await directories.findManifest(owner.project) : basename(last);
+  return (await readWorkdirs(name && join(owner.project, name))).some((share) => shares.includes(share));
 }
 
 /** Generated manifests are all alike, so only the repository shows that a checkout is the same project. */

@@ -3,7 +3,7 @@ import { dirname, join, relative } from 'node:path';
 import { directories } from '../../api/compose.ts';
 import { findCheckout } from '../../api/selection/project.ts';
 import { initProject, labOption, rememberServerOf } from '../../api/selection/lab-choice.ts';
-import { selectLab } from '../../api/selection/select-lab.ts';
+import { type LabQuery, selectLab } from '../../api/selection/select-lab.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { oneLine } from '../../core/base/text.ts';
@@ -11,7 +11,7 @@ import type { CommandFormatter } from '../../core/errors/classes.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { initPresets } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
-import { formatCommand, takesManifest } from '../../ui/errors.ts';
+import { formatCommand, type InvocationOptions, takesManifest } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
@@ -159,12 +159,10 @@ export const initCommand: Command = {
     const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
-    const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
-    // A command without -f cannot find the lab through its manifest.
-    const query = { ...location, file: commandOptions.file, allowNew: true };
-    const selected = await selectLab(query);
-    const labName = location.lab ?? (selected.ok ? await labOption(selected.value, query) : lab);
-    if (selected.ok && selected.value.selectedBy === 'name') commandOptions.lab = labName;
+    const { commandOptions, labName } = await optionsAfterInit(
+      { ...location, file, path: path.value },
+      { ...invocation.commandOptions, remote },
+    );
     const run: CommandFormatter = (command) =>
       formatCommand(command, takesManifest(command) ? commandOptions : { ...commandOptions, lab: labName });
     const next = manifest.value.next?.(run) ?? [run(['plan']), run(['up'])];
@@ -188,6 +186,21 @@ export const initCommand: Command = {
     };
   },
 };
+
+/** The options with which a command finds the new manifest, and the name with which one without `-f` finds its lab. */
+async function optionsAfterInit(
+  { path, file, ...location }: LabQuery & { readonly file: string; readonly path: string },
+  options: InvocationOptions,
+): Promise<{ readonly commandOptions: InvocationOptions; readonly labName: string | null }> {
+  const query = { ...location, file: options.file, allowNew: true };
+  const usual = await selectLab(query);
+  const isFound = usual.ok && directories.realPath(usual.value.manifest ?? '/') === directories.realPath(path);
+  const complete = isFound ? query : { ...query, file };
+  const selected = await selectLab(complete);
+  const labName = selected.ok ? await labOption(selected.value, complete) : location.lab;
+  const lab = selected.ok && selected.value.selectedBy === 'name' ? labName : location.lab;
+  return { commandOptions: { ...options, file: complete.file, lab }, labName };
+}
 
 function isDevPreset(invocation: Invocation): boolean {
   return invocation.arguments[0] === 'dev';
