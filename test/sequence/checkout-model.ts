@@ -65,11 +65,15 @@ export class CheckoutModel {
     const { workspace } = this;
     for (const lab of this.labs.values()) {
       for (const { path } of lab.owners) if (path !== null) lab.paths.add(path);
+      // Nothing records a clone that leaves the lab's path before its first command.
+      lab.isDisputed ||= lab.owners.size > 1 && lab.paths.size > 1;
       for (const path of [...lab.paths].filter((each) => workspace.has(each))) {
         const heir = this.#directoryAt(path);
         if (lab.owners.has(heir) || lab.repository === null || workspace.repositoryOf(path) !== lab.repository)
           continue;
         lab.isDisputed ||= lab.paths.size > 1 || !workspace.isMainCheckout(workspace.findUp(path, '.git'));
+        // For a lab without `workdir`, the bytes of the manifest decide.
+        lab.isDisputed ||= lab.share === null;
         lab.owners.add(heir);
       }
     }

@@ -45,7 +45,9 @@ class Trial {
     this.check(result.json.reason !== 'internal_error', 'the command has crashed');
     this.checkOtherLabs(caller, line, result);
     if (caller.named === null && line.effect !== 'none') this.checkOwnLabs(caller, result);
-    const selected = caller.named ?? result.json.lab ?? (await workspace.selectedLab(selection));
+    // The messages of `init` are about the manifest that it has written.
+    const written = line.command === 'init' && result.exit === 0 && { file: workspace.relative(result.json.file) };
+    const selected = caller.named ?? result.json.lab ?? (await workspace.selectedLab({ ...selection, ...written }));
     this.followNames(selection, line, { ...result, selected });
     model.followCommand(selection, line, result);
     if (line.effect !== 'none') this.checkSelection(caller, line, { ...result, selected });

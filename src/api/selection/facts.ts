@@ -73,8 +73,8 @@ export async function gatherFacts(
   const holder = around.find((each) => each.manifest !== null && !isOwner(each.directory))?.directory ?? null;
   const holdsCaller = (share: string): boolean =>
     cwd !== null && isAtOrBelow(cwd, share) && (holder === null || !isAtOrBelow(holder, share));
-  const shares = caller.startsProject === true || isCaptured || !isInPlace(owner) ? [] : workdirs.filter(holdsCaller);
-  if (shares.length > 0 && (await isStillShared(inquiry, shares)))
+  const mayShare = caller.startsProject !== true && !isCaptured && isInPlace(owner);
+  if (mayShare && (await isInShare(inquiry, workdirs, { holdsCaller, isBelowOwner })))
     return { caller: 'own', isNested: around[0]?.mark === 'repository' && isBelowOwner };
 
   const start = caller.startsProject === true ? cwd : null;
@@ -154,12 +154,18 @@ function withoutGitRoots({ owner }: Inquiry, projects: readonly Project[]): Proj
   );
 }
 
-/** After a move, the nodes keep the old path of a share, which an unrelated directory may have taken. */
-async function isStillShared({ owner, history }: Inquiry, shares: readonly string[]): Promise<boolean> {
+/** After a move, the nodes keep the old path of a share, which another directory may have taken. The manifest decides then. */
+async function isInShare(
+  { owner, history }: Inquiry,
+  workdirs: readonly string[],
+  { holdsCaller, isBelowOwner }: { readonly holdsCaller: (share: string) => boolean; readonly isBelowOwner: boolean },
+): Promise<boolean> {
+  const shares = workdirs.filter(holdsCaller);
   if (shares.some((share) => isAtOrBelow(share, owner.project) || isAtOrBelow(owner.project, share))) return true;
+  if (shares.length === 0 && (workdirs.length === 0 || !isBelowOwner)) return false;
   const [last] = history.flatMap((each) => manifestPath(each) ?? []);
   const name = last === undefined ? await directories.findManifest(owner.project) : basename(last);
-  return (await readWorkdirs(name && join(owner.project, name))).some((share) => shares.includes(share));
+  return (await readWorkdirs(name && join(owner.project, name))).some(holdsCaller);
 }
 
 /** Generated manifests are all alike, so only the repository shows that a checkout is the same project. */
