@@ -7,7 +7,7 @@ import { compose, composeReadOnly, composeSshConfig } from './compose.ts';
 import { type OperationContext, type RemoteCalls } from './context.ts';
 import type { Environment, LabPorts } from './environment.ts';
 import { userSshConfig } from './operations/connections.ts';
-import { claimLab } from './selection/projects.ts';
+import { claimLab } from './selection/claims.ts';
 import { findRehearsal } from './ansible/rehearsal.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */

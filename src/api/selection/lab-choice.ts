@@ -1,21 +1,19 @@
-// Chooses the lab for a call, and tells the user which lab that is.
+// Chooses the lab for a call. Every command and library call starts here.
 import { dirname } from 'node:path';
-import { plainCommand } from '../../core/errors/catalog.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import { readImageOverride } from '../../core/manifest/image-override.ts';
-import { decideLabUse, type LabWork, standingOf, workOf } from '../../core/plan/lab-use.ts';
+import { decideLabUse, type LabWork, workOf } from '../../core/plan/lab-use.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { type CallName, traits } from '../../core/traits.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import { directories, labRegistry } from '../compose.ts';
+import { labRegistry } from '../compose.ts';
 import type { Environment, SelectedLab } from '../environment.ts';
 import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
 import { conversionSourceIn } from './conversion-hint.ts';
-import { type Caller, type Facts, gatherFacts } from './facts.ts';
-import { unusedLabName } from './lab-name.ts';
-import { currentDirectory } from './project.ts';
-import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
+import { type Caller, gatherFacts } from './facts.ts';
+import { noteEarlierLabs, noteTakeover, warnOfUse } from './notices.ts';
+import { claimLab, findClaim, preserveProject, recordMove } from './claims.ts';
 import { describeConflict, type ProjectConflict, refusalOf, requireLabUse } from './refusal.ts';
 import { type LabQuery, nearestLab, selectLab } from './select-lab.ts';
 
@@ -113,37 +111,8 @@ async function applyVerdict(
   const conflict = found && { ...found, separateLab: [...found.separateLab, ...server] };
   if (verdict === 'refuse') return fail(refusalOf(lab, works, conflict));
   if (request.labInferred === true && conflict?.isForeign !== true) return ok(null);
-  await warn(lab, { facts, conflict, isSession: works.includes('shell') }, request);
+  await warnOfUse(lab, { facts, conflict, isSession: works.includes('shell') }, request);
   return ok(facts.caller === 'other' || works.includes('shell') ? conflict : null);
-}
-
-async function warn(
-  { name, home, project, manifest }: SelectedLab,
-  { facts, conflict, isSession }: { facts: Facts; conflict: ProjectConflict | null; isSession: boolean },
-  { command, cwd, file, notify }: LabRequest,
-): Promise<void> {
-  const about = { lab: name ?? '', owner: project ?? '' };
-  if (conflict !== null && (manifest !== null || isSession || standingOf(facts) === 'stranger')) {
-    if (conflict.move !== undefined) {
-      const attach = plainCommand(['attach', conflict.move.selectedLab, conflict.directory]);
-      const fate = conflict.owner === conflict.directory ? 'was replaced' : 'no longer exists';
-      await notify({
-        kind: 'note',
-        text: `note: ${conflict.owner} ${fate}. If this is the same project, run: ${attach}`,
-      });
-    }
-    const { separateLab, isOwnerGone } = conflict;
-    return notify({
-      kind: 'warning',
-      node: null,
-      warning: warning('lab_of_other_project', { ...about, separateLab, isOwnerGone }),
-    });
-  }
-  // Without a manifest or a state, `up` only fails or offers a new project.
-  if (file !== null || cwd === null || command === 'plan') return;
-  if (command === 'up' && (await labRegistry.contents(home)) === 'nothing') return;
-  const convertFrom = conversionSourceIn(cwd) ?? null;
-  await notify({ kind: 'warning', node: null, warning: warning('outside_project', { ...about, convertFrom }) });
 }
 
 /** Fails if the name is another project's, or with the error that a terminal turns into the offer of a separate lab. */
@@ -168,7 +137,7 @@ async function considerSeparateLab(
   return selectSeparate(conflict.suggestedName, { ...query, file: manifest });
 }
 
-async function selectSeparate(name: string, query: LabQuery): Promise<Result<SelectedLab>> {
+export async function selectSeparate(name: string, query: LabQuery): Promise<Result<SelectedLab>> {
   const lab = await selectLab({ ...query, lab: name });
   // Another command has just taken the name, which the claim then reports.
   return lab.ok ? ok({ ...lab.value, project: null }) : lab;
@@ -204,7 +173,7 @@ async function registerForUp(
   return rememberServer({ ...registered, project, identity }, query);
 }
 
-async function isTaken({ name, project, selectedBy }: SelectedLab, { env }: LabQuery): Promise<boolean> {
+export async function isTaken({ name, project, selectedBy }: SelectedLab, { env }: LabQuery): Promise<boolean> {
   if (project !== null || name === defaultLabName || selectedBy === 'home') return false;
   const labs = await labRegistry.read(env);
   return labs.ok && labs.value.some((lab) => lab.name === name && lab.project !== null);
@@ -230,36 +199,6 @@ export async function rememberServerOf(
   return remembered.ok && remembered.value.remote !== undefined;
 }
 
-/** The directory that a new clone has replaced may still exist, and its user may expect it to keep the lab. */
-async function noteTakeover(before: SelectedLab, after: SelectedLab, { notify }: LabRequest): Promise<void> {
-  const { name, project, identity = null } = before;
-  const original = identity === (after.identity ?? null) ? null : currentDirectory({ project, identity });
-  if (original === null || original === project) return;
-  const attach = plainCommand(['attach', name ?? '', original]);
-  await notify({
-    kind: 'note',
-    text: `note: lab ${name ?? ''} now belongs to this clone. To return it, run: ${attach}`,
-  });
-}
-
-/** A new checkout with a separate lab would otherwise hide the labs of the directory that it has replaced. */
-async function noteEarlierLabs(lab: SelectedLab, { env, notify }: LabRequest): Promise<void> {
-  if (lab.manifest === null || (lab.selectedBy !== 'directory' && lab.isNearest !== true)) return;
-  const directory = directories.realPath(dirname(lab.manifest));
-  const labs = await labRegistry.read(env);
-  for (const other of labs.ok ? labs.value : []) {
-    if (other.name === lab.name || other.project !== directory) continue;
-    if (currentDirectory(other) !== null || (await labRegistry.contents(other.home)) !== 'data') continue;
-    const purge = plainCommand(['purge', '--lab', other.name]);
-    const attach = plainCommand(['attach', other.name, directory]);
-    await notify({
-      kind: 'note',
-      text: `note: lab ${other.name} belongs to an earlier directory at ${directory}, and may still be running. If this is the same project, run: ${attach}`,
-    });
-    await notify({ kind: 'note', text: `note: if you no longer need the data of lab ${other.name}, run: ${purge}` });
-  }
-}
-
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
 export async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | null> {
   if (lab.selectedBy === 'home') return null;
@@ -268,54 +207,4 @@ export async function labOption(lab: SelectedLab, query: LabQuery): Promise<stri
   if (query.file === null) return null;
   const local = await selectLab({ ...query, file: null });
   return local.ok && local.value.name === lab.name ? null : lab.name;
-}
-
-interface NewProject {
-  readonly path: string;
-  /** The project never takes the default lab. */
-  readonly isSeparate: boolean;
-  /** Writes the manifest at `path`. */
-  readonly create: () => Promise<Result<unknown>>;
-}
-
-/** Gives a new manifest its own lab if the user named one or the selected lab is not free. Returns the new lab's name. */
-export async function initProject(
-  location: Pick<LabQuery, 'env' | 'cwd' | 'home' | 'lab'>,
-  project: NewProject,
-): Promise<Result<string | null>> {
-  const { path, isSeparate, create } = project;
-  const query = { ...location, file: path, allowNew: true };
-  if (location.home !== null || location.env['PADDOCK_HOME'] !== undefined) {
-    const created = await create();
-    return created.ok ? ok(null) : created;
-  }
-  const selected = await selectLab(query);
-  if (!selected.ok) return selected;
-  // A new manifest in another directory starts a project, even below an existing project.
-  const caller = { env: location.env, cwd: dirname(path), manifest: path, startsProject: true };
-  const candidate = { ...selected.value, selectedBy: 'directory' } as const;
-  const facts = await gatherFacts(candidate, caller);
-  const isNamed = selected.value.selectedBy === 'name';
-  if (isNamed && decideLabUse(facts, ['claim']) === 'refuse')
-    return fail(refusalOf(candidate, ['claim'], await describeConflict(candidate, caller, facts)));
-  const isOwn =
-    candidate.project !== null &&
-    standingOf(facts) === 'owner' &&
-    (await labRegistry.contents(candidate.home)) === 'data';
-  const avoidsDefault = isSeparate && candidate.name === defaultLabName && !isOwn;
-  const needsLab = avoidsDefault || candidate.newProject !== undefined || decideLabUse(facts, ['offer']) === 'create';
-  const labs = await labRegistry.read(location.env);
-  if (!labs.ok) return labs;
-  const lab =
-    needsLab && !isNamed
-      ? await selectSeparate(unusedLabName(directories.realPath(dirname(path)), labs.value), query)
-      : selected;
-  if (!lab.ok) return lab;
-  const created = await create();
-  if (!created.ok) return created;
-  const claimed = await claimLab(lab.value, query);
-  if (!claimed.ok) return claimed;
-  if (claimed.value === null && (await isTaken(lab.value, query)))
-    return initProject(location, { ...project, create: () => Promise.resolve(ok(undefined)) });
-  return ok(claimed.value !== null && lab.value.selectedBy === 'name' ? lab.value.name : null);
 }

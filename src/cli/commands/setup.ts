@@ -2,7 +2,8 @@
 import { dirname, join, relative } from 'node:path';
 import { directories } from '../../api/compose.ts';
 import { findCheckout } from '../../api/selection/project.ts';
-import { initProject, labOption, rememberServerOf } from '../../api/selection/lab-choice.ts';
+import { initProject } from '../../api/selection/init-project.ts';
+import { labOption, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { type LabQuery, selectLab } from '../../api/selection/select-lab.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
