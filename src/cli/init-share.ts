@@ -25,7 +25,7 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
   const shared = sharedCheckout(invocation);
   const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
   return ok({
-    text: projectManifest({ ...settings.value, user: userName(), sharedDirectory }),
+    text: projectManifest({ ...settings.value, user: userName(), sharedDirectory, loginShell: isDev }),
     origin: 'one node',
     exit: 0,
     json: { template: isDev ? 'dev' : 'single' },

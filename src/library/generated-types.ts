@@ -114,6 +114,8 @@ export interface ManifestVariables {
   }>;
   /** Forward your SSH agent in ssh, exec, the installed SSH configuration and the Ansible commands. Default: false. */
   readonly vm_forward_agent?: boolean | string;
+  /** Run the commands of exec and ssh as if you had typed them in a shell of the node. Default: false. */
+  readonly vm_login_shell?: boolean | string;
   /** Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete. Default: false. */
   readonly vm_protect?: boolean | string;
   /** Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars. Default: none. */

@@ -139,7 +139,11 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   /** The public host key of a copy's source, which is pinned only until the guest has its own. */
   readonly inheritedHostKey?: string;
   /** What the node wants for a user's session. `agent` and `enterDirectory` put that into effect. */
-  readonly sessions?: { readonly forwardAgent: boolean; readonly workdirs: readonly WorkdirShare[] };
+  readonly sessions?: {
+    readonly forwardAgent: boolean;
+    readonly loginShell?: boolean;
+    readonly workdirs: readonly WorkdirShare[];
+  };
   /** Present for a closed node. */
   readonly internet?: false;
   /** Leads to the port if it is on a server. */

@@ -73,6 +73,7 @@ const edits = {
   shares: onNode('vm_shares', undefined, share('./shared'), share('./shared', true)),
   missingShare: onNode('vm_shares', share('./absent'), share('./absent', true)),
   ports: onNode('vm_ports', undefined, ['auto:80'], ['auto:localhost:80']),
+  loginShell: onNode('vm_login_shell', undefined, true),
   agent: onNode('vm_forward_agent', undefined, true),
   protection: onNode('vm_protect', true, false),
   interfaceName: onNode('vm_interface', undefined, 'eth1'),

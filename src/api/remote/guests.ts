@@ -43,7 +43,7 @@ export async function withRemoteGuests<T>(
         name,
         ...throughServer(lab, guest.value),
         // The shares are directories of the server.
-        sessions: { forwardAgent, workdirs: [] },
+        sessions: { forwardAgent, loginShell: sessions?.loginShell === true, workdirs: [] },
         ...(instanceId !== undefined && { instanceId }),
         ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),

@@ -28,7 +28,7 @@ import {
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
   /** Later schemas only add optional keys. Since schema 5, `refused` is complete. */
-  schema: z.literal([1, 2, 3, 4, 5, 6, 7]),
+  schema: z.literal([1, 2, 3, 4, 5, 6, 7, 8]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,

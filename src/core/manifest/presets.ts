@@ -51,6 +51,7 @@ export interface ProjectSettings extends PresetSettings {
   readonly user: string;
   /** Relative to the manifest. Null to share nothing. */
   readonly sharedDirectory: string | null;
+  readonly loginShell: boolean;
 }
 
 /** Images have these accounts, with a home or a shell that allows no login. */
@@ -58,12 +59,13 @@ const systemAccountPattern =
   /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
 
 /** For `init dev` and `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
-export function projectManifest({ user, sharedDirectory, ...settings }: ProjectSettings): string {
+export function projectManifest({ user, sharedDirectory, loginShell, ...settings }: ProjectSettings): string {
   const vars = [machineVars(settings)];
   if (userNamePattern.test(user) && !systemAccountPattern.test(user))
     vars.push(`node_admin_username: ${JSON.stringify(user)}`);
   if (sharedDirectory !== null)
     vars.push(`vm_shares: [{ host: ${JSON.stringify(sharedDirectory)}, guest: /src, readonly: false, workdir: true }]`);
+  if (loginShell) vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
   return `# One node for this project. After a change, run: paddock plan
 all:
   vars:
@@ -75,8 +77,11 @@ all:
 `;
 }
 
+function commented(line: string, comment: string): string {
+  return `${line.padEnd(27)} # ${comment}`;
+}
+
 function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings): string {
-  const commented = (line: string, comment: string): string => `${line.padEnd(27)} # ${comment}`;
   return [
     commented(`vm_image: ${image}`, 'see: paddock image list'),
     `vm_cpu: ${cpus}`,

@@ -162,9 +162,14 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
 
 function resolveSessions(vars: HostVariables): WithSessions {
   const forwardAgent = vars.get('vm_forward_agent')?.value === true;
+  const loginShell = vars.get('vm_login_shell')?.value === true;
   const workdirs = (vars.get('vm_shares')?.value ?? []).filter(({ workdir }) => workdir).map(({ guest }) => guest);
-  if (!forwardAgent && workdirs.length === 0) return {};
-  return { sessions: { ...(forwardAgent && { forwardAgent }), ...(workdirs.length > 0 && { workdirs }) } };
+  const sessions = {
+    ...(forwardAgent && { forwardAgent }),
+    ...(loginShell && { loginShell }),
+    ...(workdirs.length > 0 && { workdirs }),
+  };
+  return Object.keys(sessions).length === 0 ? {} : { sessions };
 }
 
 function resolveServerAddresses(

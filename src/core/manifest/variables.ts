@@ -286,6 +286,16 @@ export const variables = {
     default: false,
     change: 'record',
   }),
+  vm_login_shell: variable(boolean, {
+    help: 'Run the commands of exec and ssh as if you had typed them in a shell of the node.',
+    details: [
+      'A command gets the environment of an interactive login shell, and a terminal when it runs on one.',
+      'Commands and shells also get your Git identity, TERM and COLORTERM. Steps are not affected.',
+    ],
+    example: 'true',
+    default: false,
+    change: 'record',
+  }),
   vm_protect: variable(boolean, {
     help: 'Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete.',
     example: 'true',

@@ -11,7 +11,14 @@ import {
 } from '../manifest/variables.ts';
 import { compareAccess, describeNic, type NicSpec, writeAccess } from '../spec/nics.ts';
 import { isRawDisk, sharedRawDiskOrder } from '../spec/disks.ts';
-import { forwardsAgent, isWorkdir, sessionsOf, type WithSessions } from '../spec/sessions.ts';
+import {
+  forwardsAgent,
+  isWorkdir,
+  type SessionOptions,
+  sessionsOf,
+  usesLoginShell,
+  type WithSessions,
+} from '../spec/sessions.ts';
 import {
   canonicalJson,
   type DiskSpec,
@@ -108,7 +115,10 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     [name, compareValue(kind, name, before, after)] as const;
   // Nodes are matched by name, so the name cannot differ.
   const derived: Record<
-    Exclude<DerivedField | keyof ComparedNode, 'name' | 'spec' | 'destinations'>,
+    Exclude<
+      DerivedField | keyof ComparedNode | keyof SessionOptions,
+      'name' | 'spec' | 'destinations' | 'sessions' | 'workdirs'
+    >,
     ReturnType<typeof value>
   > = {
     address: value('fixed_property', 'address', a.address, b.address),
@@ -120,7 +130,8 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
-    sessions: value('setting', 'vm_forward_agent', forwardsAgent(from), forwardsAgent(to)),
+    forwardAgent: value('setting', 'vm_forward_agent', forwardsAgent(from), forwardsAgent(to)),
+    loginShell: value('setting', 'vm_login_shell', usesLoginShell(from), usesLoginShell(to)),
     control: value('control_role', 'control', a.control, b.control),
   };
   const byName = new Map(Object.values(derived));

@@ -6,6 +6,8 @@ export type SessionOptions = Infer<typeof sessionOptionsSchema>;
 export const sessionOptionsSchema = z.strictObject({
   /** `vm_forward_agent`. */
   forwardAgent: z.literal(true).exactOptional(),
+  /** `vm_login_shell`. */
+  loginShell: z.literal(true).exactOptional(),
   /** The mount points of the shares with `workdir: true`. Never empty. */
   workdirs: z.array(text).exactOptional(),
 });
@@ -22,6 +24,10 @@ export function sessionsOf(node: WithSessions | undefined): WithSessions {
 
 export function isWorkdir({ sessions }: WithSessions, mountPoint: string): boolean {
   return sessions?.workdirs?.includes(mountPoint) === true;
+}
+
+export function usesLoginShell(node: WithSessions | undefined): boolean {
+  return node?.sessions?.loginShell === true;
 }
 
 export function forwardsAgent(node: WithSessions | undefined): boolean {

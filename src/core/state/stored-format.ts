@@ -13,8 +13,10 @@ import {
   uuid,
   mapValues,
 } from '../base/schema.ts';
+import { usesLoginShell } from '../spec/sessions.ts';
 import { nodeSpecSchema, sharedPolicySchema } from '../spec/spec.ts';
 import {
+  type AppliedNode,
   appliedNodeSchema,
   fenceSchema,
   guestRecordSchema,
@@ -133,19 +135,22 @@ export function fromStored({ deployment, nodes, replacements, ...rest }: StoredS
 
 export function toStored(state: LabState): StoredState {
   const { lab, nodes, replacements, ...rest } = state;
+  const applied = appliedNodes(state);
   return {
     ...rest,
     ...(holdsServerAddresses(state) && { schema: 7 }),
-    ...(holdsSessionsOrLoopback(state) && { schema: 8 }),
+    ...(applied.some(hasSessionsOrLoopback) && { schema: 8 }),
+    ...(applied.some(usesLoginShell) && { schema: 9 }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
   };
 }
 
-function holdsSessionsOrLoopback({ lab, replacements }: LabState): boolean {
+/** Includes the replacements under construction. */
+function appliedNodes({ lab, replacements }: LabState): readonly AppliedNode[] {
   const pending = Object.values(replacements).flatMap(({ replacement }) => replacement?.applied ?? []);
-  return [...Object.values(lab?.applied ?? {}), ...pending].some(hasSessionsOrLoopback);
+  return [...Object.values(lab?.applied ?? {}), ...pending];
 }
 
 function holdsServerAddresses(state: LabState): boolean {

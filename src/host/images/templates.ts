@@ -10,6 +10,7 @@ import { frozenFiles, hasServerAddresses } from '../../core/copy/model.ts';
 import { type Template, type TemplateRecord, templateRecordSchema } from '../../core/copy/templates.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
+import { usesLoginShell } from '../../core/spec/sessions.ts';
 import { hasSessionsOrLoopback } from '../../core/state/model.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
@@ -171,6 +172,7 @@ function oldestSchemaFor({
   frozen,
   passwords,
 }: Pick<TemplateRecord, 'frozen' | 'passwords'>): TemplateRecord['schema'] {
+  if (frozen.nodes.some(({ applied }) => usesLoginShell(applied))) return 8;
   if (passwords !== undefined || frozen.nodes.some(({ applied }) => hasSessionsOrLoopback(applied))) return 7;
   if (hasServerAddresses(frozen)) return 6;
   return frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined) ? 5 : 3;

@@ -7,7 +7,7 @@ import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
-import { forwardsAgent } from '../../../core/spec/sessions.ts';
+import { forwardsAgent, usesLoginShell } from '../../../core/spec/sessions.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
@@ -94,7 +94,10 @@ async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeR
   if (!target.ok || applied?.sessions === undefined) return target;
   const { findWorkdirShares } = await import('../../inspect/shares.ts');
   const workdirs = await findWorkdirShares(ports, record, applied);
-  return ok({ ...target.value, sessions: { forwardAgent: forwardsAgent(applied), workdirs } });
+  return ok({
+    ...target.value,
+    sessions: { forwardAgent: forwardsAgent(applied), loginShell: usesLoginShell(applied), workdirs },
+  });
 }
 
 /**

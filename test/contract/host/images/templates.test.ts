@@ -79,6 +79,16 @@ test('a template with server addresses has a format that Paddock 0.7 does not re
   expect(JSON.stringify(valueOf(await store.list()))).toContain('203.0.113.11');
 });
 
+test.each([
+  [{ forwardAgent: true }, 7],
+  [{ loginShell: true }, 8],
+])('a template with the session options %j has schema %d', async (sessions, schema) => {
+  const nodes = contents.frozen.nodes.map((node) => ({ ...node, applied: { ...node.applied, sessions } }));
+  valueOf(await store.publish(await stage(), id, { ...contents, frozen: { ...contents.frozen, nodes } }));
+  expect(JSON.parse(readFileSync(join(root, id, 'template.json'), 'utf8')).schema).toBe(schema);
+  expect(valueOf(await store.list())).toMatchObject([{ id, problem: null }]);
+});
+
 test('a template is private, and is listed only once it is published', async () => {
   expect(valueOf(await store.list())).toEqual([]);
   expect(existsSync(root)).toBe(false);

@@ -12,9 +12,10 @@ const twoNodes = plainNodes(2);
 const withVariable = (text) => twoNodes.replace('nodename: meta', `$&, ${text}`);
 
 test.each([
-  ['vm_forward_agent: true', 2],
-  ['vm_ports: ["3000:localhost:3000"]', 7],
-])('up applies %s in place, and only then needs state schema 8', async (variable, archiveVersion) => {
+  ['vm_forward_agent: true', 8, 2],
+  ['vm_login_shell: true', 9, 2],
+  ['vm_ports: ["3000:localhost:3000"]', 8, 7],
+])('up applies %s in place, and only then needs state schema %d', async (variable, schema, archiveVersion) => {
   const cli = modelCli();
   const apply = async (manifest) => {
     cli.manifests.set('paddock.yml', manifest);
@@ -24,7 +25,7 @@ test.each([
     return toStored(cli.state());
   };
   const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
-  expect([before.schema, during.schema, after.schema]).toEqual([6, 8, 6]);
+  expect([before.schema, during.schema, after.schema]).toEqual([6, schema, 6]);
   const applied = during.deployment.applied.meta;
   expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
 
@@ -35,10 +36,10 @@ test.each([
 
 test('the saved manifest keeps the options of sessions', () => {
   const text = withVariable(
-    'vm_forward_agent: yes, vm_shares: [{ host: /a, guest: /a }, { host: /b, guest: /b, workdir: true }]',
+    'vm_forward_agent: yes, vm_login_shell: yes, vm_shares: [{ host: /a, guest: /a }, { host: /b, guest: /b, workdir: true }]',
   );
   const [node] = readText(renderSavedManifest(readText(text).value)).value.nodes;
-  expect(node.sessions).toEqual({ forwardAgent: true, workdirs: ['/b'] });
+  expect(node.sessions).toEqual({ forwardAgent: true, loginShell: true, workdirs: ['/b'] });
 });
 
 test('a port counts as hidden only if all of its listeners are on localhost', () => {
