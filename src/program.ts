@@ -1,6 +1,5 @@
 // Connects the CLI to the signals and streams of the process.
-import { setMaxListeners } from 'node:events';
-import { runCli } from './cli/run.ts';
+import { handleSignals, runCli } from './cli/run.ts';
 
 /** Runs a command line in this process and returns its exit status. This is the entry point of dist/program.cjs. */
 export function runProgram(argv: readonly string[]): Promise<number> {
@@ -28,22 +27,4 @@ export async function runRemoteWorker(): Promise<void> {
 export async function runInventory(argv: readonly string[]): Promise<number> {
   const { runInventoryScript } = await import('./cli/inventory-script.ts');
   return runInventoryScript(argv, process);
-}
-
-function handleSignals(): AbortController {
-  const stop = new AbortController();
-  // `list` opens every lab with this signal.
-  setMaxListeners(0, stop.signal);
-  // A signal stops the command at its next safe point and leaves the VMs running.
-  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.on(name, () => {
-      // A second Ctrl-C exits immediately. The next command recovers as it does after a crash.
-      if (name === 'SIGINT' && stop.signal.aborted) process.exit(130);
-      stop.abort(name);
-    });
-  }
-  // Without a listener, a closed pipe or terminal (EPIPE, EIO) would kill the process in the middle of a change.
-  process.stdout.on('error', () => undefined);
-  process.stderr.on('error', () => undefined);
-  return stop;
 }

@@ -1,4 +1,4 @@
-// What a developer's node costs: a command in its work directory, its idle CPU time, and the memory that it gives back.
+// What a developer's node costs: a command in its work directory, its pipes, its idle CPU time, and the memory that it gives back.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,7 +21,7 @@ interface Project {
 }
 
 export function developSuites({ guestRounds }: Options): Suite[] {
-  return [[repeatedExec(8 * guestRounds), idleNode()]];
+  return [[repeatedExec(8 * guestRounds), loginExec(8 * guestRounds), piping(), idleNode()]];
 }
 
 function repeatedExec(rounds: number): Measurement {
@@ -32,6 +32,48 @@ function repeatedExec(rounds: number): Measurement {
     async open(subject) {
       const { lab, exec } = await subject.once(openProject);
       return () => subject.time('exec', () => run(lab, [...exec, 'true']));
+    },
+  };
+}
+
+/** A build without `vm_login_shell` runs its plain command. The later measurements keep the variable. */
+function loginExec(rounds: number): Measurement {
+  return {
+    ...common,
+    rounds,
+    rows: [{ name: 'Repeated exec with vm_login_shell', series: 'loginExec' }],
+    async open(subject) {
+      const { lab, exec } = await subject.once(openProject);
+      const plain = readFileSync(lab.manifest, 'utf8');
+      writeFileSync(lab.manifest, plain.replace('vm_mem:', 'vm_login_shell: true, vm_mem:'));
+      if ((await lab.run(['validate', '-f', lab.manifest])).exit !== 0) writeFileSync(lab.manifest, plain);
+      await run(lab, ['up', '-f', lab.manifest]);
+      return () => subject.time('loginExec', () => run(lab, [...exec, 'true']));
+    },
+  };
+}
+
+function piping(): Measurement {
+  const bytes = 2 ** 30;
+  const pipelines = {
+    upload: `head -c ${bytes} /dev/zero | "$@" wc -c`,
+    download: `"$@" head -c ${bytes} /dev/zero | wc -c`,
+  };
+  return {
+    ...common,
+    rounds: 2,
+    rows: [
+      { name: '1 GiB through a pipe into exec', series: 'upload' },
+      { name: '1 GiB through a pipe out of exec', series: 'download' },
+    ],
+    open: (subject) => async () => {
+      const { lab, exec } = await subject.once(openProject);
+      for (const [series, pipeline] of Object.entries(pipelines)) {
+        await subject.time(series, async () => {
+          const { stdout } = await lab.check(exec, { under: ['sh', '-c', pipeline, 'sh'] });
+          if (Number(stdout) !== bytes) throw new Error(`the ${series} carried ${stdout.trim()} bytes`);
+        });
+      }
     },
   };
 }

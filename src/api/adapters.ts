@@ -93,7 +93,7 @@ export function createAdapters(
         return existsSync(directory) && ensureSocketDirectory(monitor).ok ? join(directory, uuid.slice(0, 8)) : null;
       },
       scriptsDirectory: join(assets, 'guest'),
-      terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true },
+      terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true, stderr: stderr.isTTY === true },
     }),
     stepHost: createStepHost(programs, env, layout, join(packageRoot(), 'ansible')),
     packages: createHostPackages({

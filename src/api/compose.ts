@@ -28,6 +28,8 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
+export { addJobListener, handleSignals, signalJobs } from '../host/system/signals.ts';
+export { readGitIdentity } from '../host/files/repository.ts';
 export { rehearsalMarker } from '../host/ansible/rehearsal-files.ts';
 
 export { composeState, directories, isInstalled, labRegistry, userHome };

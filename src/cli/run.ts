@@ -43,6 +43,8 @@ import {
   separateGuestCommand,
 } from './parse.ts';
 
+export { handleSignals } from '../api/compose.ts';
+
 interface CliHost {
   readonly process: Streams & { readonly env: Invocation['env']; cwd(): string };
   readonly signal: AbortSignal;
@@ -351,7 +353,9 @@ function createInvocation(
       const live = command.showsProgress === true && global.format === 'text';
       const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, live };
       const opened = await openEventView(options);
-      const view = views.length === 0 ? withInterruptNotice(opened, host.signal) : opened;
+      // A guest command decides for itself what Ctrl-C means.
+      const view =
+        views.length === 0 && command.takesGuestCommand !== true ? withInterruptNotice(opened, host.signal) : opened;
       views.push(view);
       return {
         emit: (event) => {

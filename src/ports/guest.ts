@@ -2,6 +2,7 @@
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { GuestScript } from '../core/guest/scripts.ts';
+import type { SessionDefaults } from '../core/guest/job.ts';
 import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
@@ -33,8 +34,8 @@ export interface Guest {
   queryOldConnection(target: GuestTarget, script: string, signal: AbortSignal): Promise<string>;
   /**
    * Runs a command, or a login shell if it is empty, with inherited stdio. Argument boundaries are preserved. Returns
-   * the exit status: 255 if ssh failed (ssh prints why), 128 + n if aborted by signal n. Fails with `command_too_long`
-   * before running anything.
+   * the exit status: 255 if ssh failed (ssh prints why), 128 + n after signal n. An abort passes its signal to the
+   * command, and waits for it. Fails with `command_too_long` before running anything.
    */
   run(target: GuestTarget, command: readonly string[], options: GuestRunOptions): Promise<Result<number>>;
   /**
@@ -126,7 +127,7 @@ export interface ScriptResult {
   readonly stderr: string;
 }
 
-export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory'> {
+export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'launch'> {
   /** For messages only. */
   readonly name: NodeName;
   readonly uuid: Uuid;
@@ -144,6 +145,8 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
     readonly loginShell?: boolean;
     readonly workdirs: readonly WorkdirShare[];
   };
+  /** Puts `vm_login_shell` into effect. */
+  readonly login?: SessionDefaults | undefined;
   /** Present for a closed node. */
   readonly internet?: false;
   /** Leads to the port if it is on a server. */
@@ -169,6 +172,8 @@ export interface GuestRunOptions {
 export interface CaptureRequest {
   /** Runs in the home directory, and omits what the login shell's start-up files write to stdout. */
   readonly isInternal?: true;
+  /** A user's command, which gets the signal of an abort, as with `run`. */
+  readonly isJob?: true;
   /** Gives the command no input or these bytes, instead of this process's stdin. */
   readonly stdin?: 'none' | Uint8Array;
   /** For an internal command: follows `stdin` once it resolves. */

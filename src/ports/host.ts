@@ -91,6 +91,21 @@ export interface AttachRequest {
   readonly killOnParentExit?: true;
   /** The status with which the program exits after it has handled a signal. */
   readonly statusAfterSignal?: number;
+  /** Added to the environment of this process. */
+  readonly env?: { readonly [name: string]: string };
+  /** Runs the program outside this process's group, so that the terminal's signals do not reach it. */
+  readonly job?: JobStreams;
+}
+
+type OutputFilter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+
+/** A stream that is not set here is inherited. */
+interface JobStreams {
+  readonly input?: AsyncIterable<Uint8Array> | undefined;
+  readonly stdout?: OutputFilter | undefined;
+  readonly stderr?: OutputFilter | undefined;
+  /** The program writes both kinds of output to stdout, so passing that on cannot reorder them. */
+  readonly isJoined?: boolean;
 }
 
 /** The manifest and the files it names, read-only. */

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { basename, join } from 'node:path';
 import { PassThrough, type Writable } from 'node:stream';
-import { composeState, labRegistry } from '../api/compose.ts';
+import { composeState, labRegistry, signalJobs } from '../api/compose.ts';
 import { describeException } from '../api/open-context.ts';
 import { localOperations } from '../api/operations.ts';
 import {
@@ -58,6 +58,7 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
     },
     abort: (reason) => {
       if (reason === abandoned) abandonCall(stop);
+      else if (stop.signal.aborted || reason === 'SIGQUIT') signalJobs(reason);
       else stop.abort(reason);
     },
     labExists: async (lab) => ok((await labRegistry.contents(serverLabDirectory(env, lab))) !== 'nothing'),
@@ -92,6 +93,8 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
   // An operation that waits only for the user's input has not stalled.
   session.consoleInput.on('resume', () => void caller.awaitAnswer(once(session.consoleInput, 'pause')));
   client.closed.addEventListener('abort', () => {
+    // A client that leaves after a signal has given up the wait. A lost connection alone ends no command in a guest.
+    signalJobs(stop.signal.aborted ? 'SIGKILL' : 'detach');
     stop.abort('SIGHUP');
   });
   output.write(readyLine);

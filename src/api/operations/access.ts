@@ -13,6 +13,7 @@ import type { GuestAccess, LabOverview } from '../../engine/commands/guests/acce
 import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import { withLogin } from '../session-defaults.ts';
 import { forUserSession, withAgent } from '../user-session.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
@@ -25,6 +26,10 @@ const silenceMs = 10_000;
 
 /** Keeps the check of a failed session short when the guest has just shut down. */
 const checkTimeoutMs = 3_000;
+
+const notFoundStatus = 127;
+const loginShellHint =
+  "note: to find the programs that the shell's start-up files add, set vm_login_shell: true in the manifest and run up";
 
 interface GuestCommand {
   /** Null selects the control node. */
@@ -41,6 +46,8 @@ interface SessionRequest extends GuestCommand {
   /** Only `ssh` allocates a terminal. */
   readonly command: 'ssh' | 'exec';
   readonly forwarding?: Forwarding;
+  /** The user watches the command on a terminal. */
+  readonly showsHints?: boolean;
 }
 
 interface CopyFilesRequest extends CopyRequest {
@@ -114,7 +121,9 @@ export async function findProgram(
   const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
   // Unlike `command -v`, `type` also finds the builtins of fish.
   const probe = { argv: ['type', name], stdin: 'none', signal: context.signal } as const;
-  const answer = await withGuest({ node, command }, context, (access, guest) => captureCommand(access, guest, probe));
+  const answer = await withGuest({ node, command }, context, async (access, guest) =>
+    captureCommand(access, await withLogin(guest, context), probe),
+  );
   if (!answer.ok) return ok({ node, failures: answer.failures });
   const { exitStatus } = answer.value;
   if (exitStatus === 0) return ok({ node, failures: [] });
@@ -133,7 +142,7 @@ export function exec(
     if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
-    return captureCommand(ports, target.value, {
+    return captureCommand(ports, await withLogin(target.value, context), {
       ...input,
       argv: withExecOptions(argv, options),
       signal: context.signal,
@@ -149,7 +158,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
     const target =
       session.forwarding?.forwardOnly === true ? ok(found) : await forUserSession(found, context, ports.events);
     if (!target.ok) return target;
-    const guest = target.value;
+    const guest = await withLogin(target.value, context);
     if (session.forwarding?.forwardAgent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
       ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
     for (const option of guest.internet === false ? outwardOptions(session.forwarding, guest) : [])
@@ -164,6 +173,8 @@ export function runSession(request: SessionRequest, context: OperationContext): 
       else warnAboutLogin(ports, guest, lockout);
     };
     const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal, onFailedLogin });
+    if (exit.ok && exit.value === notFoundStatus && request.showsHints === true && guest.login === undefined)
+      ports.events.emit({ kind: 'note', text: loginShellHint });
     if (!exit.ok || login.isExplained || exit.value !== sshErrorStatus) return exit;
     const checked = await checkFailedLogin(ports, guest, { startMs, signal });
     return checked.ok ? exit : checked;
@@ -215,8 +226,10 @@ export async function execOnNodes(
   const { argv, parallel } = request;
   return withPorts(context, (ports) => {
     // A server has neither the agent nor the directory of its client.
-    const prepare = (target: GuestTarget): Promise<Result<GuestTarget>> =>
-      ports.client === undefined ? forUserSession(target, context, ports.events) : Promise.resolve(ok(target));
+    const prepare = async (target: GuestTarget): Promise<Result<GuestTarget>> => {
+      const guest = await withLogin(target, context);
+      return ports.client === undefined ? forUserSession(guest, context, ports.events) : ok(guest);
+    };
     return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
   });
 }

@@ -80,7 +80,7 @@ export function createClientPorts(
 
 /** The ports for sessions with the guests of a remote lab. */
 export function createSessionPorts(
-  { streams: { stdin, stdout } }: Environment,
+  { streams: { stdin, stdout, stderr } }: Environment,
   layout: Layout,
   readBanner: NonNullable<GuestDependencies['readBanner']>,
 ): Pick<GuestAccess, 'guest' | 'clock' | 'resources' | 'home' | 'layout'> {
@@ -92,7 +92,7 @@ export function createSessionPorts(
     keysDirectory: layout.absolute(labDirectories.keys),
     socketPrefix: (uuid) => clientSocket(uuid.slice(0, 8)),
     scriptsDirectory: join(packageRoot(), 'qemu', 'guest'),
-    terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true },
+    terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true, stderr: stderr.isTTY === true },
     readBanner,
   });
   return { guest, clock, layout, resources: createHostResources(), home: createLabDirectory(layout) };

@@ -1,5 +1,6 @@
 // A client's connection to its worker on a server. It is opened on demand, and again after it has ended.
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
+import { addJobListener } from '../compose.ts';
 import { type Environment, packageRoot } from '../environment.ts';
 import {
   accessTo,
@@ -98,6 +99,10 @@ export class ServerConnection {
     };
     if (signal.aborted) abort();
     signal.addEventListener('abort', abort);
+    const onSignal = (name: string): void => {
+      worker.send('abort', name);
+    };
+    const removeListener = call.operation === 'exec nodes' ? addJobListener({ onSignal }) : undefined;
     for (const [name, implementation] of Object.entries(functions)) this.#functions.set(name, implementation);
     this.#functions.set('retire', () => {
       this.#isReusable = false;
@@ -107,6 +112,7 @@ export class ServerConnection {
       this.#hasFailed ||= result === null;
       return result;
     } finally {
+      removeListener?.();
       this.#functions.clear();
       signal.removeEventListener('abort', abort);
     }

@@ -9,7 +9,7 @@ import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/gu
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
 import { splitNode } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
@@ -54,7 +54,16 @@ export const sshCommand: Command = {
     if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
     const allowed = await checkBareCommand(invocation, node === null && words.length > 0);
     if (!allowed.ok) return allowed;
-    return runSession({ command: 'ssh', node, argv: shellCommand(words), forwarding: forwarding.value }, context);
+    return runSession(
+      {
+        command: 'ssh',
+        node,
+        argv: shellCommand(words),
+        forwarding: forwarding.value,
+        showsHints: words.length > 0 && hasTerminal(invocation),
+      },
+      context,
+    );
   },
 };
 
@@ -94,7 +103,8 @@ export const execCommand: Command = {
       if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
     }
     if (invocation.options['parallel'] !== undefined) return usageError('--parallel requires a group or --all');
-    if (invocation.global.format === 'text') return runSession({ command: 'exec', node, argv }, context);
+    if (invocation.global.format === 'text')
+      return runSession({ command: 'exec', node, argv, showsHints: hasTerminal(invocation) }, context);
     const result = await operations.exec({ node, argv }, context);
     return result.ok ? { kind: 'result', exit: result.value.exitStatus, json: result.value, text: '' } : result;
   },

@@ -23,6 +23,12 @@ export const guestScripts = {
   'await-cloud-init': ['wait', 'await-cloud-init'],
   'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
+  // Only functions, which core/guest/job.ts calls.
+  'run-command': ['run-command'],
+  'run-command-terminal': ['run-command', 'run-command-terminal'],
+  'session-defaults': ['session-defaults'],
+  'login-environment': ['session-defaults', 'login-environment'],
+  'signal-command': ['signal-command'],
   'find-lockout': ['find-lockout'],
   // Only functions. The caller appends a call.
   'failed-units': ['failed-units'],

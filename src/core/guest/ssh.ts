@@ -22,8 +22,10 @@ export interface SshConnection {
   readonly agent?: SshAgent | undefined;
   /** Shell text that changes to the directory of a user's command or shell. */
   readonly enterDirectory?: string | undefined;
+  /** Shell text before and after `enterDirectory`. A command's arguments follow it, and for a shell it is complete. */
+  readonly launch?: { readonly prelude: string; readonly launcher: string } | undefined;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
-  readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' };
+  readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' } | undefined;
 }
 
 export interface SshAgent {
@@ -53,8 +55,8 @@ interface SshSession {
   readonly isInternal?: boolean;
   /** Shell text that precedes a user's command. */
   readonly prelude?: string;
-  /** Allocates a pseudo-terminal. */
-  readonly terminal: boolean;
+  /** Allocates a pseudo-terminal. With `forced`, the input of ssh need not be a terminal. */
+  readonly terminal: boolean | 'forced';
   readonly connectTimeoutSeconds: number;
 }
 
@@ -89,7 +91,7 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
     '-o',
     `ConnectTimeout=${session.connectTimeoutSeconds}`,
     ...(session.command === null ? [] : keepAlive),
-    session.terminal ? '-t' : '-T',
+    session.terminal === 'forced' ? '-tt' : session.terminal ? '-t' : '-T',
     '-l',
     connection.user,
     '-p',
@@ -100,12 +102,25 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
   ];
 }
 
-function commandArgs(
-  { enterDirectory = '' }: SshConnection,
-  { command, isInternal, prelude = '' }: SshSession,
-): readonly string[] {
-  if (command === null) return enterDirectory === '' ? [] : [`${enterDirectory}exec "$SHELL" -l`];
-  return [(isInternal === true ? `${endStartup}; exec ` : prelude + enterDirectory) + remoteCommand(command)];
+function commandArgs(connection: SshConnection, { command, isInternal, prelude = '' }: SshSession): readonly string[] {
+  const { enterDirectory = '', launch } = connection;
+  if (command !== null)
+    return [
+      isInternal === true
+        ? `${endStartup}; exec ${remoteCommand(command)}`
+        : prelude + userCommand(connection, command),
+    ];
+  return enterDirectory === '' && launch === undefined
+    ? []
+    : [enterDirectory + (launch?.launcher ?? 'exec "$SHELL" -l')];
+}
+
+/** The text that runs a user's command. */
+export function userCommand(
+  { enterDirectory = '', launch }: Pick<SshConnection, 'enterDirectory' | 'launch'>,
+  command: readonly string[],
+): string {
+  return (launch?.prelude ?? '') + enterDirectory + (launch?.launcher ?? '') + remoteCommand(command);
 }
 
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {

@@ -22,17 +22,17 @@ import {
   verifyGuestIdentity,
   parseScriptOutput,
 } from '../../core/guest/results.ts';
-import { forwardingArgv } from '../../core/guest/session.ts';
 import {
   safeCommandBytes,
   maxCommandBytes,
   maxArgumentBytes,
   classifySshFailure,
   fastKeyExchange,
-  remoteCommand,
   sshArgv,
+  type SshConnection,
   sshErrorStatus,
   type SshFiles,
+  userCommand,
 } from '../../core/guest/ssh.ts';
 import { createStartupFilter, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -41,7 +41,6 @@ import type {
   GuestInfo,
   GuestTarget,
   GuestProvisionRequest,
-  GuestRunOptions,
   ScriptResult,
   ScriptRequest,
 } from '../../ports/guest.ts';
@@ -58,7 +57,7 @@ export interface GuestDependencies {
   /** The absolute path of the directory with the scripts that run in guests. */
   readonly scriptsDirectory: string;
   /** Which of this process's streams are terminals. */
-  readonly terminal: { readonly stdin: boolean; readonly stdout: boolean };
+  readonly terminal: { readonly stdin: boolean; readonly stdout: boolean; readonly stderr?: boolean };
   /** Reads the banner on a guest's port, if that port is not on this machine. */
   readonly readBanner?: typeof readBanner;
 }
@@ -76,7 +75,7 @@ export const sshFiles: SshFiles = {
 export const checkTimeoutMs = 10_000;
 /** The timeout for user commands and copies. SSH keepalives detect a dead guest much sooner. */
 export const sessionTimeoutMs = 24 * 60 * 60 * 1000;
-const defaultConnectTimeoutSeconds = 15;
+export const defaultConnectTimeoutSeconds = 15;
 /** A slow guest takes seconds to send its banner. If none arrives, ssh reports the error later. */
 const bannerTimeoutMs = 10_000;
 /** The guest enforces the provisioning timeout itself. The host waits this much longer in case it does not. */
@@ -85,38 +84,6 @@ const provisionGraceMs = 15_000;
 const scriptGraceMs = 45_000;
 const maxCheckOutputBytes = 64 * 1024;
 const maxScriptOutputBytes = 1024 * 1024;
-
-interface GuestCommand extends GuestRunOptions {
-  readonly target: GuestTarget;
-  /** Empty for a login shell. */
-  readonly command: readonly string[];
-}
-
-/** Runs a command on this process's standard streams. Returns its exit status, or 255 if ssh itself failed. */
-export async function runInGuest(
-  deps: GuestDependencies,
-  { target, command, terminal, forwarding, signal }: GuestCommand,
-): Promise<Result<number>> {
-  const checked = await checkCommandLength(deps, target, command);
-  if (!checked.ok) return checked;
-  const { stdin, stdout } = deps.terminal;
-  // A pseudo-terminal would put CRLF line endings into redirected output.
-  const interactive = command.length === 0 ? stdin : stdin && stdout;
-  const argv = sshArgv(target, sshFiles, {
-    command: command.length === 0 ? null : command,
-    terminal: terminal === 'auto' && interactive,
-    connectTimeoutSeconds: defaultConnectTimeoutSeconds,
-  });
-  return deps.programs.attach({
-    executable: 'ssh',
-    arguments: forwarding === undefined ? argv : [...forwardingArgv(forwarding), ...argv],
-    packages: 'openssh-client',
-    cwd: deps.keysDirectory,
-    signal,
-    killOnParentExit: true,
-    statusAfterSignal: sshErrorStatus,
-  });
-}
 
 /** Runs a command and streams its output to `onOutput`. Returns its exit status, or 255 if ssh itself failed. */
 export async function captureInGuest(
@@ -140,12 +107,12 @@ export async function captureInGuest(
 }
 
 /** The limit depends on the guest's SSH server, so a long command costs an extra connection to read the banner. */
-async function checkCommandLength(
+export async function checkCommandLength(
   deps: GuestDependencies,
   target: GuestTarget,
   command: readonly string[],
 ): Promise<Result<void>> {
-  const bytes = Buffer.byteLength((target.enterDirectory ?? '') + remoteCommand(command));
+  const bytes = Buffer.byteLength(userCommand(target, command));
   if (bytes <= safeCommandBytes) return ok(undefined);
   const limit =
     bytes > maxArgumentBytes
@@ -353,7 +320,7 @@ export function notReady(target: GuestTarget, waitedMs: number | null, lastError
 /** The common fields of a non-interactive ssh invocation, for `runSsh` or `relaySsh`. Any exit status is accepted. */
 export function sshRequest(
   deps: GuestDependencies,
-  target: GuestTarget,
+  target: GuestTarget & SshConnection,
   command: readonly string[],
   { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true, prelude = '', isFast = false } = {},
 ): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'env' | 'accept'> {

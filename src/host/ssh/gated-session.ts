@@ -3,7 +3,7 @@
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { loginGate, splitLoginGate } from '../../core/guest/login-files.ts';
-import { remoteCommand, safeCommandBytes } from '../../core/guest/ssh.ts';
+import { safeCommandBytes, userCommand } from '../../core/guest/ssh.ts';
 import type { CaptureRequest, GuestOutput, GuestTarget } from '../../ports/guest.ts';
 import { type GuestDependencies, sessionTimeoutMs, sshRequest } from './exec.ts';
 
@@ -20,14 +20,10 @@ interface Gate {
 export type GatedRun = (target: GuestTarget, gate: Gate) => Promise<Result<number> | null>;
 
 /** Returns null for a command that needs a separate probe. */
-export function gatedCapture(
-  deps: GuestDependencies,
-  { enterDirectory = '' }: GuestTarget,
-  request: CaptureRequest,
-): GatedRun | null {
+export function gatedCapture(deps: GuestDependencies, guest: GuestTarget, request: CaptureRequest): GatedRun | null {
   const { command, stdin, isInternal, onOutput } = request;
   if (typeof stdin !== 'object' || isInternal === true) return null;
-  if (Buffer.byteLength(loginGate + enterDirectory + remoteCommand(command)) > safeCommandBytes) return null;
+  if (Buffer.byteLength(loginGate + userCommand(guest, command)) > safeCommandBytes) return null;
   return async (target, gate) => {
     const session = { hasListed: false, hasStarted: false, stdout: '', stderr: '' };
     let sendInput: (bytes: Uint8Array) => void;

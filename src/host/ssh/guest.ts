@@ -1,7 +1,6 @@
 // Implements the Guest port with the system's OpenSSH client.
 import pLimit from 'p-limit';
-import type { Result } from '../../core/errors/result.ts';
-import type { Guest, GuestTarget } from '../../ports/guest.ts';
+import type { Guest } from '../../ports/guest.ts';
 import { searchPath } from '../system/exec.ts';
 import {
   checkPooled,
@@ -13,12 +12,13 @@ import {
   runScriptAfterCheck,
 } from './connections.ts';
 import { copyFiles } from './copy.ts';
-import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runInGuest } from './exec.ts';
+import { assembleScript, captureInGuest, checkGuestTools, provisionGuest } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
 import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
 import { tryNewLogin } from './new-login.ts';
 import { proxyThroughGuest } from './proxy.ts';
 import { waitForGuest } from './readiness.ts';
+import { runAttached, runCaptured } from './user-command.ts';
 
 /** Bounds the memory used by ssh processes. A check's timeout starts when it leaves the queue. */
 const maxConcurrentChecks = 20;
@@ -31,21 +31,10 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     tryNewLogin: (target, signal) => tryNewLogin(deps, target, signal),
     keepOldConnection: (target) => keepOldConnection(deps, target),
     queryOldConnection: (target, script, signal) => queryOldConnection(deps, target, { script, signal }),
-    run: (target, command, options) => {
-      const run = (connected: GuestTarget): Promise<Result<number>> =>
-        runInGuest(deps, { target: connected, command, ...options });
-      // Escape sequences and forwards act on the whole connection, so `paddock ssh` has its own.
-      if (options.terminal === 'auto') return run(target);
+    run: (target, command, options) => runAttached(deps, target, { command, ...options }),
+    capture(target, run) {
+      if (run.isJob === true) return runCaptured(deps, target, run);
       return runPooled(deps, target, {
-        signal: options.signal,
-        streams: 'inherited',
-        onFailedLogin: options.onFailedLogin,
-        onError: (text) => process.stderr.write(text),
-        run,
-      });
-    },
-    capture: (target, run) =>
-      runPooled(deps, target, {
         signal: run.signal,
         streams: 'piped',
         onError: (text, kind) => {
@@ -54,7 +43,8 @@ export function createGuest(deps: ConnectionDependencies): Guest {
         },
         run: (connected) => captureInGuest(deps, connected, run),
         runGated: gatedCapture(deps, target, run),
-      }),
+      });
+    },
     disconnect: (uuid) => disconnect(deps, uuid),
     runScript: (target, run) => runScriptAfterCheck(deps, target, run),
     provision: (target, run) => provisionGuest(deps, target, run),

@@ -22,8 +22,15 @@ export const darwin: SystemAdapter = {
   cpuFeatureDigest: () => null,
   canPing: () => true,
   isOnWindowsDrive: () => false,
+  isInForeground,
   rawCommandLine: () => Buffer.alloc(0),
 };
+
+function isInForeground(): boolean {
+  const row = runTool('ps', ['-o', 'pgid=', '-o', 'tpgid=', '-p', String(process.pid)]);
+  const [group, foreground = 0] = row.trim().split(/\s+/u).map(Number);
+  return !(foreground > 0) || foreground === group;
+}
 
 /** Runs no tool until it is used. If a tool fails, its fields are null and never prove that a process has exited. */
 function createProcesses(): Processes {

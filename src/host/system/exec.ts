@@ -3,14 +3,14 @@ import { setMaxListeners } from 'node:events';
 import { accessSync, constants, statSync } from 'node:fs';
 import { constants as osConstants } from 'node:os';
 import { basename, isAbsolute, join } from 'node:path';
-import type { Writable } from 'node:stream';
+import { pipeline, type Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Options } from 'execa';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AttachRequest, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
-import { collectOutput, forwardStdout, relayOutput, shouldForwardStdout } from './output.ts';
+import { collectOutput, forwardStderr, forwardStdout, relayOutput, shouldForwardStdout } from './output.ts';
 
 /** An `accept` list for callers that interpret the exit status themselves. */
 export const anyExitStatus: readonly number[] = Array.from({ length: 256 }, (_, status) => status);
@@ -70,22 +70,35 @@ async function attachProgram(request: AttachRequest): Promise<Result<number>> {
   const { execa } = await import('execa');
   if (signal.aborted) return fail(failure('interrupted', { command: basename(request.executable) }));
   const { executable, arguments: args } = resolveCommand(request);
-  const isForwarded = shouldForwardStdout();
+  const { job } = request;
+  const isForwarded =
+    job?.stdout !== undefined || shouldForwardStdout() || (job?.isJoined === true && !process.stdout.isTTY);
   const child = execa(executable, [...args], {
-    stdio: ['inherit', isForwarded ? 'pipe' : 'inherit', 'inherit'],
+    stdio: [job?.input ? 'pipe' : 'inherit', isForwarded ? 'pipe' : 'inherit', job?.stderr ? 'pipe' : 'inherit'],
+    detached: job !== undefined,
     reject: false,
     buffer: false,
     cwd: request.cwd ?? '/',
-    env: { PATH: searchPath(process.env['PATH']) },
+    env: { ...request.env, PATH: searchPath(process.env['PATH']) },
   });
+  if (job?.input && child.stdin !== null) pipeline(job.input, child.stdin, () => undefined);
+  const errors =
+    job?.stderr && child.stderr !== null ? forwardStderr(job.stderr(child.stderr)).catch(() => undefined) : undefined;
   // Terminal signals reach the child directly, but a signal sent only to this process must be forwarded.
   const removeAbortListener = addAbortListener(signal, () => child.kill(signalToForward(signal)));
-  const output = isForwarded && child.stdout !== null ? forwardStdout(child.stdout) : 'written';
+  const output =
+    isForwarded && child.stdout !== null ? forwardStdout(job?.stdout?.(child.stdout) ?? child.stdout) : 'written';
   // ssh ignores SIGPIPE, so terminate it when its output cannot be written.
-  void Promise.resolve(output).then((outcome) => outcome === 'written' || child.kill());
+  void Promise.resolve(output).then((outcome) => {
+    if (outcome === 'written') return;
+    child.kill();
+    // The process of a reused connection still holds the other end.
+    child.stderr?.destroy();
+  });
   const exit = await waitForExit(child);
   removeAbortListener();
   const forwarded = exit.code === 'ENOENT' ? 'written' : await output;
+  await errors;
   if (typeof forwarded === 'object') return fail(failure('output_failed', { code: forwarded.lost }));
   if (forwarded === 'unread') return ok(128 + osConstants.signals.SIGPIPE);
   if (exit.exitCode !== undefined && exit.exitCode === request.statusAfterSignal) await waitForGroupSignal(signal);

@@ -17,8 +17,15 @@ export const linux: SystemAdapter = {
   cpuFeatureDigest: () => digestCpuFeatures(readText('/proc/cpuinfo') ?? ''),
   canPing,
   isOnWindowsDrive,
+  isInForeground,
   rawCommandLine: () => readBytes('/proc/self/cmdline') ?? Buffer.alloc(0),
 };
+
+function isInForeground(): boolean {
+  const stat = readText('/proc/self/stat') ?? '';
+  const [, , group, , , foreground = '-1'] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return foreground === '-1' || foreground === group;
+}
 
 function canPing(): boolean {
   const [first = 0, last = Infinity] =

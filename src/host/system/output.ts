@@ -108,28 +108,36 @@ export function relayOutput(
  * instead. So is a destination shared with stderr, because forwarding would reorder the two streams.
  */
 export function shouldForwardStdout(): boolean {
-  if (process.stdout.isTTY) return false;
+  return !process.stdout.isTTY && !hasOneOutput();
+}
+
+/** True if stdout and stderr lead to the same file, pipe or terminal, or if one of them is closed. */
+export function hasOneOutput(): boolean {
   try {
     const [out, err] = [fstatSync(1), fstatSync(2)];
-    return out.dev !== err.dev || out.ino !== err.ino;
+    return out.dev === err.dev && out.ino === err.ino;
   } catch {
-    // One of the descriptors is closed.
-    return false;
+    return true;
   }
 }
 
 /** Copies `source` to this process's stdout, with backpressure, and reports how the writing ended. */
-export async function forwardStdout(source: Readable): Promise<WriteOutcome> {
+export async function forwardStdout(source: AsyncIterable<Uint8Array>): Promise<WriteOutcome> {
   // A write to a file can be short. Unlike process.stdout, a WriteStream then writes the remainder.
   const destination = fstatSync(1).isFile() ? createWriteStream('', { fd: 1, autoClose: false }) : process.stdout;
   // Errors are reported through each write's callback.
   destination.on('error', () => undefined);
   try {
-    for await (const chunk of source as AsyncIterable<Uint8Array>) await write(destination, chunk);
+    for await (const chunk of source) if (chunk.length > 0) await write(destination, chunk);
     return 'written';
   } catch (error) {
     return classifyWriteError(error instanceof Error ? error : new Error(String(error)));
   }
+}
+
+/** Drains `source` even if this process's stderr has closed. */
+export async function forwardStderr(source: AsyncIterable<Uint8Array>): Promise<void> {
+  for await (const chunk of source) if (chunk.length > 0) await write(process.stderr, chunk).catch(() => undefined);
 }
 
 function write(destination: Writable, chunk: Uint8Array): Promise<void> {

@@ -15,6 +15,8 @@ export interface SystemAdapter {
   canPing(): boolean;
   /** Whether a real path is on a drive of Windows, as WSL mounts it. */
   isOnWindowsDrive(path: string): boolean;
+  /** False if this process has a terminal, and another job is in its foreground. */
+  isInForeground(): boolean;
   /** The undecoded, NUL-terminated arguments of this process. Empty if unknown. */
   rawCommandLine(): Buffer;
 }

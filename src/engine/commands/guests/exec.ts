@@ -173,7 +173,11 @@ async function runCommand(
   request: CaptureRequest,
 ): Promise<Result<number>> {
   const reported = new Set<ConnectionFailure>();
-  const exit = await guest.capture(target, { ...request, onConnectionFailure: (kind) => reported.add(kind) });
+  const exit = await guest.capture(target, {
+    ...request,
+    isJob: true,
+    onConnectionFailure: (kind) => reported.add(kind),
+  });
   if (!exit.ok || exit.value !== sshErrorStatus) return exit;
   if (reported.has('lost')) return connectionLost(target, 'the connection ended');
   const reachable = await guest.check(target);

@@ -4,6 +4,7 @@ import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import type { GuestDependencies } from '../../../../src/host/ssh/exec.ts';
+import { shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const servers: Server[] = [];
 afterEach(() => {
@@ -29,6 +30,7 @@ async function guestWithBanner(introduction: string) {
   const world = {
     programs: { attach: start, relay: start },
     keysDirectory: '/',
+    scriptsDirectory: shippedScripts,
     terminal,
   } as unknown as GuestDependencies;
   const target = { name: 'meta' as NodeName, uuid: 'a-uuid' as Uuid, user: 'dba', port: address.port };
@@ -41,7 +43,7 @@ async function guestWithBanner(introduction: string) {
       // Allow for the two enclosing quotes.
       const command = ['a'.repeat(bytes - 2)];
       const ended = await guest.run(target, command, { terminal: 'never', signal });
-      expect(await guest.capture(target, { command, signal, onOutput })).toEqual(ended);
+      expect(await guest.capture(target, { command, isJob: true, signal, onOutput })).toEqual(ended);
       return ended;
     },
   };
@@ -64,6 +66,7 @@ test.each([
 
 test('does not probe the server for a short command', async () => {
   const { seen, enter } = await guestWithBanner('SSH-2.0-dropbear\r\n');
-  await enter(9_000);
+  // The shell text that makes it a job counts too.
+  await enter(8_000);
   expect(seen.asked).toBe(0);
 });

@@ -2,13 +2,15 @@ import { lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, syml
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
 import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import type { AttachRequest, ProgramOutput, ProgramRequest, Programs } from '../../../../src/ports/host.ts';
+import { system } from '../../../../src/host/system/platform.ts';
+import { shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const uuid = '0b9c1c7e-1111-4222-8333-444455556666' as Uuid;
 const signal = new AbortController().signal;
@@ -220,17 +222,30 @@ describe('awaitReady', () => {
 });
 
 describe('run', () => {
+  beforeEach(() => {
+    const spy = vi.spyOn(system, 'isInForeground').mockReturnValue(true);
+    return () => spy.mockRestore();
+  });
+
   it.each([
-    { command: ['true'], terminal: { stdin: true, stdout: true }, wish: 'auto', flag: '-t' },
+    { command: ['true'], terminal: { stdin: true, stdout: true }, wish: 'auto', flag: '-tt' },
     { command: ['true'], terminal: { stdin: true, stdout: false }, wish: 'auto', flag: '-T' },
     { command: [], terminal: { stdin: true, stdout: false }, wish: 'auto', flag: '-t' },
     { command: ['true'], terminal: { stdin: true, stdout: true }, wish: 'never', flag: '-T' },
     { command: [], terminal: { stdin: false, stdout: true }, wish: 'auto', flag: '-T' },
   ] as const)('$command with $terminal and $wish asks for $flag', async ({ command, terminal, wish, flag }) => {
     const { programs, attached } = fakeSsh();
-    expect(await createTestGuest(programs, terminal).run(target(), command, { terminal: wish, signal })).toEqual(ok(7));
-    expect(attached[0]?.arguments.filter((word) => /^-[tT]$/.test(word))).toEqual([flag]);
-    expect(attached[0]).toMatchObject({ cwd: directory, statusAfterSignal: 255 });
+    expect(
+      await createGuest({ programs, keysDirectory: directory, scriptsDirectory: shippedScripts, terminal }).run(
+        target(),
+        command,
+        { terminal: wish, signal },
+      ),
+    ).toEqual(ok(7));
+    expect(attached[0]?.arguments.filter((word) => /^-[tT]+$/.test(word))).toEqual([flag]);
+    // Only a shell is a part of the caller's own job, whose signals reach ssh.
+    const signalling = command.length === 0 ? { statusAfterSignal: 255 } : { job: expect.any(Object) };
+    expect(attached[0]).toMatchObject({ cwd: directory, ...signalling });
   });
 });
 

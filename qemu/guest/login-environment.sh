@@ -1,0 +1,30 @@
+# shellcheck shell=dash
+# Copies the variables of an interactive login shell. The command does not run in that shell, so a start-up file cannot
+# reach its streams, its arguments or its directory.
+# Global SHELL: the login shell, from the SSH server.
+
+# Usage: paddock_login [LAUNCHER]
+# A start-up file that ends the interactive shell leaves the variables of a plain login.
+paddock_login() {
+  local variables
+  variables=$(paddock_variables -lic "$1") || exit
+  [ -n "$variables" ] || variables=$(paddock_variables -lc "$1") || exit
+  command eval "$variables" 2>/dev/null
+}
+
+# Usage: paddock_variables OPTIONS LAUNCHER, in a subshell
+# The output is opened by its path, so that a daemon of a start-up file does not inherit it. A shell that replaces
+# the login shell reads the same command from its input.
+paddock_variables() {
+  local pid report
+  read -r pid _ </proc/self/stat
+  report=" exec /bin/sh -c \"unset PWD OLDPWD SHLVL _; export -p\" >/proc/$pid/fd/1"
+  exec 3>&2 2>/dev/null
+  # shellcheck disable=SC2086
+  (exec $2 timeout -s KILL 15 "$SHELL" "$1" "$report" >/dev/null 3>&-) <<END
+$report
+END
+  [ "$?" = 137 ] || return 0
+  echo "paddock: the start-up files of $SHELL did not finish in 15 s, so the command runs without them" >&3
+  echo :
+}

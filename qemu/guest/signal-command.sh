@@ -1,0 +1,58 @@
+# shellcheck shell=dash
+# Sends a signal to a command that run-command.sh has started.
+# Usage: TOKEN ACTION [ROWS COLUMNS]
+# ACTION is a signal, `resize`, or `insist`, which kills a command unless it reads the terminal's keys itself.
+# Exits with 3 if the command is not running, and with 4 if `insist` has spared it.
+# Global PARENT: the shell that has started the command.
+# Global CHILDREN: its children, each of which may lead a process group.
+
+# Usage: processes FILE PATTERN
+processes() {
+  local file
+  # shellcheck disable=SC2013
+  for file in $(grep -ls -e "$2" /proc/[0-9]*/"$1"); do
+    file=${file%/*}
+    echo "${file#/proc/}"
+  done
+}
+
+# The login shell also has the token if it has started another shell for the command.
+find_command() {
+  local matches child pid
+  matches=$(processes cmdline "paddock-job[=]$1")
+  for PARENT in $matches; do
+    CHILDREN=$(processes stat ") . $PARENT ")
+    for child in $CHILDREN; do
+      for pid in $matches; do [ "$pid" != "$child" ] || continue 3; done
+    done
+    return 0
+  done
+  return 1
+}
+
+# Usage: signal_group SIGNAL LEADER
+signal_group() {
+  local pid
+  for pid in $(processes stat ") . [0-9]* $2 "); do
+    kill -0 "$pid" || [ ! -d "/proc/$pid" ] || ! sudo -n sh -c "kill -$1 -$2" || return 0
+  done
+  kill "-$1" "-$2" || kill "-$1" "$2"
+}
+
+# Succeeds if the terminal passes whole lines to the command itself, and not to one of its own jobs.
+reads_lines() {
+  case $(stty -a <"/proc/$PARENT/fd/0") in *-icanon* | *-isig*) return 1 ;; esac
+  grep -q ") . $PARENT \([0-9]*\) [0-9]* [0-9]* \1 " "/proc/$CHILDREN/stat"
+}
+
+exec 2>/dev/null
+find_command "$1" || exit 3
+action=$2
+case $action in
+  resize) exec stty rows "$3" cols "$4" <"/proc/$PARENT/fd/0" ;;
+  insist) reads_lines && action=KILL || exit 4 ;;
+esac
+# The parent ignores SIGTERM once the command has started, and otherwise must not start it.
+case $action in HUP | INT | QUIT | TERM | KILL) kill -TERM "$PARENT" ;; esac
+for child in $CHILDREN; do signal_group "$action" "$child"; done
+exit 0

@@ -1,0 +1,18 @@
+// Reads the settings of the user's own session that `vm_login_shell` passes to a node.
+import { createHash } from 'node:crypto';
+import { gitDefaults, type SessionDefaults } from '../core/guest/job.ts';
+import type { GuestTarget } from '../ports/guest.ts';
+import { readGitIdentity } from './compose.ts';
+import type { LabLocation } from './environment.ts';
+
+/** Puts `vm_login_shell` into effect. */
+export async function withLogin(target: GuestTarget, caller: Pick<LabLocation, 'env' | 'cwd'>): Promise<GuestTarget> {
+  return target.sessions?.loginShell === true ? { ...target, login: await readSessionDefaults(caller) } : target;
+}
+
+async function readSessionDefaults(caller: Pick<LabLocation, 'env' | 'cwd'>): Promise<SessionDefaults> {
+  const { TERM: term = '', COLORTERM: colorTerm = '' } = caller.env;
+  const gitConfig = gitDefaults(await readGitIdentity(caller));
+  const gitConfigDigest = createHash('sha256').update(gitConfig).digest('hex').slice(0, 12);
+  return { term, colorTerm, gitConfig, gitConfigDigest };
+}
