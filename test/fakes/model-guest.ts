@@ -6,6 +6,7 @@ import type { Guest, GuestInfo, GuestTarget, ScriptResult, ScriptRequest } from 
 import { recordEffect, type ModelHost } from './model-host.ts';
 import { modelRunStep } from './model-steps.ts';
 import { modelSurvey } from './model-survey.ts';
+import { assertShortCommand } from './command-limit.ts';
 
 /** The Guest port over a model host: a guest answers while its VM runs, and remembers its marker and its mounts. */
 export function modelGuest(host: ModelHost): Guest {
@@ -66,10 +67,12 @@ export function modelGuest(host: ModelHost): Guest {
     tryNewLogin: (target) => Promise.resolve(answer(target).ok ? 'accepted' : 'inconclusive'),
     keepOldConnection: () => Promise.resolve(false),
     queryOldConnection: () => Promise.resolve(''),
-    run: () => Promise.resolve(ok(0)),
+    run: (_target, [program, status]) => Promise.resolve(ok(program === 'exit' ? Number(status) : 0)),
     // `exit 3` exits with that status. Any other command is echoed.
     capture: async ({ name }, request) => {
       const { command, onOutput, finalInput } = request;
+      // Only a user's command reports its connection.
+      if (request.onConnectionFailure === undefined) assertShortCommand(command);
       if (finalInput !== undefined) return ok(await modelSurvey(request, host.surveys.get(name)));
       if (command.at(-1)?.endsWith('; reboot')) host.steps.runs.push(`${name} reboot`);
       if (command[0] === 'exit') return ok(Number(command[1]));
