@@ -1,7 +1,10 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { basename, isAbsolute, resolve } from 'node:path';
 import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
+import { describeDefaultUserSettings } from '../core/guest/cloud-config.ts';
+import { type UserData, userDataKind } from '../core/guest/cloud-init.ts';
 import { normalizeImage } from '../core/image/selector.ts';
+import type { Notice } from '../core/manifest/diagnostics.ts';
 import { imageVariable } from '../core/manifest/image-override.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
@@ -63,7 +66,11 @@ export async function loadManifest(
   );
   if (!absolute.ok) return absolute;
   const source: PlanSource = path === null ? { kind: 'stdin', sha256 } : { kind: 'file', path, sha256 };
-  const notices = [...resolved.value.notices, ...(await checkLocalPlays(manifests, resolved.value, folder))];
+  const notices = [
+    ...resolved.value.notices,
+    ...defaultUserNotices(resolved.value, userData.value),
+    ...(await checkLocalPlays(manifests, resolved.value, folder)),
+  ];
   return ok({
     desired: withAbsoluteUserData(withUserData({ ...absolute.value, notices }, userData.value), folder),
     source,
@@ -71,6 +78,25 @@ export async function loadManifest(
     inventory: { directory: (await manifests.expandPath('.', folder)) ?? '/', path, text },
     userData: new Map([...userData.value.values()].map(({ sha256: digest, bytes }) => [digest, bytes])),
   });
+}
+
+/** Warns once for each file. */
+function defaultUserNotices(lab: ResolvedLab, files: ReadonlyMap<string, UserData>): readonly Notice[] {
+  const notices: Notice[] = [];
+  for (const [path, { bytes }] of files) {
+    const text = Buffer.from(bytes).toString('utf8');
+    const node = lab.nodes.find(({ userDataFile }) => userDataFile === path);
+    if (node === undefined || userDataKind(text) !== 'cloud_config') continue;
+    const problem = describeDefaultUserSettings(text, lab.envelope.user);
+    if (problem !== null)
+      notices.push({
+        level: 'warning',
+        reason: 'default_user_absent',
+        at: node.at,
+        message: `vm_user_data ${path} ${problem}`,
+      });
+  }
+  return notices;
 }
 
 /** Loads the manifest. If none was specified or found and the lab exists, falls back to the applied specs. */

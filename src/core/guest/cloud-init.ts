@@ -1,6 +1,7 @@
 // Generates the cloud-init NoCloud files for a guest's first boot, and validates and merges the user's `vm_user_data`.
 import { isMap, isScalar, isSeq, parseDocument } from 'yaml';
 import type { Uuid } from '../base/primitives.ts';
+import { resemblesCloudConfig } from './cloud-config.ts';
 
 // The core compiles without platform types, so these pure globals are declared here.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
@@ -404,6 +405,14 @@ const byteOrderMarks: readonly (readonly [readonly number[], string])[] = [
   [[0xfe, 0xff], 'is UTF-16 text. Save it as UTF-8'],
 ];
 const gzipMagic = [0x1f, 0x8b];
+
+/** Adds the header to a file that is clearly cloud-config. The result, and so its hash, equals the corrected file. */
+export function withCloudConfigHeader(bytes: Uint8Array): Uint8Array {
+  const text = latin1(bytes);
+  const hasMark = byteOrderMarks.some(([mark]) => startsWith(bytes, mark));
+  if (hasMark || userDataKind(text) !== null || !resemblesCloudConfig(text)) return bytes;
+  return concatBytes([utf8.encode(`${cloudConfigHeader}\n`), bytes]);
+}
 
 /** Describes a problem that is detectable without booting the guest, or returns null. */
 export function checkUserData(bytes: Uint8Array): string | null {

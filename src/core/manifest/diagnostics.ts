@@ -80,6 +80,7 @@ export type NoticeReason =
   | 'all_includes_localhost'
   | 'connection_differs'
   | 'decimal_size'
+  | 'default_user_absent'
   | 'destination_in_subnet'
   | 'duplicate_key'
   | 'foreign_host'

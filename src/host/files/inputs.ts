@@ -7,7 +7,7 @@ import { homedir, userInfo } from 'node:os';
 import { dirname, extname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { checkUserData, type UserData, userDataKind } from '../../core/guest/cloud-init.ts';
+import { checkUserData, type UserData, userDataKind, withCloudConfigHeader } from '../../core/guest/cloud-init.ts';
 import { gitCryptHeader, type VarsFile, type VarsOwners } from '../../core/manifest/vars-files.ts';
 import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
 import type { DigestCache } from '../provision/digest-cache.ts';
@@ -247,7 +247,8 @@ async function readUserDataFile(
   const read = await readBounded(resolve(baseDirectory ?? '/', file.path), maxUserDataBytes);
   if (read.kind !== 'read')
     return fail(failure('user_data_unreadable', { ...file, problem: describeUserDataProblem(read, file.path) }));
-  const { bytes } = read;
+  const completed = withCloudConfigHeader(read.bytes);
+  const bytes = completed.length > maxUserDataBytes ? read.bytes : completed;
   const problem = checkUserData(bytes) ?? checkEncoding(bytes);
   if (problem !== null) return fail(failure('user_data_refused', { ...file, problem }));
   return ok([file.path, { bytes, sha256: createHash('sha256').update(bytes).digest('hex') }]);
