@@ -2,7 +2,8 @@
 import type { OperationContext } from '../api/context.ts';
 import type { Environment } from '../api/environment.ts';
 import { suggestedManifest } from '../api/operations.ts';
-import { fail, type Failed, failure } from '../core/errors/result.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
+import { fail, type Failed, failure, type Failure } from '../core/errors/result.ts';
 import type { CallName } from '../core/traits.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
@@ -58,6 +59,8 @@ export interface Invocation extends OperationContext {
   readonly options: { readonly [name: string]: string | boolean | readonly string[] | undefined };
   /** Set if `--` precedes the first argument of a command that takes a guest command. */
   readonly mayOmitNode?: true;
+  /** The line with `--` before the first argument, in case that argument is a program and not a node. */
+  readonly asGuestCommand?: NextCommand;
   readonly global: GlobalOptions;
   /** The options that suggested commands must repeat. */
   readonly commandOptions: InvocationOptions;
@@ -109,7 +112,15 @@ export function usageError(problem: string): Failed {
 
 export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {
   const result = await command.run(invocation);
-  return 'kind' in result ? result : { kind: 'failed', failures: result.failures, report: null };
+  return 'kind' in result
+    ? result
+    : { kind: 'failed', failures: result.failures.map((each) => withSeparatorAdvice(each, invocation)), report: null };
+}
+
+/** A first operand that resembles no node may be a program. A single word after `ssh` is more likely a node. */
+function withSeparatorAdvice(each: Failure, { asGuestCommand, arguments: words }: Invocation): Failure {
+  if (each.reason !== 'unknown_node' || each.nearest !== null || asGuestCommand === undefined) return each;
+  return words.length > 1 || each.name.includes(' ') ? { ...each, asGuestCommand } : each;
 }
 
 export function suggestionContext(invocation: Invocation): SuggestionContext {

@@ -2,7 +2,7 @@
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf } from '../api/operations.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, type Failed, failure, ok, type Result } from '../core/errors/result.ts';
 import { shellCommand } from '../core/guest/session.ts';
 import type { Invocation } from './command.ts';
 import { flag, listOption, textOption } from './options.ts';
@@ -45,6 +45,23 @@ export async function splitNode(
   if (flag(invocation, 'forwardOnly')) return onTarget;
   const clear = await requireNoProgram({ command, word, argv, members }, invocation, context);
   return clear.ok ? onTarget : clear;
+}
+
+/** The error for `exec` without a command. Its only operand is the command if the lab has no such node or group. */
+export async function missingCommand(
+  { arguments: [word], asGuestCommand }: Invocation,
+  context: OperationContext,
+): Promise<Failed> {
+  if (word !== undefined && asGuestCommand !== undefined) {
+    const groups = await operations.groups({}, context);
+    const names = groups.ok ? groups.value.flatMap(({ name, nodes }) => [name, ...nodes]) : [];
+    if (names.length > 0 && !names.includes(word)) {
+      const problem = `${word} is not a node or group. If it is a command, -- is missing before it`;
+      return fail(failure('usage_error', { problem, alternatives: [asGuestCommand] }));
+    }
+  }
+  const problem = 'missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>';
+  return fail(failure('usage_error', { problem }));
 }
 
 /** In a work directory, taking `docker` for a group would turn `docker rm web` into `rm web` on the host's files. */

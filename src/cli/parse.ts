@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { readRawCommandLine } from '../api/compose.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
@@ -17,7 +18,7 @@ export type CommandLine =
   /** `commandName` is the first operand, if there is one. */
   | { readonly kind: 'invalid'; readonly failures: readonly Failure[]; readonly commandName: string | null };
 
-export type CommandInput = Pick<Invocation, 'arguments' | 'options' | 'mayOmitNode'>;
+export type CommandInput = Pick<Invocation, 'arguments' | 'options' | 'mayOmitNode' | 'asGuestCommand'>;
 
 interface Selection {
   readonly command: Command;
@@ -25,10 +26,13 @@ interface Selection {
 }
 
 interface ParseContext {
+  readonly argv: readonly string[];
   readonly printed: string;
   readonly root: Parser;
   readonly commands: readonly Command[];
 }
+
+const labOption = /^--(?:home|lab|remote)(?:=|$)/u;
 
 /** Parses a command line. Never prints or exits. */
 export function parseCommandLine(argv: readonly string[], commands: readonly Command[]): CommandLine {
@@ -42,7 +46,8 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
     const args = resolveAlias(separateRemoteForwards(separateGuestCommand(argv, commands)), commands);
     root.parse([...args], { from: 'user' });
   } catch (error) {
-    if (error instanceof CommanderError) return interpretExit(error, { printed: printed.join(''), root, commands });
+    if (error instanceof CommanderError)
+      return interpretExit(error, { argv, printed: printed.join(''), root, commands });
     throw error;
   }
   const [selected] = selections;
@@ -59,7 +64,33 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
 
 function markOptionalNode({ command, input }: Selection, argv: readonly string[]): CommandInput {
   const followsSeparator = argv.indexOf('--') === argv.length - input.arguments.length - 1;
-  return command.takesGuestCommand === true && followsSeparator ? { ...input, mayOmitNode: true } : input;
+  if (command.takesGuestCommand !== true) return input;
+  if (followsSeparator) return { ...input, mayOmitNode: true };
+  const asGuestCommand = withSeparator(argv, command, labOption);
+  return asGuestCommand === null ? input : { ...input, asGuestCommand };
+}
+
+/**
+ * The line with `--` before its first operand. Returns null if it has no operand, or already has `--`.
+ * An option that selects the lab stays Paddock's. `repeated` matches those that the formatter of suggestions adds.
+ */
+function withSeparator(argv: readonly string[], command: Command, repeated: RegExp): NextCommand | null {
+  const options: string[] = [];
+  const words: string[] = [];
+  let hasName = false;
+  for (let index = 0; index < argv.length; index += 1) {
+    const arg = argv[index] ?? '';
+    if (arg === '--' || (arg === '--all' && words.length === 0)) return null;
+    if (arg.startsWith('-') && arg !== '-') {
+      const length = takesNextArgument(arg, [...globalOptions, ...command.options]) ? 2 : 1;
+      const list = words.length === 0 || labOption.test(arg) ? options : words;
+      if (!repeated.test(arg)) list.push(...argv.slice(index, index + length));
+      index += length - 1;
+    } else if (!hasName) hasName = true;
+    else if (words.length === 0) words.push(arg);
+    else return [command.name, ...options, '--', ...words, ...argv.slice(index)];
+  }
+  return words.length === 0 ? null : [command.name, ...options, '--', ...words];
 }
 
 /** Inserts `--` before the arguments of another program, such as the `-a` in `exec meta uname -a`. */
@@ -269,7 +300,19 @@ function parseFailure(error: CommanderError, context: ParseContext): Failure {
   if (error.code === 'commander.unknownOption') {
     const [, flag = ''] = /option '([^']*)'/.exec(error.message) ?? [];
     const hint = optionHint(command?.name ?? '', flag);
-    return failure('usage_error', { problem: hint === null ? problem : `unknown option '${flag}'. ${hint}` });
+    // In `ssh NODE -c COMMAND`, the option is Vagrant's.
+    const mayLackSeparator = command?.takesGuestCommand === true && (hint === null || command.name === 'exec');
+    const corrected = mayLackSeparator ? withSeparator(context.argv, command, /^--home$/u) : null;
+    const words = corrected?.slice(corrected.indexOf('--') + 1) ?? [];
+    // The unknown option belongs to the command only if it follows the first operand.
+    if (corrected === null || !words.includes(flag) || corrected.indexOf(flag) < corrected.indexOf('--'))
+      return failure('usage_error', { problem: hint === null ? problem : `unknown option '${flag}'. ${hint}` });
+    const sentences = [
+      `unknown option '${flag}'`,
+      hint ?? [],
+      `If ${words[0] ?? ''} is a command, -- is missing before it`,
+    ];
+    return failure('usage_error', { problem: sentences.flat().join('. '), alternatives: [corrected] });
   }
   if (command === undefined) return failure('usage_error', { problem });
   const isExcess = error.code === 'commander.excessArguments' && command.arguments.length > 0;

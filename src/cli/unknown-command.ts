@@ -11,6 +11,11 @@ type LabOptions = Pick<GlobalOptions, 'home' | 'lab' | 'remote'>;
 /** `words` is the command line without its global options. */
 export function unknownCommand(words: readonly string[], commands: readonly Command[], lab: LabOptions): Failure {
   const [first = '', second] = words;
+  // With operands, `run` most likely means a command in a node.
+  if (first === 'run' && second !== undefined && !second.startsWith('-')) {
+    const rest = words[2] === '--' ? words.slice(1) : ['--', ...words.slice(1)];
+    return failure('unknown_command', { name: first, suggested: [correctedLine('exec', rest, lab)] });
+  }
   const names = commands.map(({ name }) => name);
   const group = names.filter((name) => name.startsWith(`${first} `));
   const name = group.length > 0 ? `${first} ${second ?? ''}`.trim() : first;

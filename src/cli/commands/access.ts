@@ -10,7 +10,7 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
-import { splitNode } from '../guest-command.ts';
+import { missingCommand, splitNode } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
@@ -91,9 +91,7 @@ export const execCommand: Command = {
     const split = all ? ok({ node: null, argv: invocation.arguments }) : await splitNode('exec', invocation, context);
     if (!split.ok) return split;
     const { node, argv } = split.value;
-    if (argv.length === 0) {
-      return usageError('missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>');
-    }
+    if (argv.length === 0) return missingCommand(invocation, context);
     const allowed = await checkBareCommand(invocation, node === null && !all);
     if (!allowed.ok) return allowed;
     if (all) return execOnSeveral({ nodes: null, argv }, invocation);

@@ -1,6 +1,6 @@
 // Errors for invalid node and group arguments.
 import type { NodeName } from '../base/primitives.ts';
-import { defineError } from './classes.ts';
+import { defineError, type NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
 export const nodeSelectionTexts = {
@@ -31,9 +31,11 @@ export const nodeSelectionTexts = {
     message: (f) => `node ${f.name}: vm_skip is true, so Paddock does not manage it`,
     explanation: 'The selected host is skipped, so Paddock does not manage it. Set vm_skip: false to make it a node.',
   }),
-  unknown_node: defineError<{ name: string; nearest: string | null }>({
+  unknown_node: defineError<{ name: string; nearest: string | null; asGuestCommand?: NextCommand }>({
     class: 'usage',
-    message: (f) => `unknown node ${JSON.stringify(f.name)}${didYouMean(f.nearest)}`,
+    message: (f) =>
+      `unknown node ${JSON.stringify(f.name)}${f.asGuestCommand === undefined ? didYouMean(f.nearest) : '. If it is a command, -- is missing before it'}`,
+    next: (f) => (f.asGuestCommand === undefined ? [] : [f.asGuestCommand]),
     explanation:
       'No node or group has the given name. Check its spelling and the selected lab, or run up to record a new group.',
     commands: ['status', 'groups'],
