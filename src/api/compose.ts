@@ -134,6 +134,12 @@ export function composeSshConfig(location: LabLocation): Result<SshConfigPorts> 
   return state.ok ? ok({ ...state.value, sshConfig: createSshConfigFiles(state.value.layout) }) : state;
 }
 
+/** Loaded on demand, because most sessions forward no agent. */
+export async function composeSshAgent() {
+  const { probeAgent, readIdentityAgent } = await import('../host/network/ssh-agent.ts');
+  return { probeAgent, readIdentityAgent: readIdentityAgent.bind(null, createPrograms()) };
+}
+
 /** Asks a yes-or-no question on the terminal. Returns null if the input ends or the prompt is interrupted. */
 export async function askUser(
   { streams, signal }: Pick<Environment, 'streams' | 'signal'>,

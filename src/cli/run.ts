@@ -1,4 +1,5 @@
 // Runs one command line, from parsing to output and exit status.
+import { checkLabAgents } from '../api/agent.ts';
 import { askUser, composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
 import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
@@ -9,6 +10,7 @@ import { locateLab } from '../api/remote/locate.ts';
 import { rejectOnStall } from '../api/stall.ts';
 import { withConversionHint } from '../api/selection/conversion-hint.ts';
 import { withExistingNodes, withUnknownLab } from '../api/selection/missing-manifest.ts';
+import { describeUndecodableDirectory } from '../api/working-directory.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -179,6 +181,8 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   const outcome = await withAdvice(ended, { command, invocation });
   closeViews(views);
   if (!isDryRun) for (const event of await finishCall(command.name, invocation)) await notify(event);
+  if (checksAgent(command, input, { outcome, interactive }) && !isDryRun && !host.signal.aborted)
+    for (const event of await checkLabAgents(invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
   const mayOffer = interactive && outcome.kind === 'failed' && !host.signal.aborted;
   const offer = mayOffer
@@ -191,6 +195,22 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   };
 }
 
+/** A command in a node is checked only after it has failed on a terminal, so that it stays fast and scripts stay quiet. */
+function checksAgent(
+  { name, takesGuestCommand }: Command,
+  input: CommandInput,
+  { outcome, interactive }: { readonly outcome: CommandOutcome; readonly interactive: boolean },
+): boolean {
+  if (outcome.kind === 'failed') return false;
+  if (takesGuestCommand !== true) return name === 'up' || (name === 'status' && flag(input, 'check'));
+  // A shell and `ssh -A` have reported the agent at their start.
+  const hasCommand = input.arguments.length > (input.mayOmitNode === true ? 0 : 1) && !flag(input, 'forwardAgent');
+  // The statuses in between are those of signals.
+  const hasFailed =
+    outcome.kind === 'passed_through' && outcome.exit !== 0 && (outcome.exit <= 128 || outcome.exit === 255);
+  return interactive && hasCommand && hasFailed;
+}
+
 function terminalWork({ name, takesGuestCommand }: Command): readonly LabWork[] {
   if (takesGuestCommand === true) return ['shell'];
   return name === 'up' ? ['offer'] : [];
@@ -199,6 +219,10 @@ function terminalWork({ name, takesGuestCommand }: Command): readonly LabWork[] 
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
 async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call): Promise<CommandOutcome> {
   if (outcome.kind !== 'failed') return outcome;
+  const problem = describeUndecodableDirectory(invocation.cwd);
+  // Every path below the directory is wrong, which may be the cause of the failure.
+  if (problem !== null && outcome.failures.every(({ reason }) => reason !== 'usage_error'))
+    return { ...outcome, failures: [...outcome.failures, failure('usage_error', { problem })] };
   const explained = await withExistingNodes(outcome.failures, command.name, invocation);
   const failures = await withUnknownLab(await withConversionHint(explained, invocation), invocation);
   if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };

@@ -14,7 +14,7 @@ import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { withLogin } from '../session-defaults.ts';
-import { forUserSession, withAgent } from '../user-session.ts';
+import { forUserSession, withAgent, withAgentOption } from '../user-session.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
@@ -138,7 +138,9 @@ export function exec(
 ): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
     const target =
-      options.cwd === undefined ? await forUserSession(guest, context, ports.events) : ok(withAgent(guest, context));
+      options.cwd === undefined
+        ? await forUserSession(guest, context, ports.events)
+        : ok(await withAgent(guest, context));
     if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
@@ -153,15 +155,18 @@ export function exec(
 /** Runs a command on the caller's streams and returns its exit status. */
 export function runSession(request: SessionRequest, context: OperationContext): Promise<Result<number>> {
   const { node, argv, command, ...session } = request;
-  const { signal, env } = context;
+  const { signal } = context;
   return withGuest({ node, command }, context, async (ports, found) => {
     const target =
       session.forwarding?.forwardOnly === true ? ok(found) : await forUserSession(found, context, ports.events);
     if (!target.ok) return target;
-    const guest = await withLogin(target.value, context);
-    if (session.forwarding?.forwardAgent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
-      ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
-    for (const option of guest.internet === false ? outwardOptions(session.forwarding, guest) : [])
+    const { guest, ...forwarded } = await withAgentOption(
+      await withLogin(target.value, context),
+      request,
+      context,
+      ports.events,
+    );
+    for (const option of guest.internet === false ? outwardOptions(forwarded.forwarding, guest) : [])
       ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });
     const startMs = ports.clock.monotonicMs();
     const terminal = command === 'ssh' ? 'auto' : 'never';
@@ -172,7 +177,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
         ports.events.emit({ kind: 'note', text: 'a new login failed, so the command uses an old connection' });
       else warnAboutLogin(ports, guest, lockout);
     };
-    const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal, onFailedLogin });
+    const exit = await ports.guest.run(guest, argv, { ...session, ...forwarded, terminal, signal, onFailedLogin });
     if (exit.ok && exit.value === notFoundStatus && request.showsHints === true && guest.login === undefined)
       ports.events.emit({ kind: 'note', text: loginShellHint });
     if (!exit.ok || login.isExplained || exit.value !== sshErrorStatus) return exit;

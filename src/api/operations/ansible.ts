@@ -16,7 +16,7 @@ import { userHome } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
 import { readMarker } from '../ansible/rehearsal.ts';
-import { findAgent } from '../user-session.ts';
+import { findAgent } from '../agent.ts';
 import type { ManifestRequest } from './apply.ts';
 import { findManifestPath } from './inspect.ts';
 import { type NetworkLog, readNetworkLog } from './network-log.ts';
@@ -97,11 +97,12 @@ export async function runAnsible(
     tail.add(chunk);
     return Promise.resolve();
   };
+  const hosts = await Promise.all(targets.hosts.map((host) => withForwardedAgent(host, manifest, context)));
   const guestsReady = lab.guestsReady?.();
   const ended = await lab.stepHost.runAnsible({
     ...{ program, arguments: args, cwd, signal, inventory, policy, guestsReady },
     ...targets,
-    hosts: targets.hosts.map((host) => withForwardedAgent(host, manifest, context)),
+    hosts,
     blockedHosts: desired.skipped.map(({ hostKey }) => hostKey),
     inventories: convertedInventories(manifest, context),
     output: terminal ? 'terminal' : capture,
@@ -126,10 +127,14 @@ export async function runAnsible(
   });
 }
 
-function withForwardedAgent(host: AnsibleHost, { desired }: LoadedManifest, context: OperationContext): AnsibleHost {
+async function withForwardedAgent(
+  host: AnsibleHost,
+  { desired }: LoadedManifest,
+  context: OperationContext,
+): Promise<AnsibleHost> {
   const node = desired.nodes.find(({ hostKey }) => hostKey === host.hostKey);
-  if (host.connection === null || !forwardsAgent(node)) return host;
-  return { ...host, connection: { ...host.connection, agent: findAgent(context) } };
+  if (host.connection === null || node === undefined || !forwardsAgent(node)) return host;
+  return { ...host, connection: { ...host.connection, agent: (await findAgent(node.spec.name, context)).agent } };
 }
 
 async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Promise<readonly FailedUnitOnNode[]> {

@@ -38,7 +38,8 @@ export async function withRemoteGuests<T>(
       connection.close();
       if (!inheritedKey.ok) return inheritedKey;
       const { name, instanceId, internet, sessions } = guest.value;
-      const forwardAgent = sessions?.forwardAgent === true && (await nodesWithAgent(lab, context)).includes(name);
+      const forwardAgent =
+        sessions?.forwardAgent === true && (await nodesWithAgent(lab.record.server, context)).includes(name);
       return ok({
         name,
         ...throughServer(lab, guest.value),
@@ -58,10 +59,10 @@ export async function withRemoteGuests<T>(
 }
 
 /** The server's word is not enough to hand it the agent. The manifest on this machine must also ask for that. */
-async function nodesWithAgent({ record }: RemoteLab, context: OperationContext): Promise<readonly string[]> {
+export async function nodesWithAgent(server: string, context: OperationContext): Promise<readonly string[]> {
   const ports = context.readOnlyPorts();
   const location = { file: null, cwd: context.cwd };
-  const manifest = ports.ok ? await loadManifest(ports.value, location, { name: record.server, home: null }) : ports;
+  const manifest = ports.ok ? await loadManifest(ports.value, location, { name: server, home: null }) : ports;
   return manifest.ok ? manifest.value.desired.nodes.filter(forwardsAgent).map(({ spec }) => spec.name) : [];
 }
 
@@ -82,7 +83,9 @@ export async function readSshConfig(
   if (!listed.ok) return listed;
   const keys = await fetchKeys(lab);
   if (!keys.ok) return keys;
-  const withAgent = listed.value.some(({ forwardAgent }) => forwardAgent) ? await nodesWithAgent(lab, context) : [];
+  const withAgent = listed.value.some(({ forwardAgent }) => forwardAgent)
+    ? await nodesWithAgent(lab.record.server, context)
+    : [];
   const hosts = listed.value.map((host) => {
     const [node = ''] = host.names;
     const qualified = layout.name === undefined ? [] : [`${node}.${layout.name}`];

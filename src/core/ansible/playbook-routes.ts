@@ -1,7 +1,7 @@
 // Generates routes.sh, with which ansible/ssh.sh leads the connections of a playbook step to the nodes.
 import { shellQuote } from '../base/text.ts';
 import { type AnsibleHost, controlSocketPrefix, sshRoute } from './connections.ts';
-import type { SshConnection, SshFiles } from '../guest/ssh.ts';
+import type { SshAgent, SshConnection, SshFiles } from '../guest/ssh.ts';
 
 interface Route {
   /** Further names of the node. */
@@ -16,9 +16,15 @@ export function renderHostRoutes(hosts: readonly AnsibleHost[], files: SshFiles)
   const key = shellQuote(['-o', `IdentityFile="${files.loginKey}"`]);
   return renderRoutes(hosts, (_host, connection) => ({
     names: [],
-    options: `${sshRoute(connection, files)} ${key}${connection.agent === undefined ? '' : ' -o ForwardAgent=yes'}`,
+    options: `${sshRoute(connection, files)} ${key}${connection.agent === undefined ? '' : ` ${agentOptions(connection.agent)}`}`,
     port: connection.port,
   }));
+}
+
+/** Each route names its agent, so that Ansible's own environment keeps the user's `SSH_AUTH_SOCK`. */
+function agentOptions({ socket }: SshAgent): string {
+  const quoted = socket.replaceAll(/["\\]/gu, '\\$&').replaceAll('%', '%%');
+  return shellQuote(['-o', 'ForwardAgent=yes', '-o', `IdentityAgent="${quoted}"`]);
 }
 
 /** `names` has the host names and further addresses of the nodes, by inventory address. */
