@@ -166,7 +166,7 @@ describe('user data', () => {
     const script = '#!/bin/sh\necho \xff\r\n';
     writeFileSync(join(cwd, 'a.yml'), script, 'latin1');
     symlinkSync('a.yml', join(cwd, 'link.yml'));
-    writeFileSync(join(cwd, 'plain.yml'), 'packages: [htop]\n');
+    writeFileSync(join(cwd, 'plain.yml'), 'services: [web]\n');
     const mail =
       'Content-Type: multipart/mixed; boundary="x"\nMIME-Version: 1.0\n\n--x\n\n#cloud-config\n# caf\xe9\n--x--\n';
     writeFileSync(join(cwd, 'mail'), mail, 'latin1');

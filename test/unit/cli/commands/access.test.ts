@@ -22,7 +22,8 @@ test.each([
   ['destroy -y meta', 'meta', { yes: true }],
 ])('parses %s', (line, operands, options) => {
   const parsed = parseCommandLine(line.split(' '), commands);
-  expect(parsed.kind === 'run' && parsed.input).toEqual({ arguments: operands.split(' '), options });
+  expect(parsed.kind).toBe('run');
+  expect([parsed.input.arguments, parsed.input.options]).toEqual([operands.split(' '), options]);
 });
 
 test.each([
