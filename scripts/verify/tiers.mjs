@@ -141,6 +141,7 @@ const guestTests = [
   'real/commands/blocked-addresses',
   'real/commands/ansible-commands',
   'real/commands/converted-inventory',
+  'real/commands/localhost-addresses',
   'real/commands/loopback-forwards',
   'real/commands/networks',
   'real/commands/non-destructive',

@@ -181,6 +181,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   unansweredPorts(target: VmTarget): Promise<readonly number[]>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
+  /** Queries the limitations of a running VM's open TCP forwards. Finds none if the VM cannot be asked. */
+  forwardProblems(target: VmTarget): Promise<ForwardProblems>;
   /** Queries a running VM's SSH route. `direct`: the port leads to port 22 without a route, or the VM cannot be asked. */
   servedSshRoute(target: VmTarget, sshPort: number): Promise<SshRoute | 'direct' | 'closed'>;
   /** Determines whether a VM is running. Does not block other commands, and by default takes at most 10 s. */
@@ -211,7 +213,18 @@ export interface ForwardLogin extends Pick<SshConnection, 'uuid' | 'user' | 'por
   readonly keysDirectory: string;
 }
 
+export interface ForwardProblems {
+  /** The host ports that are open on 127.0.0.1, but not on ::1. */
+  readonly ipv4OnlyPorts: readonly number[];
+  /** Those of them that `forwardPorts` would try on ::1 again. */
+  readonly retriablePorts: readonly number[];
+  /** The ports on the guest's loopback interface whose further clients must wait. */
+  readonly fullGuestPorts: readonly number[];
+}
+
 export interface WantedForwards {
+  /** Called if the change has ended the open connections of the VM's TCP forwards, even if it then fails. */
+  readonly onConnectionsEnded?: (() => void) | undefined;
   /** Needed only for a forward to the loopback interface. */
   readonly login?: ForwardLogin | undefined;
   readonly sshPort: number;

@@ -78,6 +78,7 @@ const changes = {
     inspectVm: false,
     listForwards: false,
     servedSshRoute: false,
+    forwardProblems: false,
     readExitCause: false,
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },

@@ -163,7 +163,15 @@ function vmMethods(
   host: ModelHost,
 ): Pick<
   Hypervisor,
-  'launch' | 'discard' | 'cont' | 'forwardPorts' | 'closeForwards' | 'listForwards' | 'servedSshRoute' | 'stop'
+  | 'launch'
+  | 'discard'
+  | 'cont'
+  | 'forwardPorts'
+  | 'closeForwards'
+  | 'listForwards'
+  | 'forwardProblems'
+  | 'servedSshRoute'
+  | 'stop'
 > {
   return {
     launch: (_running, spec) => {
@@ -218,6 +226,7 @@ function vmMethods(
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
     },
     servedSshRoute: ({ uuid }) => Promise.resolve(host.vms.get(uuid)?.config.management.sshRoute ?? 'direct'),
+    forwardProblems: () => Promise.resolve({ ipv4OnlyPorts: [], retriablePorts: [], fullGuestPorts: [] }),
     listForwards: (target) => {
       const vm = host.vms.get(target.uuid);
       return Promise.resolve(ok(vm?.forwards ?? vm?.config.management.forwards ?? []));

@@ -78,7 +78,7 @@ function withCachedInfo(programs, answers) {
 const processMethods =
   `features probeAccelerator cachedAccelerator checkNameServer listVms replacedDisks observe inspectVm
   readExitCause discard cont stop pause terminate forwardPorts listForwards servedSshRoute memoryBlockers plugCpus setMemory
-  closeForwards shareServer launchShare stopShares servedShares setFaults`.split(/\s+/u);
+  closeForwards forwardProblems shareServer launchShare stopShares servedShares setFaults`.split(/\s+/u);
 
 function standInHypervisor(real, host, self) {
   const model = modelHypervisor(host);

@@ -6,6 +6,7 @@ import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import { setFaults } from './monitor/faults.ts';
 import type { QemuHost } from './files.ts';
+import { forwardProblems } from '../relay/supervisor.ts';
 import { closeForwards, forwardPorts, listForwards, servedSshRoute, unansweredPorts } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
@@ -75,6 +76,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     inspectVm,
     watchConsole,
     listForwards,
+    forwardProblems,
     unansweredPorts,
     servedSshRoute,
     readExitCause: readVmExit,

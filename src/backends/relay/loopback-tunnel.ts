@@ -1,6 +1,8 @@
 // Leads connections to a guest's loopback interface through its SSH server, so that nothing in the guest has to change.
-// All connections share one login, which the first of them opens. ssh runs in the directory of the sockets and gets
-// relative paths, because it limits the length of some paths and expands characters in others.
+// The ports share one login, which the first connection opens. A crowded port gets its own login, so that a stuck server
+// cannot use up the files of the shared ssh, or the channels of its SSH server.
+// ssh runs in the directory of the sockets and gets relative paths, because it limits the length of some paths and
+// expands characters in others.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -8,7 +10,8 @@ import { rm, symlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { createInterface } from 'node:readline';
-import pLimit from 'p-limit';
+import pLimit, { type LimitFunction } from 'p-limit';
+import { closeWhenDeparted } from '../../core/base/departure.ts';
 import { sshErrorStatus, sshMasterArgv, sshStreamArgv } from '../../core/guest/ssh.ts';
 import { guestLocalhost, type PortForward } from '../../core/spec/spec.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -18,18 +21,38 @@ import { abort, logProblem } from './guest-dialer.ts';
 import { keysLink, type RelayMessage } from './protocol.ts';
 
 const loginTimeoutMs = 90_000;
-/** Each connection takes a process, and three of the 1,024 files that ssh can usually open. Further clients wait. */
+/** For each port and each login. A connection takes a process, and three of the 1,024 files that ssh can usually open. */
 const maxConnections = 300;
+const maxSharedPerPort = 100;
 /** Ends ssh when the relay closes a pipe or is killed. Only ssh keeps stderr open, so its end shows that ssh has exited. */
 const supervisorScript = 'ssh "$@" & exec 2>&-; read -r _; kill -9 0';
 
-export class LoopbackTunnel {
-  readonly #limit = pLimit(maxConnections);
-  /** The guest ports that last answered on ::1. */
-  readonly #ipv6Ports = new Set<number>();
-  #config: RelayMessage = {};
+interface Login {
+  /** Appended to the path of the shared login's control socket. */
+  readonly suffix: string;
   /** Resolves to the control socket, or to null if the login has failed. */
-  #connection: Promise<string | null> | null = null;
+  connection: Promise<string | null> | null;
+  clients: number;
+}
+
+/** A port of the guest. */
+interface Server {
+  readonly limit: LimitFunction;
+  login: Login;
+  /** The port last answered on ::1. */
+  usesIpv6: boolean;
+}
+
+export class LoopbackTunnel {
+  readonly #shared: Login = { suffix: '', connection: null, clients: 0 };
+  /** By guest port. */
+  readonly #servers = new Map<number, Server>();
+  #config: RelayMessage = {};
+
+  /** The guest ports whose clients wait for a free slot. */
+  get fullPorts(): readonly number[] {
+    return [...this.#servers].filter(([, server]) => isFull(server)).map(([port]) => port);
+  }
 
   /** An open login continues. */
   configure(config: RelayMessage): void {
@@ -38,40 +61,65 @@ export class LoopbackTunnel {
 
   /** The client must be paused, with nothing read from it. */
   async pass(client: Socket, forward: PortForward): Promise<void> {
-    const wasServed = await this.#limit(() => this.#serve(client, forward)).catch((error: unknown) => {
-      logProblem(`cannot reach the guest's loopback interface (${String(error)})`);
-      return false;
-    });
+    const { guestPort } = forward;
+    const server = this.#servers.get(guestPort) ?? {
+      limit: pLimit(maxConnections),
+      login: this.#shared,
+      usesIpv6: false,
+    };
+    this.#servers.set(guestPort, server);
+    if (isFull(server)) logProblem(`port ${guestPort} has ${maxConnections} connections, so further clients wait`);
+    const stopWatching = closeWhenDeparted(client);
+    const wasServed = await server
+      .limit(() => this.#serve(client, forward, server))
+      .catch((error: unknown) => {
+        logProblem(`cannot reach the guest's loopback interface (${String(error)})`);
+        return false;
+      });
+    stopWatching();
     // Closing a socket with unread data would reset it, and could discard the end of the reply.
-    if (wasServed) client.end().resume();
+    if (wasServed && !client.destroyed) client.end().resume();
     else abort(client);
   }
 
   /** Some images resolve `localhost` to 127.0.0.1 alone, so this tries both addresses. */
-  async #serve(client: Socket, { guestAddress = guestLocalhost, guestPort }: PortForward): Promise<boolean> {
+  async #serve(client: Socket, forward: PortForward, server: Server): Promise<boolean> {
+    const { guestAddress = guestLocalhost, guestPort } = forward;
     const addresses = guestAddress === guestLocalhost ? [guestAddress, '[::1]'] : [guestAddress];
-    if (this.#ipv6Ports.has(guestPort)) addresses.reverse();
-    for (const address of addresses) {
-      const socket = await this.#connect();
-      if (socket === null) return false;
-      if (!(await stream(client, socket, `${address}:${guestPort}`))) continue;
-      if (address === guestAddress) this.#ipv6Ports.delete(guestPort);
-      else this.#ipv6Ports.add(guestPort);
-      return true;
+    if (server.usesIpv6) addresses.reverse();
+    const isCrowded = server.limit.activeCount > maxSharedPerPort || this.#shared.clients >= maxConnections;
+    if (server.login === this.#shared && isCrowded)
+      server.login = { suffix: String(guestPort), connection: null, clients: 0 };
+    const { login } = server;
+    login.clients += 1;
+    try {
+      for (const address of addresses) {
+        const socket = await this.#connect(login);
+        if (socket === null || client.destroyed) return false;
+        if (!(await stream(client, socket, `${address}:${guestPort}`))) continue;
+        server.usesIpv6 = address !== guestAddress;
+        return true;
+      }
+      return false;
+    } finally {
+      login.clients -= 1;
     }
-    return false;
   }
 
-  async #connect(): Promise<string | null> {
-    const { login, tunnelSocket } = this.#config;
-    if (login === undefined || tunnelSocket === undefined) return null;
+  async #connect(login: Login): Promise<string | null> {
+    const { login: account, tunnelSocket } = this.#config;
+    if (account === undefined || tunnelSocket === undefined) return null;
     const forget = (): void => {
-      if (this.#connection === connection) this.#connection = null;
+      if (login.connection === connection) login.connection = null;
     };
-    const connection = (this.#connection ??= logIn(login, tunnelSocket, forget));
+    const connection = (login.connection ??= logIn(account, tunnelSocket + login.suffix, forget));
     connection.catch(forget);
     return connection;
   }
+}
+
+function isFull({ limit }: Server): boolean {
+  return limit.activeCount >= maxConnections;
 }
 
 async function logIn(login: ForwardLogin, socket: string, onEnd: () => void): Promise<string | null> {
@@ -110,10 +158,13 @@ async function logIn(login: ForwardLogin, socket: string, onEnd: () => void): Pr
   return isOpen ? socket : null;
 }
 
-/** Returns when the connection has ended. False if the guest refused it, in which case ssh has read nothing. */
+/** Returns when the connection has ended. False if the client is gone, or if the guest refused it and ssh has read nothing. */
 async function stream(client: Socket, socket: string, destination: string): Promise<boolean> {
   const argv = sshStreamArgv(basename(socket), destination);
   const ssh = spawn('ssh', argv, { cwd: dirname(socket), stdio: [client, client, 'ignore'] });
-  await once(ssh, 'exit');
-  return ssh.exitCode !== sshErrorStatus;
+  // ssh would wait for a stuck server to close its side.
+  const end = (): void => void ssh.kill('SIGKILL');
+  client.once('close', end);
+  await once(ssh, 'exit').finally(() => client.off('close', end));
+  return !client.destroyed && ssh.exitCode !== sshErrorStatus;
 }

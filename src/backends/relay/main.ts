@@ -39,6 +39,8 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
         ssh: router?.route ?? null,
         login: request?.login,
         usesFallback: router?.usesFallback,
+        ipv6Ports: relay.ipv6Ports,
+        fullPorts: tunnel.fullPorts,
       };
       client.end(request === null ? '' : encodeMessage(reply));
     });

@@ -1,18 +1,24 @@
 // Accepts the TCP connections to a VM's forwarded ports and passes them to QEMU one at a time.
 // QEMU's user network listens with a backlog of 1, so the kernel drops most connections of a burst that reaches it.
-import { createServer, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import pLimit, { type LimitFunction } from 'p-limit';
-import { leadsToLoopback, type PortForward } from '../../core/spec/spec.ts';
+import { ipv6Loopback, leadsToLoopback, type PortForward, wantsIpv6Loopback } from '../../core/spec/spec.ts';
 import { forwardRule } from '../qemu/monitor/replies.ts';
 import { abort, type GuestDialer, type DialTarget, join, listen } from './guest-dialer.ts';
 import type { LoopbackTunnel } from './loopback-tunnel.ts';
+import type { RelayMessage } from './protocol.ts';
 
 /** Connections that follow each other within this time form a burst. */
 const burstGapMs = 1_000;
 /** How long each attempt in a burst waits for the guest to answer. */
 const attemptTimeoutsMs = [250, 500, 1_000, 2_000];
+const serverOptions = { allowHalfOpen: true, pauseOnConnect: true, noDelay: true };
+/** Leaves files for connections if a node has 2,048 forwards and a process can open only 4,096 files. */
+const maxIpv6Listeners = 1_024;
 
 interface Listener extends DialTarget {
+  /** Accepts the clients on ::1. Null if that address was not tried. */
+  ipv6: Server | 'unavailable' | null;
   /** Each port has its own queue, so that a slow server does not delay the others. */
   readonly enqueue: LimitFunction;
   lastPassedAtMs: number;
@@ -36,6 +42,16 @@ export class PortRelay {
     return [...this.#listeners.values()].map(({ forward }) => forward);
   }
 
+  /** The host ports that are open on ::1, and those that could not be opened there. */
+  get ipv6Ports(): NonNullable<RelayMessage['ipv6Ports']> {
+    const open: number[] = [];
+    const unavailable: number[] = [];
+    for (const { ipv6, forward } of this.#listeners.values()) {
+      if (ipv6 !== null) (ipv6 === 'unavailable' ? unavailable : open).push(forward.hostPort);
+    }
+    return { open, unavailable };
+  }
+
   /** Listens on exactly these ports, except those that are busy. Established connections continue. */
   async configure(forwards: readonly PortForward[]): Promise<void> {
     const wanted = new Map(forwards.map((forward) => [forwardRule(forward), forward]));
@@ -43,6 +59,8 @@ export class PortRelay {
       // A forward to port 22 uses QEMU's SSH port, which the SSH router may have taken over.
       listener.qemuPort = null;
       if (wanted.has(rule)) continue;
+      // Another relay may be waiting for 127.0.0.1, and then tries ::1 only once.
+      if (listener.ipv6 !== 'unavailable') listener.ipv6?.close();
       listener.server.close();
       this.#listeners.delete(rule);
     }
@@ -50,24 +68,40 @@ export class PortRelay {
       const listener = this.#listeners.get(rule) ?? (await this.#listen(forward));
       if (listener !== null) this.#listeners.set(rule, listener);
     }
+    await this.#listenOnIpv6();
+  }
+
+  async #listenOnIpv6(): Promise<void> {
+    const listeners = [...this.#listeners.values()].filter(({ forward }) => wantsIpv6Loopback(forward));
+    for (const listener of listeners.slice(0, maxIpv6Listeners)) {
+      if (listener.ipv6 !== null && listener.ipv6 !== 'unavailable') continue;
+      const server = this.#accept(createServer(serverOptions), listener);
+      listener.ipv6 = (await listen(server, ipv6Loopback, listener.forward.hostPort)) ? server : 'unavailable';
+    }
   }
 
   async #listen(forward: PortForward): Promise<Listener | null> {
-    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
+    const server = createServer(serverOptions);
     const listener: Listener = {
       forward,
       server,
+      ipv6: null,
       qemuPort: null,
       enqueue: pLimit(1),
       lastPassedAtMs: -Infinity,
       isSilent: false,
     };
-    server.on('connection', (client) => {
+    this.#accept(server, listener);
+    return (await listen(server, forward.hostAddress, forward.hostPort)) ? listener : null;
+  }
+
+  #accept(server: Server, listener: Listener): Server {
+    const { forward } = listener;
+    return server.on('connection', (client) => {
       client.on('error', () => undefined);
       if (leadsToLoopback(forward)) void this.#tunnel.pass(client, forward);
       else void listener.enqueue(() => this.#pass(client, listener));
     });
-    return (await listen(server, forward.hostAddress, forward.hostPort)) ? listener : null;
   }
 
   async #pass(client: Socket, listener: Listener): Promise<void> {

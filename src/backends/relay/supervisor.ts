@@ -1,28 +1,21 @@
 // Starts, configures and stops the relay of a VM.
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
-import type { PortForward } from '../../core/spec/spec.ts';
+import { type PortForward, wantsIpv6Loopback } from '../../core/spec/spec.ts';
 import { relaySockets } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
-import type { ForwardLogin, SshRoute, VmTarget } from '../../ports/backend.ts';
+import type { ForwardLogin, ForwardProblems, SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { controlSocket } from '../switch/protocol.ts';
-import {
-  type InventoryAccess,
-  keysLink,
-  parseRelayMessage,
-  relayFlag,
-  type RelayMessage,
-  relayScript,
-} from './protocol.ts';
+import { type InventoryAccess, parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 5_000;
@@ -32,6 +25,7 @@ export interface RelayConfig {
   readonly forwards: readonly PortForward[];
   readonly ssh?: SshRoute | null | undefined;
   readonly login?: ForwardLogin | undefined;
+  readonly onConnectionsEnded?: (() => void) | undefined;
 }
 
 /** Null if the relay does not serve the SSH port. */
@@ -48,13 +42,24 @@ export async function relayedForwards(target: VmTarget): Promise<readonly PortFo
   return (await request(target, {}))?.forwards ?? [];
 }
 
+export async function forwardProblems(target: VmTarget): Promise<ForwardProblems> {
+  const { forwards = [], ipv6Ports, fullPorts = [] } = (await request(target, {})) ?? {};
+  const open = new Set(ipv6Ports?.open);
+  const wanted = forwards.filter(wantsIpv6Loopback).map(({ hostPort }) => hostPort);
+  return {
+    ipv4OnlyPorts: wanted.filter((port) => !open.has(port)),
+    retriablePorts: ipv6Ports?.unavailable ?? [],
+    fullGuestPorts: fullPorts,
+  };
+}
+
 /**
  * Makes the relay serve exactly these forwards, and returns those whose ports it could open. Replaces a relay that
  * is dead, unresponsive or too old. A VM without forwards or an SSH route has no relay.
  */
 export async function configureRelay(
   target: VmTarget,
-  config: RelayConfig,
+  { onConnectionsEnded, ...config }: RelayConfig,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<RelayConfig>> {
@@ -69,6 +74,7 @@ export async function configureRelay(
   if (served !== null && !isTooOld) return ok(served);
   const stopped = await killRelays(target, lock, host);
   if (!stopped.ok) return stopped;
+  if (stopped.value > 0 && !isUnused) onConnectionsEnded?.();
   return isUnused ? ok(config) : runIfLockHeld(lock, () => launchRelay(target, message));
 }
 
@@ -88,7 +94,9 @@ function inventoryAccess(target: VmTarget, { ssh }: RelayConfig, { processes }: 
 
 /** A relay exits with its VM, but the next launch needs its ports at once. The VM must be proven gone. */
 export async function stopRelay(target: VmTarget, lock: LockCheck, host: QemuHost): Promise<Result<void>> {
-  return existsSync(relaySockets(target.sockets).control) ? killRelays(target, lock, host) : ok(undefined);
+  if (!existsSync(relaySockets(target.sockets).control)) return ok(undefined);
+  const killed = await killRelays(target, lock, host);
+  return killed.ok ? ok(undefined) : killed;
 }
 
 async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Result<RelayConfig>> {
@@ -116,7 +124,8 @@ async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Resu
   }
 }
 
-async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<void>> {
+/** Returns the number of relays that were running. */
+async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<number>> {
   const { control, login, tunnel } = relaySockets(target.sockets);
   const found = processes
     .findByArguments([relayFlag, control])
@@ -130,9 +139,14 @@ async function killRelays(target: VmTarget, lock: LockCheck, { processes }: Qemu
     if (!(await waitForProcessExit(identity, processes, exitTimeoutMs)))
       return fail(failure('relay_left', { node: target.name, pid: identity.pid }));
   }
+  // Each login of the tunnel has a socket and a link, whose names start alike.
+  const neighbors = await readdir(dirname(tunnel)).catch(() => []);
+  const logins = neighbors
+    .filter((name) => name.startsWith(basename(tunnel)))
+    .map((name) => join(dirname(tunnel), name));
   // A socket that cannot be deleted matters only to the next launch, which reports it.
-  await Promise.allSettled([login, tunnel, keysLink(tunnel), control].map((path) => rm(path)));
-  return ok(undefined);
+  await Promise.allSettled([login, ...logins, control].map((path) => rm(path)));
+  return ok(found.length);
 }
 
 async function request(target: VmTarget, message: RelayMessage): Promise<(RelayConfig & RelayMessage) | null> {

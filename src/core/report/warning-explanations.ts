@@ -97,6 +97,12 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   forwards_not_open: 'The node is not running, so its port forwards are closed. To open them, run paddock start NODE.',
   forwards_closed:
     'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',
+  forward_full:
+    'A forward to localhost serves 300 connections per guest port at a time, and further clients wait. The server may be stuck or paused in a debugger. Other ports are not affected.',
+  ipv6_port_taken:
+    'The forward works on 127.0.0.1, but another program has the same port on ::1, which many clients try first for localhost. Connect to 127.0.0.1, or stop that program and run paddock up NODE.',
+  relay_replaced:
+    'Paddock replaced the process that serves the TCP forwards of the node, because it did not respond, or because an earlier release started it and it lacks a feature that the manifest now uses. The node kept running, but clients must connect again.',
   server_on_loopback:
     'A forward leads to a port on which the guest listens only on 127.0.0.1 or ::1. Name localhost in the entry of vm_ports, as in "3000:localhost:3000".',
   no_memory_headroom:

@@ -134,6 +134,14 @@ export function leadsToLoopback({ guestAddress }: Pick<PortForward, 'guestAddres
   return guestAddress?.startsWith('127.') === true;
 }
 
+/** The other address of the host's `localhost`. */
+export const ipv6Loopback = '::1';
+
+/** Such a forward also listens on ::1, which many clients try first for `localhost`. */
+export function wantsIpv6Loopback({ hostAddress, protocol }: PortForward): boolean {
+  return hostAddress === '127.0.0.1' && protocol !== 'udp';
+}
+
 export type Protocol = 'tcp' | 'udp';
 
 /** The fields that `resize` can change. */

@@ -22,6 +22,12 @@ export const vmWarningTexts = {
     `not running, so its port forwards are closed. To open them, run ${run(['start', f.node])}`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
     `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
+  forward_full: (f: { port: number }) =>
+    `the forward to localhost:${f.port} has reached its limit of connections, so further clients wait. Check that the server in the guest responds`,
+  ipv6_port_taken: (f: OnNode & { ports: readonly number[] }, run: CommandFormatter) =>
+    `another program listens on ${f.ports.map((port) => `[::1]:${port}`).join(', ')}, so clients of localhost may reach it instead of the node. Connect to 127.0.0.1, or stop that program and run ${run(['up', f.node])}`,
+  relay_replaced: () =>
+    'its port relay was unresponsive or too old for this change, and was replaced. Open connections through its forwards have ended',
   server_on_loopback: (f: OnNode & { port: number; entry: string }, run: CommandFormatter) =>
     `the server on port ${f.port} listens only on localhost, which its forward does not reach. Write "${f.entry}" for that port in vm_ports, and run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>

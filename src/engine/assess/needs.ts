@@ -27,7 +27,7 @@ import { withSshPort } from '../../core/state/ssh-ports.ts';
 import { stopDiscardsMemory } from '../../core/state/suspension.ts';
 import type { Warning } from '../../core/warnings/catalog.ts';
 import { findUnresumableReplacements, requireNoDiskLoss } from '../inspect/disks.ts';
-import { lacksSshRoute, workingForwards } from '../inspect/forwards.ts';
+import { forwardCondition, lacksSshRoute, workingForwards } from '../inspect/forwards.ts';
 import { type GuestProbes, prefetchGuestProbes, checkGuest } from '../inspect/guests.ts';
 import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
@@ -221,7 +221,7 @@ async function observe(ports: EnginePorts, node: GrantedNode, survey: Survey): P
   const vm = needsTakeover ? 'not_running' : (evidence?.kind ?? 'unknown');
   const keepsProcess =
     survey.plan !== null && launched === 'own' && grant.kind !== 'restart' && grant.kind !== 'recreate';
-  const warnings = keepsProcess ? await runningVmWarnings(ports, record) : [];
+  const vmWarnings = keepsProcess ? await runningVmWarnings(ports, record) : [];
   const mayChangeForwards = grant.kind === 'converge' && record.phase === 'committed' && vm === 'running';
   const chosen = chosenPorts(survey.state, node.name, node.forwards);
   const wanted = formatForwards(node.forwards.map((forward) => onChosenPort(forward, chosen)));
@@ -229,9 +229,13 @@ async function observe(ports: EnginePorts, node: GrantedNode, survey: Survey): P
   const working = mayChangeForwards && wanted.length > 0 ? await workingForwards(ports, record) : recorded;
   const open = new Set(working);
   const planned = node.desired === null ? record : withSshPort(record, node.desired.spec);
+  const condition = mayChangeForwards ? await forwardCondition(ports, record) : null;
   const changesForwards =
+    condition?.canTakeIpv6 === true ||
     (mayChangeForwards && (wanted.join() !== recorded.join() || wanted.some((each) => !open.has(each)))) ||
     (keepsRunning(node) && vm === 'running' && (await lacksSshRoute(ports, planned, node.desired?.spec)));
+  // The step that changes the forwards reports their condition afterwards.
+  const warnings = [...vmWarnings, ...(changesForwards ? [] : (condition?.warnings ?? []))];
   return { ...node, evidence, vm, launched, changesForwards, workingForwards: working, warnings };
 }
 

@@ -13,13 +13,14 @@ import { updateInstance, updateNode, promoteReplacement } from '../../core/state
 import type { Running } from '../../core/state/permits.ts';
 import { isParked, recordedPower } from '../../core/state/power.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
+import type { PortForward } from '../../core/spec/spec.ts';
 import { formatForwards } from '../../core/state/queries.ts';
 import { withOutputs } from '../../core/state/resources.ts';
-import type { VmConfig, VmTarget } from '../../ports/backend.ts';
+import type { VmConfig, VmTarget, WantedForwards } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { isStuckBeforeKernel } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
-import { forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
+import { forwardCondition, forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchConfig } from '../inspect/network.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
@@ -34,6 +35,7 @@ import {
   awaitOtherNodes,
 } from '../runtime/context.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
@@ -103,6 +105,7 @@ const startVm: Effect<'start_vm'> = async (context, permit, record) => {
   const resumed = await resumeVm(context, permit, vmTarget(context.ports.layout, getNodeRecord(context)));
   if (!resumed.ok) return resumed;
   if (!connectsFirst) await connect();
+  await warnAboutForwards(context, getNodeRecord(context));
   const at = context.ports.clock.now();
   return ok({
     outputs: { power: 'running', isShuttingDown: null, isParked: null },
@@ -187,12 +190,7 @@ async function finishForwards(
   const { hypervisor, layout } = context.ports;
   const ports = await settleForwards(context, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const wanted = {
-    sshPort,
-    sshRoute: wantedSshRoute(context, record),
-    login: forwardLogin(context, record),
-    ports: ports.value,
-  };
+  const wanted = wantedForwards(context, record, sshPort, ports.value);
   const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), wanted);
   return opened.ok ? ok({ forwards: formatForwards(ports.value).join(' ') }) : opened;
 }
@@ -386,17 +384,35 @@ const forwardPorts: Effect<'forward_ports'> = async (context, permit, recordUpda
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
   const ports = await settleForwards({ ...context, forwards: permit.ports }, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const wanted = {
-    sshPort: record.sshPort,
-    sshRoute: wantedSshRoute(context, record),
-    login: forwardLogin(context, record),
-    ports: ports.value,
-  };
+  const wanted = wantedForwards(context, record, record.sshPort, ports.value);
   const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
   const forwards = formatForwards(ports.value).join(' ');
+  await warnAboutForwards(context, withForwards(forwards)(record));
   return ok({ change: updateNode(context.name, withForwards(forwards)) });
 };
+
+function wantedForwards(
+  context: NodeContext,
+  record: NodeRecord,
+  sshPort: number,
+  ports: readonly PortForward[],
+): WantedForwards {
+  return {
+    sshPort,
+    sshRoute: wantedSshRoute(context, record),
+    login: forwardLogin(context, record),
+    ports,
+    onConnectionsEnded: () => {
+      context.ports.events.emit({ kind: 'warning', node: context.name, warning: warning('relay_replaced', {}) });
+    },
+  };
+}
+
+async function warnAboutForwards({ ports, name }: NodeContext, record: NodeRecord): Promise<void> {
+  const { warnings } = await forwardCondition(ports, record);
+  for (const each of warnings) ports.events.emit({ kind: 'warning', node: name, warning: each });
+}
 
 /**
  * Updates the VM's outputs directly. The step is not tied to the VM resource, so a port conflict cannot mark it

@@ -1,14 +1,18 @@
 // Listens on this machine's loopback interface, and carries each connection to an address on a server.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { closeWhenDeparted } from '../../core/base/departure.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { lastMessage, streamArgv } from '../../core/remote/server.ts';
+import { ipv6Loopback } from '../../core/spec/spec.ts';
 import { errorCode } from '../files/fs.ts';
 import { type ServerAccess, spawnSsh } from './ssh.ts';
 
 export interface Tunnel {
   readonly localPort: number;
+  /** Another program has the same port on ::1. */
+  readonly isIpv6Taken: boolean;
   /** Also ends the open connections. */
   close(): void;
 }
@@ -28,22 +32,33 @@ const maxConnections = 512;
 /** The listener does not depend on the connection to the server, so its port stays reserved while that is down. */
 export async function openTunnel(access: ServerAccess, request: TunnelRequest): Promise<Result<Tunnel>> {
   const children = new Set<ChildProcess>();
-  const listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-    const child = carry(socket, access, request);
-    children.add(child);
-    child.once('close', () => children.delete(child));
-  });
-  listener.maxConnections = maxConnections;
+  const createListener = (): Server => {
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+      const child = carry(socket, access, request);
+      children.add(child);
+      child.once('close', () => children.delete(child));
+    });
+    server.maxConnections = maxConnections;
+    return server.on('error', () => undefined);
+  };
+  const listener = createListener();
   const listen = (port: number): Promise<unknown> => once(listener.listen(port, '127.0.0.1'), 'listening');
   try {
     await listen(request.localPort).catch(() => listen(0));
   } catch (error) {
     return fail(failure('file_error', { path: '127.0.0.1', doing: 'listen on it', code: errorCode(error) }));
   }
-  listener.on('error', () => undefined);
+  const localPort = (listener.address() as AddressInfo).port;
+  const ipv6Listener = createListener();
+  const isIpv6Taken = await once(ipv6Listener.listen(localPort, ipv6Loopback), 'listening').then(
+    () => false,
+    (error: unknown) => errorCode(error) === 'EADDRINUSE',
+  );
   return ok({
-    localPort: (listener.address() as AddressInfo).port,
+    localPort,
+    isIpv6Taken,
     close() {
+      ipv6Listener.close();
       listener.close();
       for (const child of children) child.kill();
     },
@@ -59,8 +74,11 @@ function carry(socket: Socket, access: ServerAccess, { address, port, onError }:
   socket.pipe(child.stdin);
   child.stdout.pipe(socket);
   socket
+    .once('end', () => closeWhenDeparted(socket))
     .on('error', () => undefined)
-    .once('close', () => {
+    .once('close', (hasFailed) => {
+      // ssh would wait for a stuck server to close its side.
+      if (hasFailed) child.kill('SIGKILL');
       child.stdin.end();
       child.stdout.destroy();
     });

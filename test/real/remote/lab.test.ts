@@ -97,6 +97,7 @@ test('tunnel brings a forward to the client, and reconnects', async () => {
   await until('the tunnel', () => tunnel.stdout().endsWith('\n'));
   expect(JSON.parse(tunnel.stdout())).toEqual({ node: 'meta', guestPort: 80, serverPort: 18_080, localPort: 18_080 });
   expect(await fetchPage()).toBe('copied\n');
+  expect((await shell("curl -sS --max-time 20 'http://[::1]:18080/page'")).stdout).toBe('copied\n');
   await hosts.stopSshd();
   await until('the loss to be noticed', () => tunnel.stderr().includes('reconnecting'));
   await hosts.startSshd();

@@ -34,7 +34,7 @@ const retryMs = 250;
 /** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
 export function forwardPorts(
   target: VmTarget,
-  { sshPort, sshRoute, login, ports }: WantedForwards,
+  { sshPort, sshRoute, login, ports, onConnectionsEnded }: WantedForwards,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
@@ -53,7 +53,8 @@ export function forwardPorts(
       const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
       if (!removed.ok) return removed;
     }
-    const served = usesRelay ? await relayPorts(target, { forwards: relayed, ssh, login }, lock, host) : ok(undefined);
+    const config = { forwards: relayed, ssh, login, onConnectionsEnded };
+    const served = usesRelay ? await relayPorts(target, config, lock, host) : ok(undefined);
     if (!served.ok) return served;
     for (const missing of without(wanted, direct)) {
       const added = await retryWhileBusy(target, () => addQemuForward(monitor, missing));

@@ -30,7 +30,7 @@ import { type Warning, warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import type { GuestProbeOptions } from '../../inspect/guests.ts';
-import { forwardWarnings } from '../../inspect/forwards.ts';
+import { forwardCondition, forwardWarnings } from '../../inspect/forwards.ts';
 import { layerWarnings } from '../../inspect/layers.ts';
 import { checkHealth } from '../../inspect/health.ts';
 import { inspectNetwork } from '../../inspect/network.ts';
@@ -280,6 +280,7 @@ async function nodeWarnings(
       : [...destructionWarnings(record), ...recreateWarnings(state, record.name)]),
     ...(evidence.kind === 'running' ? await shareWarnings(ports, instance) : []),
     ...(evidence.kind === 'running' && state?.operation === null ? await forwardWarnings(ports, instance) : []),
+    ...(evidence.kind === 'running' ? (await forwardCondition(ports, instance)).warnings : []),
   ];
 }
 
