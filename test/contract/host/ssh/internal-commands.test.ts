@@ -4,9 +4,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
+import { launchOfJob, scriptsOfJob, signalCommand } from '../../../../src/core/guest/job.ts';
 import { settleSharesCommand } from '../../../../src/core/guest/share-use.ts';
 import { sharedMappingCommand } from '../../../../src/core/guest/shared-mappings.ts';
+import { remoteCommand, userCommand } from '../../../../src/core/guest/ssh.ts';
 import { writeProbeCommand } from '../../../../src/core/guest/unwritable.ts';
+import { enterWorkdir } from '../../../../src/core/guest/workdir.ts';
 import { findFailedUnits } from '../../../../src/engine/inspect/failed-units.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
@@ -29,6 +32,9 @@ const onOutput = () => Promise.resolve();
 /** A guest that runs from memory gets its first login without a probe of its port. */
 const wait = { timeoutMs: 200, runsFromMemory: true, signal };
 const script = { script: 'set-up', arguments: [], timeoutMs: 1_000, signal };
+const login = { term: longName, colorTerm: 'truecolor', gitConfig: longPath, gitConfigDigest: '0'.repeat(12) };
+const enterDirectory = enterWorkdir({ host: '/h', guest: longPath, tag: 'paddock-share-0' }, `/h${longPath}`);
+const loginTarget = { ...target, login, enterDirectory };
 const copy = (direction, sources, destination) => (guest) =>
   guest.copy(target, { direction, sources, destination, recursive: true, preserve: true, progress: 'never', signal });
 const capture = (command) => (guest) => guest.capture(target, { command, isInternal: true, signal, onOutput });
@@ -43,6 +49,9 @@ const cases = {
   tryNewLogin: (guest) => guest.tryNewLogin(target, signal),
   run: (guest) => guest.run(target, ['true'], { terminal: 'never', signal }),
   'capture of a user command': (guest) => guest.capture(target, { command: ['true'], signal, onOutput }),
+  'run of a shell with defaults': (guest) => guest.run(loginTarget, [], { terminal: 'auto', signal }),
+  'run with the login environment': (guest) => guest.run(loginTarget, ['true'], { terminal: 'never', signal }),
+  'capture of a job': (guest) => guest.capture(loginTarget, { command: ['true'], isJob: true, signal, onOutput }),
   'capture of shared mappings': capture(sharedMappingCommand),
   'capture that settles shares': capture(settleSharesCommand({ isCached: true })),
   'capture of a write probe': capture(writeProbeCommand(Array(8).fill(longPath))),
@@ -109,6 +118,15 @@ test.each(Object.keys(cases))('%s stays below the limit', async (name) => {
     for (const command of commands)
       expect(Buffer.byteLength(command), command.slice(0, 200)).toBeLessThan(internalCommandLimit);
   }
+});
+
+test('so do a job on a terminal and its signals', async () => {
+  const { guest } = recordingGuest(false);
+  const options = { token: '0'.repeat(12), terminal: { rows: 100, columns: 300 }, joinsOutput: true, login };
+  const functions = await Promise.all(scriptsOfJob(options).map((name) => guest.readScript(name)));
+  const job = userCommand({ enterDirectory, launch: launchOfJob(options, functions.join('')) }, ['true']);
+  const resize = signalCommand(await guest.readScript('signal-command'), options.token, ['resize', '100', '300']);
+  for (const text of [job, remoteCommand(resize)]) expect(Buffer.byteLength(text)).toBeLessThan(internalCommandLimit);
 });
 
 test('every method of the port has a case', () => {
