@@ -1,6 +1,7 @@
 # shellcheck shell=dash
 # Copies the variables of an interactive login shell. The command does not run in that shell, so a start-up file cannot
 # reach its streams, its arguments or its directory.
+# Global BASH_VERSION: set if Bash runs this text.
 # Global SHELL: the login shell, from the SSH server.
 
 # Usage: paddock_login [LAUNCHER]
@@ -20,6 +21,11 @@ paddock_variables() {
   read -r pid _ </proc/self/stat
   report=" exec /bin/sh -c \"unset PWD OLDPWD SHLVL _; export -p\" >/proc/$pid/fd/1"
   exec 3>&2 2>/dev/null
+  # Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
+  [ -z "$BASH_VERSION" ] || eval 'shopt() {
+    case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
+    builtin shopt "$@"
+  }; export -f shopt'
   # shellcheck disable=SC2086
   (exec $2 timeout -s KILL 15 "$SHELL" "$1" "$report" >/dev/null 3>&-) <<END
 $report
