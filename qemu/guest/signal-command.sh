@@ -31,11 +31,19 @@ find_command() {
 }
 
 # Usage: signal_group SIGNAL LEADER
+# sudo passes a signal on, so its child in the same group would get that signal twice.
 signal_group() {
-  local pid
+  local pid name targets="" is_foreign=""
   for pid in $(processes stat ") . [0-9]* $2 "); do
-    kill -0 "$pid" || [ ! -d "/proc/$pid" ] || ! sudo -n sh -c "kill -$1 -$2" || return 0
+    read -r name <"/proc/$pid/comm" || continue
+    kill -0 "$pid" || is_foreign=1
+    case $1:$name in
+      HUP:sudo | INT:sudo | QUIT:sudo | TERM:sudo) [ -z "$(processes stat ") . $pid $2 ")" ] || continue ;;
+    esac
+    targets="$targets $pid"
   done
+  # A process that has just exited is no reason to signal the others again.
+  [ -z "$is_foreign" ] || ! sudo -n sh -c "kill -$1 $targets; :" || return 0
   kill "-$1" "-$2" || kill "-$1" "$2"
 }
 
