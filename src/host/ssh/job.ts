@@ -102,9 +102,10 @@ export class Job {
     return delivery;
   }
 
-  /** For a second Ctrl-C on the command's own terminal. */
-  async insist(): Promise<void> {
-    await this.#disconnectAfter(await this.#deliver(['insist'], graceMs), 'SIGINT');
+  /** For a second Ctrl-C on the command's own terminal. An interactive command is left only if its guest is silent. */
+  async insist({ isInteractive }: { readonly isInteractive: boolean }): Promise<void> {
+    const delivery = await this.#deliver([isInteractive ? '0' : 'insist'], graceMs);
+    if (!isInteractive || delivery === 'unanswered') await this.#disconnectAfter(delivery, 'SIGINT');
   }
 
   #receive(name: NodeJS.Signals): void {

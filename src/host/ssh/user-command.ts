@@ -15,7 +15,7 @@ import type { CaptureRequest, GuestOutput, GuestRunOptions, GuestTarget } from '
 import type { AttachRequest } from '../../ports/host.ts';
 import { hasOneOutput } from '../system/output.ts';
 import { system } from '../system/platform.ts';
-import { endWithInterrupt, suspendProcess } from '../system/signals.ts';
+import { interruptAtExit, suspendProcess } from '../system/signals.ts';
 import { TerminalInput } from '../system/terminal-input.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
 import { assembleScript, captureInGuest, checkCommandLength, defaultConnectTimeoutSeconds, sshFiles } from './exec.ts';
@@ -24,7 +24,7 @@ import { Job } from './job.ts';
 import { dropUntil, filtered, splitAt } from './markers.ts';
 
 const interruptedStatus = 130;
-const [controlC, controlZ] = [0x03, 0x1a];
+const [controlC, controlZ, space] = [0x03, 0x1a, 0x20];
 /** How long a guest may take to report that Ctrl-Z has stopped its job. */
 const stopReportMs = 500;
 
@@ -67,7 +67,7 @@ export async function runAttached(
   );
   if (job.mayBeRunning) onError(unansweredText(guest));
   if (stdin && exit.ok && exit.value === interruptedStatus && session.signal.reason === 'SIGINT')
-    endWithInterrupt('process');
+    interruptAtExit('process', { dies: true });
   return exit;
 }
 
@@ -201,10 +201,12 @@ async function runOnTerminal(
     void job.send('resize', String(rows), String(columns));
   };
   let lastKey: number | undefined;
+  let hasTyped = false;
   const onKeys = (keys: Buffer): void => {
     const [previous, last] = [keys.length > 1 ? keys.at(-2) : lastKey, keys.at(-1)];
     lastKey = last;
-    if (last === controlC && previous === controlC) void job.insist();
+    hasTyped ||= keys.some((key) => key > space);
+    if (last === controlC && previous === controlC) void job.insist({ isInteractive: hasTyped });
     if (last === controlZ) input.hold(stopReportMs);
   };
   const input = new TerminalInput({ isRaw: true, onKeys, onForeground: resize });
@@ -220,7 +222,7 @@ async function runOnTerminal(
   };
   const stdout = (chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> => {
     const own = target.login ? filtered(dropUntil(startMarker(job.token)), chunks) : chunks;
-    return splitAt(terminalMarker(job.token), own, onMarker);
+    return input.translate(splitAt(terminalMarker(job.token), own, onMarker));
   };
   const onSuspend = (): 'handled' => {
     void job.send('TSTP');
@@ -231,7 +233,7 @@ async function runOnTerminal(
     const attach = (): Promise<Result<number>> =>
       deps.programs.attach({ ...request, job: { input: input.stream, stdout } });
     const exit = await job.supervise(target, attach, { onSuspend });
-    if (lastKey === controlC && exit.ok && exit.value === interruptedStatus) endWithInterrupt('group');
+    if (lastKey === controlC) interruptAtExit('group', { dies: exit.ok && exit.value === interruptedStatus });
     return exit;
   } finally {
     process.stdout.off('resize', resize);

@@ -1,6 +1,7 @@
 // Receives the signals of this process. They stop a command at its next safe point, or go to its jobs in the guests.
 import { setMaxListeners } from 'node:events';
-import { closeSync } from 'node:fs';
+import { closeSync, fstatSync, readSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 
@@ -25,6 +26,7 @@ export function handleSignals(): AbortController {
   // A signal stops the command at its next safe point and leaves the VMs running.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(name, () => {
+      if (name === 'SIGHUP' && isUnderNohup()) return;
       if (name === 'SIGINT') interrupts += 1;
       // A second Ctrl-C exits immediately, unless it must first end a job. The next command recovers as after a crash.
       if (name === 'SIGINT' && stop.signal.aborted && (jobs.size === 0 || interrupts > 2)) process.exit(130);
@@ -61,14 +63,25 @@ export function suspendProcess(scope: 'process' | 'group'): void {
 }
 
 /**
- * Makes this process die of SIGINT when it exits. A shell ends its loop or script only then, and not for the status 130.
- * With `group`, the rest of the shell's job gets the Ctrl-C that a terminal in raw mode has kept from it.
+ * Sends SIGINT when this process exits. With `dies`, that ends this process, because a shell stops its loop only then, and
+ * not for the status 130. With `group`, the rest of the job gets the Ctrl-C that a terminal in raw mode has kept from it.
  */
-export function endWithInterrupt(scope: 'process' | 'group'): void {
+export function interruptAtExit(scope: 'process' | 'group', { dies }: { readonly dies: boolean }): void {
   process.once('exit', () => {
-    process.removeAllListeners('SIGINT');
+    if (dies) process.removeAllListeners('SIGINT');
     process.kill(scope === 'group' ? 0 : process.pid, 'SIGINT');
   });
+}
+
+/** Node forgets that a signal was ignored. The shell names its command in `_`, and GNU nohup makes the input unreadable. */
+function isUnderNohup(): boolean {
+  if (basename(process.env['_'] ?? '') === 'nohup') return true;
+  try {
+    if (!isatty(0) && fstatSync(0).rdev === statSync('/dev/null').rdev) readSync(0, Buffer.alloc(1));
+    return false;
+  } catch (error) {
+    return error instanceof Error && 'code' in error && error.code === 'EBADF';
+  }
 }
 
 /** At its exit, Node gives an open terminal the settings that it had at the start, which may be another job's. */

@@ -7,9 +7,12 @@ import { system } from './platform.ts';
 /** A shell sends no signal when it brings a running job to the foreground. */
 const foregroundPollMs = 200;
 const sttyTimeoutMs = 2000;
+/** Enters (`h`) or leaves (`l`) the alternate screen. */
+const screenChange = /\u001b\[\?(?:47|1047|1049)([hl])/gu;
+const maxSequenceLength = 8;
 
 interface TerminalOptions {
-  /** Passes every key and every byte of output unchanged, for a job that has its own terminal. */
+  /** Passes every key unchanged, for a job that has its own terminal. */
   readonly isRaw: boolean;
   readonly onKeys?: (keys: Buffer) => void;
   /** Called each time that the reading starts again. */
@@ -22,6 +25,7 @@ export class TerminalInput {
   #isReading = false;
   /** The terminal's settings before raw mode. Empty outside that mode. */
   #settings = '';
+  #isFullScreen = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: TerminalOptions) {
@@ -41,7 +45,7 @@ export class TerminalInput {
     this.#isReading = true;
     if (this.#options.isRaw) {
       this.#settings = stty('-g');
-      stty('raw', '-echo', '-iexten');
+      stty('raw', '-echo', '-iexten', this.#isFullScreen ? '-opost' : 'opost');
       process.prependListener('exit', this.#restore);
     }
     process.stdin.resume();
@@ -60,6 +64,29 @@ export class TerminalInput {
     process.stdin.pause();
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => process.stdin.resume(), durationMs);
+  }
+
+  /**
+   * Other jobs write to this terminal too, so it keeps adding a carriage return to each line feed. A full-screen program
+   * needs a bare line feed to move its cursor.
+   */
+  async *translate(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    let tail = '';
+    for await (const chunk of chunks) {
+      const text = Buffer.from(chunk).toString('latin1');
+      const change = [...(tail + text).matchAll(screenChange)].at(-1)?.[1];
+      tail = (tail + text).slice(-maxSequenceLength);
+      if (change === 'h') this.#setFullScreen(true);
+      yield this.#isFullScreen ? chunk : Buffer.from(text.replaceAll('\r\n', '\n'), 'latin1');
+      if (change === 'l') this.#setFullScreen(false);
+    }
+    // The program has ended with its connection.
+    if (this.#isFullScreen) yield Buffer.from('\u001b[?1049l');
+  }
+
+  #setFullScreen(isFullScreen: boolean): void {
+    if (this.#settings !== '' && isFullScreen !== this.#isFullScreen) stty(isFullScreen ? '-opost' : 'opost');
+    this.#isFullScreen = isFullScreen;
   }
 
   close(): void {
@@ -97,7 +124,7 @@ export class TerminalInput {
   };
 }
 
-/** Node's own raw mode still translates output, and is undone at exit even in the background. */
+/** Node's own raw mode is undone at exit even in the background. */
 function stty(...settings: readonly string[]): string {
   const { stdout } = process.getBuiltinModule('node:child_process').spawnSync('stty', settings, {
     stdio: ['inherit', 'pipe', 'ignore'],

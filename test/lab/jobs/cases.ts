@@ -188,6 +188,41 @@ export const cases: readonly Case[] = [
   },
   { name: 'Ctrl-C', on: terminal, script: sleeping, act: typing(controlC), has: '^C\n[status 130]', ssh: true },
   {
+    name: 'Ctrl-C ends the script around a command that handles it',
+    on: terminal,
+    script: `trap 'exit 0' INT; ${waiting}`,
+    line: `dash -c '$run bash -c "$script"; echo next step'`,
+    act: typing(controlC),
+    only: /next step$|\[status \d+\]/gmu,
+    has: '[status 130]',
+    ssh: true,
+  },
+  {
+    name: 'nohup outlasts HUP',
+    on: pipes,
+    script: `trap 'echo got INT; exit 7' INT; ${waiting}`,
+    line: 'nohup $run bash -c "$script"',
+    async act(session) {
+      await sending('HUP')(session);
+      session.signal('SIGINT');
+    },
+    has: 'got INT\n[status 7]',
+  },
+  {
+    name: 'the lines of another job',
+    on: terminal,
+    script: waiting,
+    async act(session) {
+      await session.ready();
+      session.print('other job\n');
+      await session.shows('other job');
+      session.type(controlC);
+    },
+    only: /other job.*/gu,
+    has: 'other job',
+    ssh: true,
+  },
+  {
     name: 'Ctrl-C reaches a child',
     on: terminal,
     script: withChild('INT'),

@@ -47,6 +47,23 @@ export function checkGuarantees(lab: () => Lab, isLogin: boolean) {
     expect(await outlastGrace(exec(), name)).toMatch(/\[status 137\]$/u);
   });
 
+  test('a second Ctrl-C spares a busy program to which the user has typed', async () => {
+    const script = `read -r; ${stubborn}`;
+    const session = await onTerminal(inNode(lab(), isLogin ? 'paddock exec --' : 'paddock ssh --'), {
+      script: `echo prompt; ${script}`,
+    });
+    await session.sees('the prompt', () => /^prompt$/mu.test(session.output()));
+    session.type('work\r');
+    await session.ready();
+    for (const count of [1, 2]) {
+      session.type(controlC);
+      await session.sees('the trap', () => session.output().split('got INT').length > count);
+    }
+    await lab().guest('meta', 'sleep 2');
+    await session.release();
+    expect(await session.result()).toMatch(/\[status 3\]$/u);
+  });
+
   test("a second Ctrl-C spares a shell's prompt on its own terminal", async () => {
     const line = `$run env 'PS1=inner> ' bash --norc +o history -i`;
     const session = await onTerminal(inNode(lab(), isLogin ? 'paddock exec --' : 'paddock ssh --'), { line });

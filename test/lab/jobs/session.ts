@@ -111,6 +111,8 @@ export async function onTerminal(place: Place, { script = '', line = usualLine, 
       await watched.sees('a job in the foreground', () => foregroundGroup() !== shell);
     },
     signal: (name) => process.kill(-foregroundGroup(), name),
+    /** Writes to the terminal as another job would. */
+    print: (text) => execFileSync('sh', ['-c', `printf %s "$0" >${device}`, text]),
     resize: (columns) => execFileSync('stty', ['-F', device, 'cols', String(columns)]),
     /** The terminal's settings, as the shell's next command finds them. */
     async settings() {
