@@ -47,6 +47,15 @@ signal_group() {
   kill "-$1" "-$2" || kill "-$1" "$2"
 }
 
+# Usage: kill_descendants PID
+kill_descendants() {
+  local child
+  for child in $(processes stat ") . $1 "); do
+    kill_descendants "$child"
+    signal_group KILL "$child"
+  done
+}
+
 # Succeeds if the terminal passes whole lines to the command itself, and not to one of its own jobs.
 reads_lines() {
   case $(stty -a <"/proc/$PARENT/fd/0") in *-icanon* | *-isig*) return 1 ;; esac
@@ -56,10 +65,14 @@ reads_lines() {
 exec 2>/dev/null
 find_command "$1" || exit 3
 action=$2
+# On a terminal, sudo reads single keys for a command that it runs on another terminal, outside its own group.
+name=
+read -r name <"/proc/$CHILDREN/comm"
 case $action in
   resize) exec stty rows "$3" cols "$4" <"/proc/$PARENT/fd/0" ;;
-  insist) reads_lines && action=KILL || exit 4 ;;
+  insist) { [ "$name" = sudo ] || reads_lines; } && action=KILL || exit 4 ;;
 esac
+[ "$action:$name" != KILL:sudo ] || kill_descendants "$CHILDREN"
 # The parent ignores SIGTERM once the command has started, and otherwise must not start it.
 case $action in HUP | INT | QUIT | TERM | KILL) kill -TERM "$PARENT" ;; esac
 for child in $CHILDREN; do signal_group "$action" "$child"; done
