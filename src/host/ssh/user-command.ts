@@ -48,6 +48,7 @@ export async function runAttached(
   const options = { token: job.token, terminal, joinsOutput: terminal === null && hasOneOutput(), login: guest.login };
   const target = await withLaunch(deps, guest, session.command, options);
   if (!target.ok) return target;
+  if (terminal !== null && target.value.launch === undefined) return runInOwnJob(deps, guest, session);
   const run = (connected: GuestTarget): Promise<Result<number>> => {
     const request = attachRequest(
       deps,
@@ -127,10 +128,14 @@ async function withLaunch(
   return fitsAlone.ok ? ok(guest) : fitsAlone;
 }
 
-/** ssh is a part of the shell's job here, and handles the terminal itself. */
 async function runShell(deps: ConnectionDependencies, guest: GuestTarget, session: Session): Promise<Result<number>> {
   const launcher = guest.login && shellWithDefaults(guest.login, await assembleScript(deps, 'session-defaults'));
   const target = launcher === undefined ? guest : { ...guest, launch: { prelude: '', launcher } };
+  return runInOwnJob(deps, target, session);
+}
+
+/** ssh is a part of this process's job here, and handles the terminal itself. */
+function runInOwnJob(deps: ConnectionDependencies, target: GuestTarget, session: Session): Promise<Result<number>> {
   const request = attachRequest(deps, target, session, session.terminal === 'auto' && deps.terminal.stdin);
   return deps.programs.attach({ ...request, statusAfterSignal: sshErrorStatus });
 }
