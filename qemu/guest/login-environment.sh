@@ -17,15 +17,20 @@ paddock_login() {
 # The output is opened by its path, so that a daemon of a start-up file does not inherit it. A shell that replaces
 # the login shell reads the same command from its input.
 paddock_variables() {
-  local pid report
+  local pid dump report
   read -r pid _ </proc/self/stat
-  report=" exec /bin/sh -c \"unset PWD OLDPWD SHLVL _; export -p\" >/proc/$pid/fd/1"
+  dump="unset PWD OLDPWD SHLVL _; export -p >/proc/$pid/fd/1"
+  report=" exec /bin/sh -c \"$dump\""
   exec 3>&2 2>/dev/null
-  # Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
-  [ -z "$BASH_VERSION" ] || eval 'shopt() {
-    case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
-    builtin shopt "$@"
-  }; export -f shopt'
+  if [ -n "$BASH_VERSION" ]; then
+    # This shell can read the list of another Bash, which saves a process.
+    report=" test -n \"\$BASH_VERSION\" && eval \"set -o posix; $dump\" ||$report"
+    # Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
+    eval 'shopt() {
+      case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
+      builtin shopt "$@"
+    }; export -f shopt'
+  fi
   # shellcheck disable=SC2086
   (exec $2 timeout -s KILL 15 "$SHELL" "$1" "$report" >/dev/null 3>&-) <<END
 $report
