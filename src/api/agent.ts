@@ -6,6 +6,7 @@ import type { SshAgent } from '../core/guest/ssh.ts';
 import { forwardsAgent } from '../core/spec/sessions.ts';
 import { composeSshAgent } from './compose.ts';
 import type { OperationContext } from './context.ts';
+import { loadManifest } from './manifest.ts';
 import { userSshConfig } from './operations/connections.ts';
 
 export type Caller = Pick<OperationContext, 'env' | 'cwd' | 'signal'>;
@@ -63,9 +64,17 @@ export async function checkLabAgents(context: OperationContext): Promise<readonl
 
 async function forwardingNodes(context: OperationContext): Promise<readonly string[]> {
   const server = context.selected?.remote?.server;
-  if (server !== undefined) return (await import('./remote/guests.ts')).nodesWithAgent(server, context);
+  if (server !== undefined) return nodesWithAgent(server, context);
   const ports = context.readOnlyPorts();
   const state = ports.ok ? await ports.value.store.read() : ports;
   const applied = state.ok ? Object.values(state.value?.lab?.applied ?? {}) : [];
   return applied.filter(forwardsAgent).map(({ spec }) => spec.name);
+}
+
+/** The server's word is not enough to hand it the agent. The manifest on this machine must also ask for that. */
+export async function nodesWithAgent(server: string, context: OperationContext): Promise<readonly string[]> {
+  const ports = context.readOnlyPorts();
+  const location = { file: null, cwd: context.cwd };
+  const manifest = ports.ok ? await loadManifest(ports.value, location, { name: server, home: null }) : ports;
+  return manifest.ok ? manifest.value.desired.nodes.filter(forwardsAgent).map(({ spec }) => spec.name) : [];
 }

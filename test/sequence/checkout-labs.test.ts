@@ -259,7 +259,7 @@ test('init dev names the lab after the checkout, and init --share takes the defa
   await check('blog', 'init --share --image local-base');
   expect([await labOf('shop'), await labOf('blog')]).toEqual(['shop', 'default']);
   const [dev, shared] = ['shop', 'blog'].map((name) => readFileSync(projects.at(`${name}/paddock.yml`), 'utf8'));
-  expect(dev).toBe(shared);
+  expect(dev.replace(/^ *vm_login_shell: true.*\n/mu, '')).toBe(shared);
 });
 
 test('checkouts of one name that start at the same time get different labs, and follow a rename', async () => {

@@ -2,11 +2,10 @@
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, rehearsalName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
-import { forwardsAgent } from '../../core/spec/sessions.ts';
 import type { GuestAccess } from '../../engine/commands/guests/access.ts';
+import { nodesWithAgent } from '../agent.ts';
 import { composeState } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
-import { loadManifest } from '../manifest.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../operations/ansible.ts';
 import { type LabSshConfig, userSshConfig } from '../operations/connections.ts';
@@ -56,14 +55,6 @@ export async function withRemoteGuests<T>(
     },
   };
   return run({ ...context, guestAccess });
-}
-
-/** The server's word is not enough to hand it the agent. The manifest on this machine must also ask for that. */
-export async function nodesWithAgent(server: string, context: OperationContext): Promise<readonly string[]> {
-  const ports = context.readOnlyPorts();
-  const location = { file: null, cwd: context.cwd };
-  const manifest = ports.ok ? await loadManifest(ports.value, location, { name: server, home: null }) : ports;
-  return manifest.ok ? manifest.value.desired.nodes.filter(forwardsAgent).map(({ spec }) => spec.name) : [];
 }
 
 export async function readConfigToInstall(lab: RemoteLab, context: OperationContext): Promise<Result<LabSshConfig>> {

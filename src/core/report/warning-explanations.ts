@@ -98,7 +98,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   forwards_closed:
     'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',
   forward_full:
-    'A forward to localhost serves 300 connections per guest port at a time, and further clients wait. The server may be stuck or paused in a debugger. Other ports are not affected.',
+    'A forward to localhost serves 300 connections per guest port at a time, and further clients wait. The server may be stuck or paused in a debugger, which does not affect other ports.',
   ipv6_port_taken:
     'The forward works on 127.0.0.1, but another program has the same port on ::1, which many clients try first for localhost. Connect to 127.0.0.1, or stop that program and run paddock up NODE.',
   relay_replaced:
