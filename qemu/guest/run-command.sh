@@ -21,7 +21,12 @@ paddock_start() {
     -*) ;;
     *)
       PATH=/dev/null command -v "$1" >/dev/null && { "$@"; exit; }
-      command -v "$1" >/dev/null && exec $launcher "$@"
+      # The setsid of BusyBox prefers its own applets to the programs on PATH.
+      # shellcheck disable=SC2016,SC3013
+      if command -v "$1" >/dev/null; then
+        [ ! /usr/bin/setsid -ef /bin/busybox ] || set -- /bin/sh -c 'exec "$@"' sh "$@"
+        exec $launcher "$@"
+      fi
       ;;
   esac
   printf "%s: %s\n" "$1" "$problem" >&2

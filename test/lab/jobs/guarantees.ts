@@ -47,6 +47,14 @@ export function checkGuarantees(lab: () => Lab, isLogin: boolean) {
     expect(await outlastGrace(exec(), name)).toMatch(/\[status 137\]$/u);
   });
 
+  test('a program on PATH runs even if BusyBox has an applet of its name', async () => {
+    const path = '/usr/local/bin/factor';
+    await lab().guest('meta', `mkdir -p /usr/local/bin; printf '#!/bin/sh\\necho own\\n' >${path}; chmod 755 ${path}`, {
+      sudo: true,
+    });
+    expect(await withPipes(exec(), { line: '$run factor 6' }).result()).toBe('own\n[status 0]');
+  });
+
   test('a second Ctrl-C spares a busy program to which the user has typed', async () => {
     const script = `read -r; ${stubborn}`;
     const session = await onTerminal(inNode(lab(), isLogin ? 'paddock exec --' : 'paddock ssh --'), {
