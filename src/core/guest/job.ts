@@ -21,6 +21,8 @@ export interface JobOptions {
   readonly login: SessionDefaults | undefined;
 }
 
+const maxDisguisedLength = 500;
+
 /** Bash runs the script itself, which saves a process and keeps the functions of the user's .bashrc. */
 const inlineInBash = `test -n "$BASH_VERSION" && eval 'sh() { unset -f sh; set +eu; local _s=$2; shift 3; eval "$_s"; }'; `;
 
@@ -32,19 +34,39 @@ export function scriptsOfJob({ terminal, login }: JobOptions): readonly GuestScr
 }
 
 /** The text works in every login shell, including fish. `functions` is that of `scriptsOfJob`. */
-export function launchOfJob(options: JobOptions, functions: string): SshConnection['launch'] {
+export function launchOfJob(
+  options: JobOptions,
+  functions: string,
+  command: readonly string[] = [],
+): SshConnection['launch'] {
   const { token, terminal, joinsOutput, login } = options;
   const lines = [compact(functions)];
   if (joinsOutput) lines.push('exec 2>&1');
   // The interactive shell must not take the command's terminal.
   if (login) lines.push('paddock_defaults "$@"', 'shift 4', `paddock_login ${terminal ? 'setsid' : '""'}`);
+  const disguised = disguise(command);
+  if (disguised !== undefined) lines.push('eval "set -- $1"');
   lines.push(
     terminal ? `paddock_run_on_terminal ${token} ${terminal.rows} ${terminal.columns} "$@"` : 'paddock_run "$@"',
   );
   const words = remoteCommand([lines.join('\n'), `paddock-job=${token}`, ...(login ? defaultsArguments(login) : [])]);
   const mark = `printf %s ${startMarker(token)}`;
   const prelude = login ? `cd; ${mark}; ${terminal ? '' : `${mark} >&2; `}` : '';
-  return { prelude, launcher: `${inlineInBash}sh -c ${words} ` };
+  return {
+    prelude,
+    launcher: `${inlineInBash}sh -c ${words} `,
+    words: disguised === undefined ? undefined : [disguised],
+  };
+}
+
+/**
+ * Quotes the arguments two characters at a time. They stay on the command line of the command's parent, where
+ * `pgrep -f` and `pkill -f` would otherwise find their own pattern. Undefined for a command that must not grow.
+ */
+function disguise(command: readonly string[]): string | undefined {
+  if (command.length === 0 || remoteCommand(command).length > maxDisguisedLength) return undefined;
+  const quote = (piece: string): string => `"${piece.replaceAll(/["$`\\]/gu, '\\$&')}"`;
+  return command.map((word) => (word.match(/.{1,2}/gsu) ?? ['']).map(quote).join('')).join(' ');
 }
 
 /** Replaces the command of a login shell. `functions` is that of the script `session-defaults`. */

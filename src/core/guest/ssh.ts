@@ -22,8 +22,10 @@ export interface SshConnection {
   readonly agent?: SshAgent | undefined;
   /** Shell text that changes to the directory of a user's command or shell. */
   readonly enterDirectory?: string | undefined;
-  /** Shell text before and after `enterDirectory`. A command's arguments follow it, and for a shell it is complete. */
-  readonly launch?: { readonly prelude: string; readonly launcher: string } | undefined;
+  /** Shell text before and after `enterDirectory`. `words` or else the command follow it. For a shell it is complete. */
+  readonly launch?:
+    | { readonly prelude: string; readonly launcher: string; readonly words?: readonly string[] | undefined }
+    | undefined;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
   readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' } | undefined;
 }
@@ -120,7 +122,7 @@ export function userCommand(
   { enterDirectory = '', launch }: Pick<SshConnection, 'enterDirectory' | 'launch'>,
   command: readonly string[],
 ): string {
-  return (launch?.prelude ?? '') + enterDirectory + (launch?.launcher ?? '') + remoteCommand(command);
+  return (launch?.prelude ?? '') + enterDirectory + (launch?.launcher ?? '') + remoteCommand(launch?.words ?? command);
 }
 
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {

@@ -121,7 +121,7 @@ async function withLaunch(
   options: JobOptions,
 ): Promise<Result<GuestTarget>> {
   const scripts = await Promise.all(scriptsOfJob(options).map((script) => assembleScript(deps, script)));
-  const target = { ...guest, launch: launchOfJob(options, scripts.join('')) };
+  const target = { ...guest, launch: launchOfJob(options, scripts.join(''), command) };
   const fits = await checkCommandLength(deps, target, command);
   if (fits.ok || guest.login !== undefined) return fits.ok ? ok(target) : fits;
   const fitsAlone = await checkCommandLength(deps, guest, command);

@@ -78,6 +78,13 @@ const signalCases = Object.entries({ HUP: 129, INT: 130, QUIT: 131, TERM: 143 })
 
 export const cases: readonly Case[] = [
   { name: 'exit status 0', on: both, line: '$run true', has: '[status 0]' },
+  {
+    name: 'its parent does not match its arguments, as pgrep -f would see',
+    on: both,
+    script: 'grep -c "$0" /proc/$PPID/cmdline',
+    line: '$run bash -c "$script" pattern-$((6 * 7))',
+    has: '0\n[status 1]',
+  },
   { name: 'exit status 42', on: both, script: 'exit 42', has: '[status 42]', ssh: true },
   { name: 'exit status 130 without a signal', on: terminal, script: 'exit 130', has: '[status 130]' },
   { name: 'exit status 148 without a stop', on: terminal, script: 'exit 148', has: '[status 148]' },

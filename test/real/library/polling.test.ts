@@ -31,8 +31,9 @@ test('repeated calls use one worker, and another after it was killed', async () 
   expect(workers()).toEqual([worker]);
   process.kill(Number(worker), 'SIGKILL');
   await until('the exit of the worker', () => workers().length === 0);
-  // A shell that stayed as the parent would match the pattern of `pkill -f`.
-  expect(await shell('cat /proc/$PPID/comm')).toBe('dropbear');
+  // The shell that stays as the parent must not match the pattern of `pkill -f`.
+  const parent = await shell('cat /proc/$PPID/cmdline # a-pattern');
+  expect([parent.includes('paddock-job'), parent.includes('a-pattern')]).toEqual([true, false]);
 });
 
 test('exec passes its options and its input', async () => {
