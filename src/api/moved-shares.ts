@@ -1,11 +1,9 @@
 // Keeps the nodes of a moved project from starting with the directory that has taken its old path.
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import { readState } from './selection/facts.ts';
-import { isAtOrBelow, readWorkdirs, workdirsOf } from './selection/project.ts';
+import { areNested, firstManifest, readWorkdirs, workdirsOf } from './selection/project.ts';
 
 /** Fails if a node's work directory lies outside the project, although the project's manifest shares the project. */
 export async function requireProjectShares(
@@ -14,16 +12,16 @@ export async function requireProjectShares(
 ): Promise<Result<void>> {
   const project = selected?.project ?? null;
   if (selected === undefined || project === null) return ok(undefined);
-  const overlaps = (share: string): boolean => isAtOrBelow(share, project) || isAtOrBelow(project, share);
+  const overlaps = (share: string): boolean => areNested(share, project);
   for (const applied of Object.values((await readState(selected.home, env))?.lab?.applied ?? {})) {
     const workdirs = workdirsOf([applied]);
     const [host] = workdirs.filter((share) => existsSync(share));
     const node = applied.spec.name;
     if (host === undefined || workdirs.some(overlaps) || scope?.includes(node) === false) continue;
-    const name = await directories.findManifest(project);
-    if (name === null || !(await readWorkdirs(join(project, name))).some(overlaps)) continue;
+    const manifest = await firstManifest([project]);
+    if (manifest === null || !(await readWorkdirs(manifest)).some(overlaps)) continue;
     const [guest = ''] = applied.sessions?.workdirs ?? [];
-    const next = [['reload', '--shares', '-f', join(project, name), node]];
+    const next = [['reload', '--shares', '-f', manifest, node]];
     const problem = `the node has ${host}, but its project is in ${project}`;
     return fail({ ...failure('share_not_mounted', { node, guest, problem, next }), left: 'nothing' });
   }

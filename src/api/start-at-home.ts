@@ -11,6 +11,7 @@ import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { lastManifest, lastManifestPath, loadManifest } from './manifest.ts';
+import { firstManifest } from './selection/project.ts';
 
 type Share = Pick<WorkdirShare, 'host' | 'guest'>;
 
@@ -40,7 +41,7 @@ export async function checkStartAtHome(session: Session, context: OperationConte
   const { project } = selected;
   // Nothing shows that the caller's project owns a lab that was selected by its directory, so the session is allowed.
   if (project === null) {
-    const wanted = await wantedShares(ports.value, await nearestManifest(ancestors), session);
+    const wanted = await wantedShares(ports.value, await firstManifest(ancestors), session);
     return ok(wanted.length === 0 ? null : outside);
   }
   if (!ancestors.includes(directories.realPath(project))) return ok(null);
@@ -81,15 +82,7 @@ async function mayHaveWorkdir(manifest: string | null): Promise<boolean> {
 async function manifestOfProject({ store }: ReadOnlyPorts, project: string): Promise<string | null> {
   const last = await lastManifest(store);
   const sameName = last === null ? null : join(project, basename(last.path));
-  return sameName !== null && existsSync(sameName) ? sameName : nearestManifest([project]);
-}
-
-async function nearestManifest(candidates: readonly string[]): Promise<string | null> {
-  for (const directory of candidates) {
-    const name = await directories.findManifest(directory);
-    if (name !== null) return join(directory, name);
-  }
-  return null;
+  return sameName !== null && existsSync(sameName) ? sameName : firstManifest([project]);
 }
 
 /** The node's `workdir` shares in a manifest. A broken manifest has none, because a session does not depend on it. */

@@ -10,8 +10,19 @@ import type { Directories } from '../../ports/labs.ts';
 import type { StateStore } from '../../ports/state.ts';
 import { composeState, directories, labRegistry, userHome } from '../compose-state.ts';
 import type { LabLocation, SelectedLab } from '../environment.ts';
-import { currentDirectory, findCheckout, isAtOrBelow, isInDirectory, isInPlace, type Project } from './project.ts';
-import { projectsAround, readWorkdirs, workdirsOf } from './project.ts';
+import {
+  currentDirectory,
+  findCheckout,
+  isAtOrBelow,
+  isInDirectory,
+  isInPlace,
+  type Project,
+  areNested,
+  firstManifest,
+  projectsAround,
+  readWorkdirs,
+  workdirsOf,
+} from './project.ts';
 
 export interface Caller extends Pick<LabLocation, 'env' | 'cwd'> {
   /** The manifest that the command reads. It decides only if the working directory is outside every project. */
@@ -111,8 +122,7 @@ export async function workdirsOfLab({ name, home, project }: Lab, state?: LabSta
   const applied = Object.values(state?.lab?.applied ?? {});
   const isFree = name === defaultLabName && (await labRegistry.contents(home)) !== 'data';
   if (isFree || project === null) return [];
-  const file = applied.length > 0 ? null : await directories.findManifest(project);
-  return file === null ? workdirsOf(applied) : readWorkdirs(join(project, file));
+  return applied.length > 0 ? workdirsOf(applied) : readWorkdirs(await firstManifest([project]));
 }
 
 async function readEvidence({ home }: Lab, env: LabLocation['env'], given: Evidence) {
@@ -161,7 +171,7 @@ async function isInShare(
   { holdsCaller, isBelowOwner }: { readonly holdsCaller: (share: string) => boolean; readonly isBelowOwner: boolean },
 ): Promise<boolean> {
   const shares = workdirs.filter(holdsCaller);
-  if (shares.some((share) => isAtOrBelow(share, owner.project) || isAtOrBelow(owner.project, share))) return true;
+  if (shares.some((share) => areNested(share, owner.project))) return true;
   if (shares.length === 0 && (workdirs.length === 0 || !isBelowOwner)) return false;
   const [last] = history.flatMap((each) => manifestPath(each) ?? []);
   const name = last === undefined ? await directories.findManifest(owner.project) : basename(last);

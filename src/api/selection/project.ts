@@ -54,6 +54,15 @@ export async function findCheckoutManifest({ env, cwd }: Pick<LabLocation, 'env'
   return projects.at(-1)?.manifest ?? null;
 }
 
+/** The path of the manifest in the first of these directories that has one. */
+export async function firstManifest(candidates: readonly string[]): Promise<string | null> {
+  for (const directory of candidates) {
+    const name = await directories.findManifest(directory);
+    if (name !== null) return join(directory, name);
+  }
+  return null;
+}
+
 /** The host directories of the shares with `workdir`. */
 export function workdirsOf(
   nodes: readonly (WithSessions & { readonly spec: Pick<NodeSpec, 'shares'> })[],
@@ -90,6 +99,11 @@ export function currentDirectory({ project, identity }: Recorded): string | null
 
 export function isAtOrBelow(directory: string, ancestor: string): boolean {
   return directories.ancestorsOf(directories.realPath(directory)).includes(directories.realPath(ancestor));
+}
+
+/** True if one of the directories contains the other. */
+export function areNested(one: string, other: string): boolean {
+  return isAtOrBelow(one, other) || isAtOrBelow(other, one);
 }
 
 /** True if the file, which need not exist, is in `directory` or below it. A symlinked file stays where the link is. */

@@ -1,6 +1,6 @@
 // Selects a lab and its manifest, and writes nothing. A manifest is parsed only in a project that has no lab, so a
 // broken or deleted file cannot redirect a command from its lab to another.
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { nearestName } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { standingOf } from '../../core/plan/lab-use.ts';
@@ -13,6 +13,7 @@ import { gatherFacts, manifestDirectory, readState, workdirsOfLab } from './fact
 import { uniqueLabName, unusedLabName } from './lab-name.ts';
 import {
   findCheckoutManifest,
+  firstManifest,
   isAtOrBelow,
   isInDirectory,
   isInPlace,
@@ -53,7 +54,7 @@ export async function selectLab(query: LabQuery): Promise<Result<SelectedLab>> {
   const isUnused = name !== undefined && !labs.value.includes(found.value);
   const manifest =
     query.file === null
-      ? ((await findManifest(searched)) ?? (isUnused ? await findCheckoutManifest(query) : null))
+      ? ((await firstManifest(searched)) ?? (isUnused ? await findCheckoutManifest(query) : null))
       : manifestArgument(labs.value, query);
   return ok({ ...lab, project, selectedBy: name === undefined ? 'directory' : 'name', manifest });
 }
@@ -144,7 +145,7 @@ async function selectNearest(labs: Labs, query: LabQuery): Promise<Result<Select
     directory = ancestor;
     break;
   }
-  let manifest = query.file === null ? await findManifest([directory]) : argument;
+  let manifest = query.file === null ? await firstManifest([directory]) : argument;
   const [lab] = candidatesIn(directory);
   if (lab !== undefined) {
     const own = { name: lab.name, home: lab.home, identity: lab.identity, project: directory };
@@ -245,8 +246,8 @@ async function selectByHome(query: LabQuery): Promise<Result<SelectedLab>> {
     return ok({ ...lab, manifest: manifestArgument([], query) });
   // Reading the history is slow, so try the working directory first.
   const manifest =
-    (await findManifest(searchPath(query.cwd, null))) ??
-    (await findManifest(searchPath(query.cwd, await projectFromHistory(query))));
+    (await firstManifest(searchPath(query.cwd, null))) ??
+    (await firstManifest(searchPath(query.cwd, await projectFromHistory(query))));
   return ok({ ...lab, manifest });
 }
 
@@ -298,14 +299,6 @@ function searchPath(cwd: string | null, project: string | null): readonly string
   if (cwd === null) return [];
   const parents = directories.ancestorsOf(directories.realPath(cwd)).slice(1);
   return [cwd, ...parents.slice(0, project === null ? 0 : parents.indexOf(project) + 1)];
-}
-
-async function findManifest(candidates: readonly string[]): Promise<string | null> {
-  for (const directory of candidates) {
-    const name = await directories.findManifest(directory);
-    if (name !== null) return join(directory, name);
-  }
-  return null;
 }
 
 /** Prefers the manifest that last created a node, because another project may have started the nodes since. */
