@@ -71,7 +71,7 @@ export const execCommand: Command = {
   name: 'exec',
   summary: 'Run a command on a node and return its exit status',
   details:
-    'With a group or --all, gives the command no input, labels the output by node and returns the highest exit status.',
+    'Passes signals such as Ctrl-C to the command, and waits for it. A second Ctrl-C kills it. With vm_login_shell, the command has the variables of a login shell, and a terminal when you run it on one. With a group or --all, gives the command no input, labels the output by node and returns the highest exit status.',
   arguments: [
     { ...nodeArgument, required: false, description: 'Node or group name (default before --: the control node)' },
     { name: 'command', required: false, variadic: true, description: 'Command and arguments, passed unchanged' },
