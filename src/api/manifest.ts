@@ -268,7 +268,7 @@ async function withAbsoluteShares(
       // Recovery reads the path back from the saved inputs, so it must be valid in a manifest.
       if (!isFilePath(host.value))
         return refuse(host.value, 'the path contains a control character or template markup; rename the directory');
-      shares.push({ ...share, host: host.value });
+      shares.push({ ...share, host: host.value, ...(share.samePath !== undefined && { samePath: host.value }) });
     }
     nodes.push({ ...node, spec: { ...node.spec, shares } });
   }

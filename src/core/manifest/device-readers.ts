@@ -248,7 +248,18 @@ const transportSynonyms = { 'virtio-fs': 'virtiofs', 'virtio-9p': '9p', '9pfs': 
 
 function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefined {
   const fields = readFields(node, context, {
-    fields: ['host', 'guest', 'readonly', 'transport', 'cache', 'inputs', 'workdir'],
+    fields: [
+      'host',
+      'guest',
+      'readonly',
+      'transport',
+      'cache',
+      'inputs',
+      'workdir',
+      'same_path',
+      'watch',
+      'guest_dirs',
+    ],
     required: ['host', 'guest'],
     example: shareExample,
   });
@@ -269,12 +280,25 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
       : readList(fields.inputs, childContext(context, '.inputs'), { example: '[scripts, app.conf]', item: readInput });
   if (host === undefined || guest === undefined || readonly === undefined || inputs === undefined) return undefined;
   if (transport === undefined || cache === undefined || workdir === undefined) return undefined;
+  const samePath = fields.same_path !== undefined && readBoolean(fields.same_path, childContext(context, '.same_path'));
+  const watch = fields.watch !== undefined && readBoolean(fields.watch, childContext(context, '.watch'));
+  const guestDirs =
+    fields.guest_dirs === undefined
+      ? []
+      : readList(fields.guest_dirs, childContext(context, '.guest_dirs'), {
+          example: '[node_modules]',
+          item: readInput,
+        });
+  if (samePath === undefined || watch === undefined || guestDirs === undefined) return undefined;
   return {
     host,
     guest,
     readonly,
     ...(transport !== null && { transport }),
     ...(cache && { cache }),
+    ...(samePath && { samePath: host }),
+    ...(watch && { watch }),
+    ...(guestDirs.length > 0 && { guestDirs: guestDirs.toSorted(compareText) }),
     ...(workdir && { workdir }),
     ...(inputs !== null && { inputs }),
   };

@@ -32,6 +32,14 @@ const shareSpecSchema = z.strictObject({
   transport: z.enum(shareTransports).exactOptional(),
   /** Lets the guest cache a virtiofs share for one second. */
   cache: z.literal(true).exactOptional(),
+  /** A second place where the guest shows the share: its path on the host. */
+  samePath: text.exactOptional(),
+  /** Host edits raise file events in the guest. */
+  watch: z.literal(true).exactOptional(),
+  /** Sorted paths, relative to the share, that the guest keeps on its root disk. Never empty. */
+  guestDirs: z.array(text).exactOptional(),
+  /** Paddock added this share, the Git directory of the linked worktree that the guest has at this path. */
+  gitDirectoryOf: text.exactOptional(),
 });
 
 /**
