@@ -14,6 +14,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
+import { type SharedDirectory, withSharePaths } from '../core/spec/share-paths.ts';
 import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { LabHost } from '../engine/commands/guests/access.ts';
@@ -44,7 +45,37 @@ export async function loadManifest(
   location: ManifestLocation,
   server?: ShareServer,
 ): Promise<Result<LoadedManifest>> {
-  if (client !== undefined) return client.loadManifest(location);
+  // The shares of a remote lab are directories of the server, so the server inspects them.
+  if (client !== undefined) return withInspectedShares(await client.loadManifest(location), manifests);
+  const loaded = await readManifest(manifests, location, server);
+  return server === undefined ? withInspectedShares(loaded, manifests) : loaded;
+}
+
+async function withInspectedShares(
+  loaded: Result<LoadedManifest>,
+  manifests: ManifestFiles,
+): Promise<Result<LoadedManifest>> {
+  if (!loaded.ok) return loaded;
+  const { desired } = loaded.value;
+  const keyOf = ({ host, guestDirs }: ShareSpec): string => JSON.stringify([host, guestDirs]);
+  const directories = new Map<string, SharedDirectory>();
+  for (const share of desired.nodes.flatMap(({ spec }) => spec.shares)) {
+    if (!directories.has(keyOf(share)))
+      directories.set(keyOf(share), await manifests.inspectShare(share.host, share.guestDirs ?? []));
+  }
+  const inspect = (share: ShareSpec): SharedDirectory => {
+    const directory = directories.get(keyOf(share));
+    if (directory === undefined) throw new Error(`the share was not inspected: ${share.host}`);
+    return directory;
+  };
+  return ok({ ...loaded.value, desired: withSharePaths(desired, inspect) });
+}
+
+async function readManifest(
+  manifests: ManifestFiles,
+  location: ManifestLocation,
+  server: ShareServer | undefined,
+): Promise<Result<LoadedManifest>> {
   const read = await manifests.read(location);
   if (!read.ok) return fail(...read.failures.map((each) => withImageOverride(each, manifests)));
   const { file, path, folder, text, sha256 } = read.value;

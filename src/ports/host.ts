@@ -16,6 +16,7 @@ import type { ImageLock } from '../core/recovery/evidence.ts';
 import type { NeededTool, ToolHost } from '../core/spec/host-tools.ts';
 import type { Protocol } from '../core/spec/spec.ts';
 import type { ProcessIdentity } from '../core/state/process-identity.ts';
+import type { SharedDirectory } from '../core/spec/share-paths.ts';
 
 /**
  * Runs programs without a shell, in `cwd` or `/`. Their environment is limited to PATH, HOME, USER, LOGNAME, TMPDIR,
@@ -134,6 +135,8 @@ export interface ManifestFiles {
   inspectTree(tree: FileTree): Promise<Result<StepFile>>;
   /** Fails with `step_file_unusable`. */
   checkOverrides(directory: OverridesDirectory): Promise<Result<void>>;
+  /** Reads the real path and the `.git` file of a shared directory, and checks its `guestDirs`. Runs no program. */
+  inspectShare(directory: string, guestDirs: readonly string[]): Promise<SharedDirectory>;
   /** Lists everything below a shared directory, up to a limit. */
   listShare(directory: string): Promise<ShareListing>;
   /** Returns the certificates of a PEM or DER file as PEM. Fails with `step_file_unusable`. */

@@ -64,9 +64,20 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
   });
 }
 
-export function describeShare({ host, guest, readonly, transport, cache }: ShareSpec): string {
-  const options = [readonly ? 'read-only' : 'writable', transport, transport === '9p' ? undefined : cache && 'cached'];
-  return `shares ${host} at ${guest}, ${options.filter((option) => option !== undefined).join(', ')}`;
+export function describeShare(share: ShareSpec): string {
+  const { host, guest, readonly, transport, cache, samePath, watch, guestDirs, gitDirectoryOf } = share;
+  const place =
+    gitDirectoryOf === undefined
+      ? `at ${guest}${samePath === undefined ? '' : ' and at its host path'}`
+      : `at its host path, as the Git directory of ${gitDirectoryOf}`;
+  const options = [
+    readonly ? 'read-only' : 'writable',
+    transport,
+    transport === '9p' ? undefined : cache && 'cached',
+    watch && 'watched',
+    guestDirs && `with ${guestDirs.join(', ')} on the root disk`,
+  ];
+  return `shares ${host} ${place}, ${options.filter((option) => option !== undefined).join(', ')}`;
 }
 
 const sgrCodes = { bold: 1, faint: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const;

@@ -16,6 +16,7 @@ import { bytesPerUnit, formatSize, ipv4Octets } from '../spec/units.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import { formatForward } from '../state/queries.ts';
 import { readMountOptions } from './mount-options.ts';
+import { readGuestDirs } from './share-fields.ts';
 import { readPath } from './step-readers.ts';
 import {
   locateValue,
@@ -283,12 +284,7 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
   const samePath = fields.same_path !== undefined && readBoolean(fields.same_path, childContext(context, '.same_path'));
   const watch = fields.watch !== undefined && readBoolean(fields.watch, childContext(context, '.watch'));
   const guestDirs =
-    fields.guest_dirs === undefined
-      ? []
-      : readList(fields.guest_dirs, childContext(context, '.guest_dirs'), {
-          example: '[node_modules]',
-          item: readInput,
-        });
+    fields.guest_dirs === undefined ? [] : readGuestDirs(fields.guest_dirs, childContext(context, '.guest_dirs'));
   if (samePath === undefined || watch === undefined || guestDirs === undefined) return undefined;
   return {
     host,
@@ -296,9 +292,10 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
     readonly,
     ...(transport !== null && { transport }),
     ...(cache && { cache }),
+    // `withSharePaths` settles the path once the host's directory is known.
     ...(samePath && { samePath: host }),
     ...(watch && { watch }),
-    ...(guestDirs.length > 0 && { guestDirs: guestDirs.toSorted(compareText) }),
+    ...(guestDirs.length > 0 && { guestDirs }),
     ...(workdir && { workdir }),
     ...(inputs !== null && { inputs }),
   };

@@ -9,6 +9,7 @@ import { writeImage } from './image-readers.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { writeNic } from './nic-readers.ts';
 import { writeEnvironment, writeSettings, writeSteps } from './provisioning.ts';
+import { writeShares } from './share-fields.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
 
@@ -86,7 +87,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     .map((variable) => [variable.name, writeValue(variable, spec[variable.field])] as const);
   return {
     ...Object.fromEntries([...Object.values(derived).flatMap((vars) => Object.entries(vars)), ...direct]),
-    vm_shares: spec.shares.map((share) => {
+    vm_shares: writeShares(spec.shares).map((share) => {
       const inputs = node.shareInputs?.[share.guest];
       return { ...share, ...(inputs && { inputs }), ...(isWorkdir(node, share.guest) && { workdir: true }) };
     }),

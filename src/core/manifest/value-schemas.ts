@@ -48,6 +48,11 @@ const share = z.strictObject({
   transport: choice(shareTransports).describe('for all shares of the node; default virtiofs, or else 9p').optional(),
   cache: boolean.describe('lets the guest cache a virtiofs share for one second; default false').optional(),
   workdir: boolean.describe('ssh and exec start in the matching guest directory; default false').optional(),
+  same_path: boolean.describe('also shows the share at its host path; default false').optional(),
+  watch: boolean.describe('raises file events in the guest for edits on the host; default false').optional(),
+  guest_dirs: oneOrMany(z.string().min(1))
+    .describe('directories in the share that the guest keeps on its root disk')
+    .optional(),
   inputs: oneOrMany(z.string().min(1)).describe('paths in the directory that steps read, for the cache').optional(),
 });
 

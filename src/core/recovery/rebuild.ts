@@ -4,6 +4,7 @@ import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
+import { writeShares } from '../manifest/share-fields.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
 import { withMountOptions } from '../spec/disks.ts';
 import { withNicLayout } from '../spec/nics.ts';
@@ -336,10 +337,10 @@ function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode):
     ...disk,
     persistent: disks.some(({ id, persistent }) => id === disk.id && persistent),
   }));
-  return canonicalJson(updated) ===
-    canonicalJson({ ...withNicLayout(requested, spec), disks: wanted, image: spec.image, userDataSha256, control })
-    ? updated
-    : spec;
+  const expected = { ...withNicLayout(requested, spec), disks: wanted, image: spec.image, userDataSha256, control };
+  // A saved manifest has neither real paths nor Git directories, so shares are compared as they are declared.
+  const declared = (each: NodeSpec): string => canonicalJson({ ...each, shares: writeShares(each.shares) });
+  return declared(updated) === declared(expected) ? updated : spec;
 }
 
 /** Returns null if the saved manifest is invalid. */

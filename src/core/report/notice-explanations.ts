@@ -39,10 +39,16 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_cache_ignored: 'The node uses 9p, so its shares stay uncached. cache: true applies only to virtiofs.',
   share_cached:
     'For one second after a host edit, the guest can read a shared file at its old length. The message says whether a newer guest kernel or a newer virtiofsd prevents that.',
+  share_git_unusable:
+    'The share is a linked worktree or a submodule, and the guest lacks its Git directory. The files are shared, but Git fails on them. The message names the remedy.',
+  share_guest_dir_skipped:
+    'An entry of guest_dirs, or one of its parents, is a file or a symlink on the host. The guest sees that instead of a directory of its own.',
   share_locks_local:
     'Several nodes write to one directory, but a file lock on a share applies only inside its own node. Do not rely on such locks between nodes, or with the host.',
   share_no_sandbox:
     'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Allow user namespaces on the host, or share only with guests that you trust.',
+  share_same_path_refused:
+    "The share's host path would hide or damage something in the guest, so the share appears only at its guest path. Move the directory, or remove same_path.",
   similar_destination:
     'An entry of vm_internet resembles packages, but allows only a host of that name. Correct it, or write the full name of the host.',
   similar_variable:

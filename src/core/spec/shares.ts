@@ -41,6 +41,7 @@ interface ShareOverlap {
 /**
  * Finds shares that overlap a Paddock directory, or each other unless both are read-only. Paths must be normalized and
  * free of symlinks. Different nodes may write to the same directory, because neither can replace the directory itself.
+ * A worktree's Git directory may overlap other shares: it lies in the main checkout, and a bare one can hold the worktree.
  */
 export function shareOverlaps(
   all: readonly NodeShares[],
@@ -51,6 +52,7 @@ export function shareOverlaps(
     const own = paddockDirectories.find((folder) => overlap(share.host, folder));
     const other = shares
       .slice(0, index)
+      .filter((before) => before.gitDirectoryOf === undefined && share.gitDirectoryOf === undefined)
       .filter((before) => before.node === share.node || before.host !== share.host)
       .find((before) => overlap(before.host, share.host) && !(before.readonly && share.readonly));
     const found = own ?? (other === undefined ? undefined : `the share ${other.host} of ${other.node}`);

@@ -13,6 +13,7 @@ import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../
 import type { DigestCache } from '../provision/digest-cache.ts';
 import { replacePrivateFile } from './atomic-write.ts';
 import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded } from './fs.ts';
+import { inspectShare } from './shared-directory.ts';
 
 /** Default manifest file names, in search order. */
 export const manifestNames = [
@@ -41,6 +42,7 @@ export function createManifestFiles(stdin: Readable, digests?: DigestCache): Man
     readVarsFiles,
     expandPath,
     readUserData,
+    inspectShare,
     inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
     inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree, digests),
     checkOverrides: async (directory) => (await import('../provision/files.ts')).checkOverrides(directory),

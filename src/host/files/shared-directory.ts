@@ -1,0 +1,75 @@
+// Describes a shared directory from its files alone. A guest may have written them, so Git never runs here.
+import type { Stats } from 'node:fs';
+import { lstat, realpath } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { isFilePath } from '../../core/manifest/value-readers.ts';
+import type { GitLink, SharedDirectory } from '../../core/spec/share-paths.ts';
+import { readBounded } from './fs.ts';
+
+const maxPointerBytes = 8192;
+
+/** A directory that cannot be read is described as an ordinary one, and preflight reports it. */
+export async function inspectShare(directory: string, guestDirs: readonly string[]): Promise<SharedDirectory> {
+  const realPath = await realpath(directory).catch(() => directory);
+  const blocked = await Promise.all(guestDirs.map((entry) => findObstacle(realPath, entry)));
+  return { realPath, git: await readGitLink(realPath), blocked: blocked.filter((each) => each !== null) };
+}
+
+async function findObstacle(root: string, entry: string): Promise<SharedDirectory['blocked'][number] | null> {
+  let path = '';
+  for (const name of entry.split('/')) {
+    path = join(path, name);
+    const stats = await statOrNull(join(root, path));
+    if (stats === null) return null;
+    if (!stats.isDirectory()) return { entry, path, kind: stats.isSymbolicLink() ? 'symlink' : 'file' };
+  }
+  return null;
+}
+
+async function readGitLink(checkout: string): Promise<GitLink | null> {
+  const written = await readPointer(join(checkout, '.git'), 'gitdir: ');
+  if (written === null) return null;
+  const target = resolve(checkout, written);
+  // A repository in the share needs nothing else, and a record that the guest can forge proves nothing.
+  if (`${target}/`.startsWith(`${checkout}/`)) return null;
+  const link = { written, target };
+  if (basename(dirname(target)) === 'worktrees') {
+    const commonDirectory = dirname(dirname(target));
+    const isConfirmed = await recordsWorktree(commonDirectory, target, checkout);
+    return isConfirmed ? { ...link, kind: 'worktree', commonDirectory } : { ...link, kind: 'unconfirmed_worktree' };
+  }
+  const superproject = target.includes('/modules/') ? await findEnclosingCheckout(checkout) : null;
+  return superproject === null ? { ...link, kind: 'separate' } : { ...link, kind: 'submodule', superproject };
+}
+
+/**
+ * Whether `record` belongs to the repository and points back to the worktree. The repository is found by the record's
+ * location, because a guest that has the share can write `commondir`. No link is followed, because it can create those.
+ */
+async function recordsWorktree(repository: string, record: string, worktree: string): Promise<boolean> {
+  if ((await realpath(record).catch(() => null)) !== record) return false;
+  const [back, common] = [await readPointer(join(record, 'gitdir')), await readPointer(join(record, 'commondir'))];
+  if (back === null || resolve(record, back) !== join(worktree, '.git')) return false;
+  if (common === null || resolve(record, common) !== repository) return false;
+  const contents = await Promise.all(['HEAD', 'objects', 'refs'].map((name) => statOrNull(join(repository, name))));
+  return !contents.includes(null);
+}
+
+async function findEnclosingCheckout(directory: string): Promise<string | null> {
+  for (let parent = dirname(directory); parent !== '/'; parent = dirname(parent)) {
+    if ((await statOrNull(join(parent, '.git'))) !== null) return parent;
+  }
+  return null;
+}
+
+/** Reads a regular file that holds one path. The result is safe to print. */
+async function readPointer(file: string, prefix = ''): Promise<string | null> {
+  const read = await readBounded(file, maxPointerBytes);
+  const text = read.kind === 'read' ? Buffer.from(read.bytes).toString('utf8') : '';
+  const path = text.slice(prefix.length).replace(/\r?\n$/u, '');
+  return text.startsWith(prefix) && path !== '' && isFilePath(path) ? path : null;
+}
+
+function statOrNull(path: string): Promise<Stats | null> {
+  return lstat(path).catch(() => null);
+}
