@@ -35,30 +35,38 @@ list_uses() {
   done
 }
 
-# Lists the mounts that keep a share in use. A copy of the share in the namespace of a
+# Lists the mounts that keep a share in use, apart from those of `same_path` and `guest_dirs`. A copy of the share in the namespace of a
 # service is no obstacle if the unmount propagates to it, which needs the same place in the same file system.
 list_other_mounts() {
-  local pid text
+  local pid text same_paths
+  same_paths=$(sed -n '/^# paddock shares begin/,/^# paddock shares end/s/^[^ ]* \([^ ]*\) none .*rbind.*/\1/p' /etc/fstab)
   # grep, unlike awk, continues after a process that has just exited.
-  text=$(grep -sH '' /proc/self/mountinfo /proc/[0-9]*/mountinfo | awk '
+  text=$(grep -sH '' /proc/self/mountinfo /proc/[0-9]*/mountinfo | SAME_PATHS=$same_paths awk '
     function name(path) { sub(/.*\//, "", path); return path }
+    function place(id) { return device[id] " " name(target[id]) " " device[parent[id]] }
+    function inSamePath(path,  paths, n) {
+      for (n = split(ENVIRON["SAME_PATHS"], paths, "\n"); n > 0; n--) if (index(path "/", paths[n] "/") == 1) return 1
+      return 0
+    }
     {
       split($1, source, /[\/:]/); id = source[5]
       if (id in pid) next
       for (i = 7; $i != "-"; i++);
       pid[id] = source[3]; parent[id] = $2; device[id] = $3; target[id] = $5; isWhole[id] = $4 == "/"
       follows[id] = $7 ~ /^(shared|master):/; isShare[id] = $(i + 1) == "9p" && $(i + 2) ~ /^paddock-share-/
-      if (isShare[id] && isWhole[id] && pid[id] == "self" && !($3 in share)) share[$3] = id
+      isGuestDir[id] = index($4, "/paddock/guest-dirs/") && (pid[id] == "self" || follows[id])
+      if (!isShare[id] || !isWhole[id] || pid[id] != "self") next
+      if (inSamePath($5)) isOwn[id] = 1
+      else if (!($3 in isSeen)) isOwn[id] = isSeen[$3] = 1
     }
     END {
+      for (id in isOwn) isOwnPlace[place(id)] = 1
       for (id in pid) {
         if (!isShare[id]) {
-          if (isShare[parent[id]]) print pid[id], "a mount at " target[id] " inside the share"
+          if (isShare[parent[id]] && !isGuestDir[id]) print pid[id], "a mount at " target[id] " inside the share"
           continue
         }
-        own = share[device[id]]
-        isCopy = pid[id] != "self" && follows[id] && isWhole[id] && name(target[id]) == name(target[own])
-        if (id == own || (isCopy && device[parent[id]] == device[parent[own]])) continue
+        if (id in isOwn || (pid[id] != "self" && follows[id] && isWhole[id] && place(id) in isOwnPlace)) continue
         print pid[id], "a bind mount of a share at " target[id]
       }
     }') || text='self a mount table that cannot be read'

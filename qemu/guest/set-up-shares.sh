@@ -1,14 +1,27 @@
 # shellcheck shell=dash
 # Setup stage for shared host directories. It never formats, checks or deletes their content.
+# Global SHARE_PATH: the mount point of the latest share, or empty if that share is not mounted.
 
-# Input lines: `share TAG ro|rw PATH`.
+# Input lines:
+#   parents - - PATH      creates the missing parents of PATH for the login user
+#   share TAG ro|rw PATH
+#   dir - - PATH          a directory of `guest_dirs` in the preceding share
+#   same - - PATH         the `same_path` of the preceding share
 stage_shares() {
-  local user="$1" type tag mode path
+  local user="$1" type keyword tag mode path
   : >"$WORK_DIR/shares"
   detect_share_type
   type=$REPLY
   remount_shares </dev/null >"$WORK_DIR/remount" 2>&1
-  while read -r _ tag mode path; do prepare_share "$tag" "$type" "$path" "$mode" "$user" </dev/null; done
+  remove_old_binds "$WORK_DIR/shares.input" </dev/null
+  while read -r keyword tag mode path; do
+    case $keyword in
+      parents) make_directory "${path%/*}" "$user" /dev/null 2>/dev/null ;;
+      share) prepare_share "$tag" "$type" "$path" "$mode" "$user" ;;
+      dir) [ -z "$SHARE_PATH" ] || prepare_guest_dir "$path" "$user" ;;
+      same) [ -z "$SHARE_PATH" ] || prepare_same_path "$path" "$user" ;;
+    esac </dev/null
+  done
   write_fstab_block 'paddock shares' "$WORK_DIR/shares" || warn '/etc/fstab cannot be written, so shares will not be mounted after a reboot'
 }
 
@@ -40,6 +53,7 @@ load_share_driver() {
 
 prepare_share() {
   local tag="$1" type="$2" path="$3" mode="$4" user="$5" target mounted_source options
+  SHARE_PATH=''
   target=$(mount_table_path "$path")
   mounted_source=$(TARGET=$target awk '$2 == ENVIRON["TARGET"] { from = $1 } END { print from }' /proc/self/mounts)
   if [ "$mounted_source" = "$GUARD_SOURCE" ]; then
@@ -49,6 +63,8 @@ prepare_share() {
   elif ! load_share_driver "$type"; then
     warn "$path: the guest kernel does not support $type"
   elif [ "$mounted_source" = "$tag" ] || mount_share "$tag" "$type" "$path" "$mode"; then
+    # shellcheck disable=SC2034  # read by set-up-binds.sh
+    SHARE_PATH=$path
     apply_share_mode "$path" "$target" "$mode" "$user"
     # Store the effective mode, because write access is not checked at boot.
     share_options "$type" "$REPLY"

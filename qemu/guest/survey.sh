@@ -137,7 +137,12 @@ survey_files() {
   return "$status"
 }
 
+# Omits the placeholders of the host's worktrees, and the directories that were created for them.
 list_files() {
+  local list=/var/lib/paddock/placeholders pattern
+  [ ! -s "$list" ] || while IFS= read -r pattern; do set -- "$@" ! -path "$pattern"; done <<EOF
+$(sed 's/[][*?\\]/\\&/g' "$list")
+EOF
   if find / -maxdepth 0 -printf '' 2>/dev/null; then
     find "$@" -printf "${MARK}f\\n%M %U:%G %s %i|%T@|%C@|%p//%l"
   else

@@ -105,6 +105,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   ): Promise<Result<void>>;
   /** Returns the sockets that have a running server. */
   servedShares(sockets: readonly string[]): readonly string[];
+  /** Whether the share server with this command line lets its guest trust names and sizes for a second. */
+  isCachingServer(argv: readonly string[]): boolean;
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
   cont(permit: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
   /**

@@ -18,7 +18,7 @@ export function connectShares({ files }: ModelHost, shares: readonly VmShare[]):
 /** Share servers for a model host. A file at the socket path represents the server process. */
 export function modelShares(
   host: ModelHost,
-): Pick<Hypervisor, 'shareServer' | 'launchShare' | 'stopShares' | 'servedShares'> {
+): Pick<Hypervisor, 'shareServer' | 'launchShare' | 'stopShares' | 'servedShares' | 'isCachingServer'> {
   return {
     shareServer: () =>
       Promise.resolve(
@@ -52,6 +52,7 @@ export function modelShares(
       for (const socket of sockets) host.files.delete(sessionFile(socket));
       return Promise.resolve(ok(undefined));
     },
+    isCachingServer: () => false,
     servedShares: (sockets) => sockets.filter((socket) => host.files.has(socket)),
   };
 }

@@ -57,6 +57,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     launchShare: (permit, share) => runIfLockHeld(permit, () => launchShareServer(share, host)),
     stopShares: (permit, sockets) => runIfLockHeld(permit, () => stopShareServers(sockets, host.processes)),
     servedShares: (sockets) => sockets.filter((socket) => findShareProcesses(socket, host.processes).length > 0),
+    isCachingServer: (argv) => !argv.some((word) => word === '--cache=never' || word.startsWith('timeout=0')),
     cont: (permit, target, together) => runIfLockHeld(permit, () => resumeVm(target, together)),
     plugCpus: (permit, target) => runIfLockHeld(permit, () => plugCpus(target, permit.cpus)),
     setMemory: (permit, target) => runIfLockHeld(permit, () => setMemory(target, permit.memoryBytes, host)),

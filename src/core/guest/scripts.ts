@@ -29,6 +29,9 @@ export const guestScripts = {
   'session-defaults': ['session-defaults'],
   'login-environment': ['session-defaults', 'login-environment'],
   'signal-command': ['signal-command'],
+  // Only functions, which core/guest/share-upkeep.ts calls.
+  'share-upkeep': ['share-upkeep'],
+  'prune-placeholders': ['share-upkeep', 'prune-placeholders'],
   'find-lockout': ['find-lockout'],
   // Only functions. The caller appends a call.
   'failed-units': ['failed-units'],
@@ -61,6 +64,8 @@ export const guestScripts = {
     'set-up-check',
     'set-up-disks',
     'share-guards',
+    'share-upkeep',
+    'set-up-binds',
     'set-up-shares',
     'set-up-cloud-init',
     'set-up-user-data',

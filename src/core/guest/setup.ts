@@ -91,7 +91,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
       .filter((disk) => !isRawDisk(disk))
       .toSorted((a, b) => compareText(a.path, b.path))
       .map(({ id, fs, options = [], path }) => `disk ${diskSerial(id, sha256)} ${[fs, ...options].join(',')} ${path}`),
-    shares: record.spec.shares.map((share, index) => shareLine(share, (record.firstShareTag ?? 0) + index)),
+    shares: record.spec.shares.flatMap((share, index) => shareLines(share, (record.firstShareTag ?? 0) + index)),
     user_data: record.spec.userDataSha256 === null ? [] : [`user-data ${record.spec.userDataSha256}`],
   };
   const hashed = { ...lines };
@@ -125,8 +125,14 @@ function sshNames(node: NodeSpec): string {
   return [...namesOf(node), ...others, node.address].join(',');
 }
 
-function shareLine({ guest, readonly }: ShareSpec, index: number): string {
-  return `share ${shareTag(index)} ${readonly ? 'ro' : 'rw'} ${guest}`;
+function shareLines(share: ShareSpec, index: number): readonly string[] {
+  const { guest, readonly, samePath, guestDirs = [], gitDirectoryOf } = share;
+  return [
+    ...(gitDirectoryOf === undefined ? [] : [`parents - - ${guest}`]),
+    `share ${shareTag(index)} ${readonly ? 'ro' : 'rw'} ${guest}`,
+    ...guestDirs.map((path) => `dir - - ${guest}/${path}`),
+    ...(samePath === undefined ? [] : [`same - - ${samePath}`]),
+  ];
 }
 
 function digest(lines: readonly string[], sha256: Sha256): string {
@@ -213,8 +219,14 @@ export function unfinishedStages(desired: DesiredSetup, observed: ObservedGuest)
     if (stage === 'disks' && observed.hasRepeatedDiskId === true) return true;
     const isMounting = stage === 'disks' || stage === 'shares';
     if (isMounting && missingMounts(desired.stages[stage].lines, observed).length > 0) return true;
+    if (stage === 'shares' && lacksSamePath(desired.stages.shares.lines, observed)) return true;
     return !isStageCurrent(stage, desired, observed);
   });
+}
+
+function lacksSamePath(lines: readonly string[], { mounts }: ObservedGuest): boolean {
+  const prefix = 'same - - ';
+  return lines.some((line) => line.startsWith(prefix) && !(escapeMountPath(line.slice(prefix.length)) in mounts));
 }
 
 function isStageCurrent(stage: GuestStage, { uuid, stages }: DesiredSetup, { marker }: ObservedGuest): boolean {
@@ -239,6 +251,7 @@ export function missingMounts(lines: readonly string[], { mounts }: Pick<Observe
   return lines.flatMap((line) => {
     // `disk SERIAL FS[,OPTION...] PATH` or `share TAG MODE PATH`.
     const [keyword, tag = '', , ...rest] = line.split(' ');
+    if (keyword !== 'share' && keyword !== 'disk') return [];
     const path = rest.join(' ');
     const source = mounts[escapeMountPath(path)];
     const isMounted =

@@ -6,6 +6,7 @@ import { remoteCommand } from './ssh.ts';
 export interface WorkdirShare {
   readonly host: string;
   readonly guest: string;
+  readonly samePath?: string;
   readonly tag: string;
   /** Why the guest's mount does not lead to the host directory until the node restarts. */
   readonly problem?: string;
@@ -27,7 +28,7 @@ export function findWorkdirShare<Share extends Pick<WorkdirShare, 'host'>>(
  * Text for any login shell, including fish. It enters the directory or ends the session. Bash checks the mount itself,
  * because a new process would add a quarter to the time of a short command in an emulated guest.
  */
-export function enterWorkdir({ host, guest, tag }: WorkdirShare, directory: string): string {
+export function enterWorkdir({ host, guest, samePath, tag }: WorkdirShare, directory: string): string {
   const quote = (text: string): string => remoteCommand([text]);
   const mountPoint = quote(escapeMountPath(guest));
   const message = quote(
@@ -36,8 +37,11 @@ export function enterWorkdir({ host, guest, tag }: WorkdirShare, directory: stri
   // The last mount at a path hides the others.
   const check = (read: string): string =>
     quote(`_mounts=$(${read} /proc/self/mounts); case \${_mounts% ${mountPoint} *} in *${tag}) ;; *) false ;; esac`);
+  const enter = (root: string): string => `cd ${quote(root + directory.slice(host.length))} || exit ${failureStatus}; `;
   return [
     `test -n "$BASH_VERSION" && eval ${check('<')} || sh -c ${check('cat')} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
-    `cd ${quote(guest + directory.slice(host.length))} || exit ${failureStatus}; `,
+    enter(guest),
+    // Guest setup has warned if it could not show the share there.
+    samePath === undefined ? '' : `! test ${quote(samePath)} -ef ${quote(guest)} || ${enter(samePath)}`,
   ].join('');
 }

@@ -226,11 +226,12 @@ export async function findWorkdirShares(
   for (const each of await replacedSourceWarnings(ports, record))
     if (each.reason === 'share_source_replaced') problems.set(each.guest, 'its directory on the host was replaced');
   for (const { guest } of shareServerWarnings(ports, record)) problems.set(guest, 'its server on the host has exited');
-  const shares = record.spec.shares.map(({ host, guest }, index) => {
+  const shares = record.spec.shares.map(({ host, guest, samePath }, index) => {
     const problem = problems.get(guest);
     return {
       host,
       guest,
+      ...(samePath !== undefined && { samePath }),
       tag: shareTag((record.firstShareTag ?? 0) + index),
       ...(problem !== undefined && { problem }),
     };

@@ -11,6 +11,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
 import { haltFailure, watchBoot } from '../inspect/boot.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
+import { prepareShares } from '../inspect/share-upkeep.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import { recoverEvidenceKey } from './evidence.ts';
 import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';
@@ -47,6 +48,7 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
   }
   let work: StepRequest['work'] = 'follow';
   if (step !== null) {
+    await prepareShares(context.ports, site, context.run.signal);
     const launch = await buildLaunch(context, { ...job, step }, site);
     if (!launch.ok) return { job, status: 'absent', failures: launch.failures };
     const { provisioning, signal } = context.run;

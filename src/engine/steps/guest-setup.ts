@@ -40,6 +40,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
 import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
+import { finishShareSetup } from '../inspect/share-upkeep.ts';
 import { reportedGuestWarnings, shareServerWarnings } from '../inspect/shares.ts';
 import { findUnwritableAfterErrors } from '../inspect/unwritable.ts';
 import { observeNodes } from '../inspect/vms.ts';
@@ -103,6 +104,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
   if (!rekeyed.ok) return rekeyed;
   if (isReseedDue(record)) await wakeShares(context.ports, record);
+  await finishShareSetup(context.ports, record, context.signal);
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const recordOutcome = recordSetup(context, result.value);

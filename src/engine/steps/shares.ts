@@ -36,6 +36,9 @@ const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   const node = { spec: getNodeRecord(context).spec, record: getNodeRecord(context) };
   const transport = selectShareTransport(await hypervisor.shareServer(), context.host?.features ?? null, node);
   if (!transport.ok) return transport;
+  // The guest's boot would create them as root.
+  for (const { host, guestDirs = [] } of node.spec.shares)
+    context.ports.nodeFiles.createMountPoints(host, guestDirs, { withParents: true });
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, permit, record, transport.value.server);
   if (!started.ok) await hypervisor.stopShares(permit, sockets);

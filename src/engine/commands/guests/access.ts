@@ -91,13 +91,16 @@ export async function findGuest(
 async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeRecord): Promise<Result<GuestTarget>> {
   const target = sshEndpoint(record);
   const applied = lab.applied[record.name];
-  if (!target.ok || applied?.sessions === undefined) return target;
+  if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0)) return target;
   const { findWorkdirShares } = await import('../../inspect/shares.ts');
-  const workdirs = await findWorkdirShares(ports, record, applied);
-  return ok({
-    ...target.value,
-    sessions: { forwardAgent: forwardsAgent(applied), loginShell: usesLoginShell(applied), workdirs },
-  });
+  const { tasksBeforeCommand } = await import('../../inspect/share-upkeep.ts');
+  const upkeep = await tasksBeforeCommand(ports, record);
+  const sessions = applied?.sessions && {
+    forwardAgent: forwardsAgent(applied),
+    loginShell: usesLoginShell(applied),
+    workdirs: await findWorkdirShares(ports, record, applied),
+  };
+  return ok({ ...target.value, ...(sessions && { sessions }), ...(upkeep.length > 0 && { upkeep }) });
 }
 
 /**

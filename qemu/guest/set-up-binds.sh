@@ -1,0 +1,54 @@
+# shellcheck shell=dash
+# The bind mounts of a share: `same_path`, and the directories of `guest_dirs`.
+# Global SHARE_PATH: the mount point of the share that these binds belong to.
+# Global STORE: set by is_done.
+
+# remove_old_binds INPUT: unmounts the binds of fstab that the stage's input no longer has. A guest boots once more with
+# its old fstab after its shares have changed.
+remove_old_binds() {
+  local input="$1" target type
+  [ -f /etc/fstab ] || return 0
+  sed -n '/^# paddock shares begin/,/^# paddock shares end/p' /etc/fstab | while read -r _ target type _; do
+    [ "$type" = none ] || continue
+    unescape_mount_path "$target"
+    grep -qxF -e "dir - - $REPLY" -e "same - - $REPLY" "$input" || umount -l "$REPLY" 2>/dev/null
+  done
+  return 0
+}
+
+# prepare_guest_dir PATH USER: the host has created the mount point, unless it has a file or a link there.
+prepare_guest_dir() {
+  local path="$1" user="$2"
+  if [ ! -d "$path" ] || [ -L "$path" ] || [ "$(readlink -f "$path")" != "$(readlink -f "$SHARE_PATH")${path#"$SHARE_PATH"}" ]; then
+    warn "$path: is not a directory on the host, so guest_dirs does not apply to it"
+  elif is_done dir "$path" || do_task dir "$path" "$user" >"$WORK_DIR/output" 2>&1; then
+    print_bind_entry "$STORE" "$path" bind
+  else
+    warn "$path: the directory of guest_dirs is not mounted ($(last_error))"
+  fi
+}
+
+# prepare_same_path PATH USER: call it after prepare_guest_dir, because the bind includes those mounts.
+prepare_same_path() {
+  local path="$1" user="$2" hidden_file
+  # shellcheck disable=SC3013  # dash and BusyBox have -ef
+  if [ ! "$path" -ef "$SHARE_PATH" ]; then
+    # A boot binds the bare mount point if the share is missing.
+    if grep -qF " $(mount_table_path "$SHARE_PATH") $(mount_table_path "$path") " /proc/self/mountinfo; then umount -l "$path"; fi
+    hidden_file=$(timeout 10 find "$path/" -xdev ! -type d ! \( -name .git -size 0 \) 2>/dev/null | head -n 1)
+    if [ -n "$hidden_file" ]; then
+      warn "$path: same_path would hide $hidden_file, so the share is only at $SHARE_PATH"
+      return
+    fi
+    if ! { make_directory "$path" "$user" /dev/null && mount --rbind "$SHARE_PATH" "$path"; } >"$WORK_DIR/output" 2>&1; then
+      warn "$path: the share is only at $SHARE_PATH ($(last_error))"
+      return
+    fi
+  fi
+  print_bind_entry "$SHARE_PATH" "$path" rbind
+}
+
+# print_bind_entry SOURCE TARGET bind|rbind: systemd mounts the parents of both paths first.
+print_bind_entry() {
+  print_fstab_entry "$(escape_mount_path "$1")" "$(escape_mount_path "$2")" none "$3" >>"$WORK_DIR/shares"
+}

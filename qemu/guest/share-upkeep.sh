@@ -1,0 +1,80 @@
+# shellcheck shell=dash
+# Keeps the shares of a guest usable while the host changes them. src/core/guest/share-upkeep.ts describes the tasks.
+# The text is part of a command line, so comments are removed and the rest is short. Most tasks are already done, and
+# builtins find that out.
+# Global STORE: the directory on the root disk that the latest `dir` task has named.
+
+PLACEHOLDERS=/var/lib/paddock/placeholders
+GIT_STAMP=/var/lib/paddock/git-configured
+
+# is_done KIND PATH
+is_done() {
+  [ "$1" != dir ] || STORE=/var/lib/paddock/guest-dirs$2
+  # shellcheck disable=SC3013  # dash and BusyBox have -ef
+  case $1 in
+    dir | same) [ "$2" -ef "$STORE" ] ;;
+    place) [ -e "$2" ] ;;
+    git) [ -e "$GIT_STAMP" ] ;;
+    *) false ;;
+  esac
+}
+
+# A link to another file system always fails, but only after the kernel has looked up the name again.
+look_up() { link /dev/null "$1" 2>/dev/null; }
+
+# A remount forgets every name and size, apart from those of the files that are in use.
+look_up_open_files() {
+  # shellcheck disable=SC2012  # ls reads all links in one process
+  ls -l /proc/[0-9]*/exe /proc/[0-9]*/fd/ 2>/dev/null | BELOW=$1/ awk '
+    { sub(/.* -> /, "") } index($0, ENVIRON["BELOW"]) == 1 && !seen[$0]++' | {
+    for _ in 1 2 3 4 5 6 7 8 9; do
+      IFS= read -r path || return 0
+      look_up "$path"
+    done
+    sleep 1
+  }
+}
+
+# make_directory PATH USER LIST: appends the new directories to LIST.
+make_directory() {
+  [ -d "$1/" ] || { make_directory "${1%/*}" "$2" "$3" && mkdir "$1" && chown "$2:" "$1" && printf '%s\n' "$1" >>"$3"; }
+}
+
+# do_task KIND PATH USER
+do_task() {
+  case $1 in
+    fresh) mount -no remount "$2" || sleep 1 ;;
+    open) look_up_open_files "$2" ;;
+    look) look_up "$2" || : ;;
+    dir | same) make_directory "$STORE" "$3" /dev/null && mount --bind "$STORE" "$2" ;;
+    place) make_directory "${2%/*}" "$3" "$PLACEHOLDERS" && printf '%s\n' "$2" >>"$PLACEHOLDERS" && printf '' >"$2" ;;
+    git) printf '\n[gc]\n\tworktreePruneExpire = never\n[core]\n\tcheckStat = minimal\n' >>/etc/gitconfig && printf '' >"$GIT_STAMP" ;;
+  esac
+}
+
+# Usage: upkeep USER KIND:PATH...
+# Runs as root. Prints the path of each task that fails.
+upkeep() {
+  local user="$1" task
+  shift
+  umask 022
+  for task; do
+    is_done "${task%%:*}" "${task#*:}" || do_task "${task%%:*}" "${task#*:}" "$user" || printf '%s\n' "${task#*:}"
+  done
+}
+
+# Usage: upkeep_as_user TEXT KIND:PATH...
+# Starts sudo only if a task is due. TEXT is that of this file. Without a terminal, sudo takes none of the user's input.
+upkeep_as_user() {
+  local text="$1" task failed launcher=
+  shift
+  for task; do
+    is_done "${task%%:*}" "${task#*:}" && continue
+    command -v setsid >/dev/null && launcher=setsid
+    # shellcheck disable=SC2016  # for the inner shell
+    failed=$($launcher sudo -n sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null 2>/dev/null) ||
+      failed=$(sleep 1 && for task; do case $task in dir:* | place:*) is_done "${task%%:*}" "${task#*:}" || echo "${task#*:}" ;; esac; done)
+    [ -z "$failed" ] || printf 'paddock: warning: these paths of guest_dirs or of Git worktrees are not protected. That needs sudo and a writable root disk:\n%s\n' "$failed" >&2
+    return 0
+  done
+}

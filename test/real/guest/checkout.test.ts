@@ -1,0 +1,170 @@
+/** @module-tag root */
+// A checkout and its worktree in their nodes, with `same_path`, `guest_dirs` and `cache`.
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { mountTable } from '../../lab/9p-scenario.ts';
+import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+import { stageHostGit } from '../../lab/host-git.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const fields = { same_path: true, cache: true, guest_dirs: ['node_modules', 'web app/.venv'] };
+const identity = 'git -c user.name=Test -c user.email=test@example.invalid';
+
+withRealQemu(() => {
+  describe.each([
+    { name: "QEMU 7.2's virtiofsd", qemu10: false, transport: 'virtiofs' },
+    { name: 'virtiofsd 1.13', qemu10: true, transport: 'virtiofs' },
+    { name: '9p', qemu10: false, transport: '9p' },
+  ])('a checkout on $name', { timeout: 10 * 60_000 }, ({ qemu10, transport }) => {
+    let lab: Lab;
+    let [shop, fix] = ['', ''];
+    const savesMemory = qemu10 || transport === '9p';
+    const from = (cwd) => lab.with({ cwd, trim: true, errexit: true });
+    const inNode = (cwd, script) => from(cwd).guest('meta', `PATH=/tools/bin:$PATH; ${script}`);
+    const onHost = (cwd, script) =>
+      execFileSync('sh', ['-ec', script], { cwd, uid: lab.uid, gid: lab.uid, env: lab.env, encoding: 'utf8' }).trim();
+    const writeManifest = (extra) => {
+      const vm_shares = [
+        { host: '.', guest: '/src', readonly: false, workdir: true, transport, ...extra },
+        { host: join(lab.folder, 'tools'), guest: '/tools' },
+      ];
+      const vm_image = transport === '9p' ? 'local-whole' : 'local-mini';
+      const vars = { vm_image, vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [], vm_shares };
+      const manifest = { all: { vars, hosts: { '10.10.10.10': { nodename: 'meta' } } } };
+      writeFileSync(join(shop, 'paddock.yml'), JSON.stringify(manifest));
+    };
+    /** Every command that has destroyed a worktree, with no grace period. */
+    const maintain = `git worktree prune; git -c gc.worktreePruneExpire=now gc -q --prune=now`;
+    const addWorktree = (name, path = `../${name}`) =>
+      onHost(shop, `git worktree add -q '${path}' -b '${name}'; cd '${path}'; echo '${name}' >staged; git add staged`);
+    const staged = (path) => onHost(join(shop, path), 'git show :staged');
+
+    beforeAll(async () => {
+      const base = openLab({ manifest: '', ordinaryUser: true, qemu10 });
+      const images = transport === '9p' && (await buildChangedMini(base, { name: 'whole', changes: fullKernel }));
+      lab = base.with({ env: { ...images, PADDOCK_HOME: undefined }, timeoutMs: 300_000 });
+      const projects = join(lab.folder, "my 'projects");
+      [shop, fix] = [join(projects, 'shop'), join(projects, 'fix')];
+      for (const path of ['node_modules', 'web app']) mkdirSync(join(shop, path), { recursive: true });
+      for (const path of ['node_modules/host', 'web app/main']) writeFileSync(join(shop, path), 'host');
+      writeFileSync(join(shop, '.gitignore'), 'node_modules\n.venv\n.trees\npaddock.yml\n');
+      stageHostGit(join(lab.folder, 'tools'));
+      writeManifest({});
+      execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, projects, join(lab.folder, 'tools')]);
+      onHost(shop, `git init -q; git add .; ${identity} commit -qm one`);
+      addWorktree('fix');
+      await from(shop).check('up');
+    }, 15 * 60_000);
+    afterAll(() => lab.close());
+
+    test("without the fields, Git keeps the host's worktrees, also new ones, and changes reports nothing", async () => {
+      await from(shop).check('changes --save before');
+      addWorktree('later');
+      addWorktree('inner', '.trees/inner');
+      expect(await inNode(shop, `${maintain}; git config gc.worktreePruneExpire; pwd`)).toBe('never\n/src');
+      expect(['../fix', '../later', '.trees/inner'].map(staged)).toEqual(['fix', 'later', 'inner']);
+      expect(JSON.stringify(await from(shop).json('changes'))).not.toMatch(/later|inner|staged/u);
+    });
+
+    test('the path of a worktree that the host has removed is free after a restart', async () => {
+      onHost(shop, 'git worktree remove --force ../later');
+      await inNode(shop, 'touch /tmp/outlives-a-boot');
+      await from(shop).check('restart');
+      expect(await inNode(shop, 'rm /tmp/outlives-a-boot; ls -A /tmp/paddock-lab-*/my*')).toBe('fix\nshop');
+    });
+
+    test('reload --shares adds the fields, and commands start at the host path', async () => {
+      writeManifest(fields);
+      await from(shop).check('reload --shares meta');
+      expect(await inNode(join(shop, 'web app'), 'pwd; cat main')).toBe(`${shop}/web app\nhost`);
+      expect(await inNode(shop, 'stat -c %U ..; git -C .trees/inner show :staged')).toBe('dba\ninner');
+    });
+
+    test("guest_dirs hide the host's copies and leave them unchanged", async () => {
+      const script = 'ls node_modules; echo guest >node_modules/guest; touch "web app/.venv/x"; ls /src/node_modules';
+      expect(await inNode(shop, script)).toBe('guest');
+      expect(readdirSync(join(shop, 'node_modules'))).toEqual(['host']);
+      expect(readdirSync(join(shop, 'web app/.venv'))).toEqual([]);
+      expect(statSync(join(shop, 'web app/.venv')).uid).toBe(lab.uid);
+    });
+
+    test.each(['rm -r node_modules', 'rm -r node_modules; mkdir node_modules; echo host >node_modules/host'])(
+      'the mount is back for the command after: %s',
+      async (edit) => {
+        await inNode(shop, 'ls node_modules');
+        onHost(shop, edit);
+        const script = 'ls node_modules; sleep 1.2; ls /src/node_modules node_modules/guest';
+        expect(await inNode(shop, script)).toBe('guest\nnode_modules/guest\n\n/src/node_modules:\nguest');
+      },
+    );
+
+    test('a command reads the edit that preceded it, also of a file that a program polls and holds open', async () => {
+      onHost(shop, 'echo 0 >polled; echo 0 >held');
+      const poll = 'exec 3<held; while sleep 0.05; do test -s polled; test -s held; done';
+      await inNode(shop, `setsid sh -c '${poll}' >/dev/null 2>&1 </dev/null & echo $! >/tmp/poller`);
+      for (let edit = 1; edit <= 12; edit += 1) {
+        const text = String(edit).repeat(edit);
+        const replace = edit % 2 === 0 ? 'cp held new; mv new polled' : 'cat held >polled';
+        onHost(shop, `echo ${text} >held; ${replace}`);
+        // The cat of BusyBox uses sendfile, which on 9p can end a pipe early.
+        expect(await inNode(shop, 'head -q polled held')).toBe(`${text}\n${text}`);
+      }
+      await inNode(shop, 'kill $(cat /tmp/poller); rm polled held');
+    });
+
+    test('commit, gc and prune work in the nodes of the checkout and of its worktree', async () => {
+      onHost(shop, 'cp paddock.yml ../fix/');
+      await from(fix).check('up');
+      addWorktree('third');
+      for (const [cwd, name] of [
+        [shop, 'shop'],
+        [fix, 'fix'],
+      ]) {
+        await inNode(cwd, `echo x >${name}; git add ${name}; ${identity} commit -qm ${name} ${name}; ${maintain}`);
+        expect(onHost(cwd, 'git log -1 --format=%s; git fsck --no-dangling')).toBe(name);
+      }
+      expect(['../fix', '../third', '.trees/inner'].map(staged)).toEqual(['fix', 'third', 'inner']);
+      await from(fix).check('purge --yes');
+    });
+
+    test('Git rereads no file after the host has written the index', async () => {
+      onHost(shop, 'touch -d "1 hour ago" shop "web app/main" .gitignore; git status');
+      expect(await inNode(shop, 'git diff-files --name-only')).toBe('');
+    });
+
+    test('a restart, a snapshot and a clone keep the mounts and the contents', async () => {
+      const expectContents = async (each, label) => {
+        const script = `cd "${shop}"; cat node_modules/guest /src/node_modules/guest; touch written`;
+        expect(await each.guest('meta', script), label).toBe('guest\nguest');
+      };
+      await from(shop).check('restart');
+      // An editor's login does not pass through Paddock, so the boot itself must mount everything.
+      expect(await inNode(shop, 'cat /run/mount.log')).toBe('');
+      const mounts = await mountTable(from(shop));
+      await from(shop).check(`snapshot save full${savesMemory ? '' : ' --disk-only'}`);
+      await inNode(shop, 'rm node_modules/guest');
+      await from(shop).check('snapshot restore full --yes');
+      if (!savesMemory) await from(shop).check('start');
+      await expectContents(from(shop), 'restore');
+      expect(await mountTable(from(shop))).toBe(mounts);
+      await from(shop).check(`clone copy --writable-shares${savesMemory ? '' : ' --disk-only'}`);
+      const copy = from(shop).with({ env: { PADDOCK_LAB: 'copy' } });
+      await copy.check('start');
+      await expectContents(copy, 'clone');
+      await copy.check('purge --yes');
+      expect(readdirSync(join(shop, 'node_modules'))).toEqual(['host']);
+    });
+
+    test('recreate erases guest_dirs, and removing the fields removes the mounts', async () => {
+      await from(shop).check('recreate --yes');
+      expect(await inNode(shop, 'ls node_modules')).toBe('');
+      writeManifest({});
+      await from(shop).check('reload --shares meta');
+      expect(await inNode(shop, 'pwd; ls node_modules; grep -c paddock-lab /proc/mounts || :')).toBe('/src\nhost\n0');
+      expect([readFileSync(join(shop, 'node_modules/host'), 'utf8'), existsSync(fix)]).toEqual(['host\n', true]);
+    });
+  });
+});
