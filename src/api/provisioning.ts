@@ -1,6 +1,6 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
 import { basename, dirname, isAbsolute, relative, resolve } from 'node:path';
-import type { ShareFiles } from '../core/copy/shares.ts';
+import { gitDirectoryFilter, type ShareFiles } from '../core/copy/shares.ts';
 import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import { withoutDestinations } from '../core/manifest/internet-readers.ts';
@@ -12,6 +12,7 @@ import { pathsInArguments, playbookSettings } from '../core/ansible/playbook-arg
 import { filePart, prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, runsOnControl, sentTree } from '../core/provision/trees.ts';
+import type { ShareSpec } from '../core/spec/spec.ts';
 import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
 import { digestPolicy, readAnsiblePolicy } from './ansible/policy.ts';
 import type { ReadOnlyPorts } from './environment.ts';
@@ -106,12 +107,25 @@ async function readShares(
   // A playbook on the host can also write to the directory of a read-only share.
   const writesOnHost = steps.some(({ action }) => action.kind === 'playbook' && action.runOn === 'host');
   const shares: ShareFiles[] = [];
-  for (const { host, guest } of all) {
+  for (const { host, guest, gitDirectoryOf } of all) {
     if (shares.some((share) => share.host === host && share.guest === guest)) continue;
     const same = all.filter((share) => share.host === host && share.guest === guest);
+    if (gitDirectoryOf !== undefined && same.every((share) => share.gitDirectoryOf !== undefined)) {
+      const isWritten = writesOnHost || same.some(({ readonly }) => !readonly);
+      const listing = isWritten ? await ports.manifests.listShare(host, gitDirectoryFilter) : null;
+      shares.push({ host, guest, isGitDirectory: true, inputs: [], confidential: [], hasUserData: false, listing });
+      continue;
+    }
+    const hidden = await hiddenDirectories(ports, host, same);
+    const hiddenPaths = hidden.map((entry) => resolve(host, entry));
     const paths = same.flatMap(({ inputs = [] }) => inputs.map((written) => resolve(guest, written)));
-    const named = [...new Set(paths.sort())].map((name) => ({ name, path: resolve(host, relative(guest, name)) }));
-    const read = await readInputs(ports, `inputs of the share ${guest}`, named, excluded);
+    const named = [...new Set(paths.sort())]
+      .map((name) => ({ name, path: resolve(host, relative(guest, name)) }))
+      .filter(({ path }) => !hiddenPaths.some((each) => `${path}/`.startsWith(`${each}/`)));
+    const read = await readInputs(ports, `inputs of the share ${guest}`, named, {
+      secretFiles: excluded,
+      hidden: hiddenPaths,
+    });
     if (!read.ok) return read;
     const { declared: inputs, confidential } = read.value;
     const isDeclared = same.every((share) => share.inputs !== undefined);
@@ -120,10 +134,33 @@ async function readShares(
       writesOnHost ||
       same.some(({ readonly }) => !readonly) ||
       (hasUserData && (!isDeclared || confidential.length > 0));
-    const listing = isWatched ? await ports.manifests.listShare(host) : null;
-    shares.push({ host, guest, inputs: isDeclared ? inputs : null, confidential, hasUserData, listing });
+    const listing = isWatched ? await ports.manifests.listShare(host, { hidden }) : null;
+    const samePath = same.find((share) => share.samePath !== undefined)?.samePath;
+    shares.push({
+      host,
+      guest,
+      ...(samePath !== undefined && { samePath }),
+      inputs: isDeclared ? inputs : null,
+      confidential,
+      hasUserData,
+      listing,
+    });
   }
   return ok(shares);
+}
+
+/** The `guest_dirs` in which no node sees the host's files. */
+async function hiddenDirectories(
+  { manifests }: Ports,
+  host: string,
+  shares: readonly ShareSpec[],
+): Promise<readonly string[]> {
+  const common = (shares[0]?.guestDirs ?? []).filter((entry) =>
+    shares.every(({ guestDirs = [] }) => guestDirs.includes(entry)),
+  );
+  if (common.length === 0) return [];
+  const { blocked } = await manifests.inspectShare(host, common);
+  return common.filter((entry) => blocked.every((each) => each.entry !== entry));
 }
 
 export async function readPlaybookInputs(
@@ -149,7 +186,7 @@ export async function readPlaybookInputs(
         path: (await manifests.expandPath(written, inventory.directory)) ?? written,
       })),
     );
-    const read = await readInputs({ manifests, layout }, input.subject, paths, provisioning.excluded);
+    const read = await readInputs({ manifests, layout }, input.subject, paths, { secretFiles: provisioning.excluded });
     if (!read.ok) return read;
     const { declared } = read.value;
     const confidential = [
@@ -185,11 +222,11 @@ async function readInputs(
   { manifests, layout }: Pick<Ports, 'manifests' | 'layout'>,
   subject: string,
   inputs: readonly { readonly name: string; readonly path: string }[],
-  secretFiles: readonly string[],
+  { secretFiles, hidden = [] }: { readonly secretFiles: readonly string[]; readonly hidden?: readonly string[] },
 ): Promise<Result<PlaybookInputs>> {
   const declared: Part[] = [];
   const confidential: Part[] = [];
-  const excluded = [layout.home, layout.cache];
+  const excluded = [layout.home, layout.cache, ...hidden];
   for (const { name, path } of inputs) {
     const file = await manifests.inspectTree({ subject, path, source: 'input', excluded, secretFiles });
     if (!file.ok) return file;

@@ -1,6 +1,6 @@
 // The interfaces through which the engine uses the host: processes, files, resources, prompts and time.
 import type { Instant, Position, Uuid } from '../core/base/primitives.ts';
-import type { ShareListing } from '../core/copy/shares.ts';
+import type { ListingFilter, ShareListing } from '../core/copy/shares.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { PortUnusableFields } from '../core/errors/host.ts';
 import type { PortHolder } from '../core/errors/hints.ts';
@@ -138,7 +138,7 @@ export interface ManifestFiles {
   /** Reads the real path and the `.git` file of a shared directory, and checks its `guestDirs`. Runs no program. */
   inspectShare(directory: string, guestDirs: readonly string[]): Promise<SharedDirectory>;
   /** Lists everything below a shared directory, up to a limit. */
-  listShare(directory: string): Promise<ShareListing>;
+  listShare(directory: string, filter: ListingFilter): Promise<ShareListing>;
   /** Returns the certificates of a PEM or DER file as PEM. Fails with `step_file_unusable`. */
   readCertificates(file: NamedFile): Promise<Result<string>>;
   /** Makes a relative or `~` path absolute. Null if the path is relative and `directory` is null. */

@@ -8,6 +8,10 @@ import { type Part, partsOf } from '../provision/parts.ts';
 export interface ShareFiles {
   readonly host: string;
   readonly guest: string;
+  /** The host path, if a guest also has the share there. */
+  readonly samePath?: string;
+  /** A worktree's Git directory. Like `.git` in a checkout, it is watched for writes but is no part of the key. */
+  readonly isGitDirectory?: true;
   /** Named by their paths in the guest. Null if the share declares none. */
   readonly inputs: readonly Part[] | null;
   /** The digests of inputs that hold a secret file. */
@@ -23,6 +27,19 @@ export type ShareListing = { readonly problem: null; readonly stamps: Stamps } |
 
 type Stamps = ReadonlyMap<string, string>;
 
+/** Narrows a listing. All paths are relative to the shared directory. */
+export interface ListingFilter {
+  /** Restricts the top directory to these names. */
+  readonly only?: readonly string[];
+  /** The guest's own directories. They are left out, and so are the stamps of their parents, which Paddock may create. */
+  readonly hidden?: readonly string[];
+}
+
+/** Where Git commands leave their results. An object that nothing here refers to has no effect. */
+export const gitDirectoryFilter: ListingFilter = {
+  only: ['config', 'hooks', 'info', 'modules', 'packed-refs', 'refs', 'reftable', 'shallow', 'worktrees'],
+};
+
 /** Starts the stamp of a directory. */
 export const directoryStamp = 'directory';
 
@@ -36,10 +53,16 @@ const versionControl = /(?:^|\/)\.(?:git|hg)\//u;
  * it exists, writes nothing in one build and would write in the next.
  */
 export function shareParts(shares: readonly ShareFiles[], sha256: Sha256): readonly Part[] {
-  return shares.flatMap((share) => [
-    ...(share.inputs ?? partsOf([[`the inputs of ${share.guest}`, null]], sha256)),
-    ...(share.listing === null ? [] : [namesPart(share, sha256)]),
-  ]);
+  return shares
+    .filter(isKeyed)
+    .flatMap((share) => [
+      ...(share.inputs ?? partsOf([[`the inputs of ${share.guest}`, null]], sha256)),
+      ...(share.listing === null ? [] : [namesPart(share, sha256)]),
+    ]);
+}
+
+function isKeyed({ isGitDirectory }: ShareFiles): boolean {
+  return isGitDirectory !== true;
 }
 
 function namesPart(share: ShareFiles, sha256: Sha256): Part {
@@ -76,7 +99,7 @@ function isDeclared({ inputs }: ShareFiles, path: string): boolean {
 /** User data may read a share as a step does. Without `inputs`, it may read every file. */
 export function bootParts(shares: readonly ShareFiles[], sha256: Sha256): readonly Part[] {
   return shares
-    .filter(({ hasUserData }) => hasUserData)
+    .filter((share) => share.hasUserData && isKeyed(share))
     .flatMap((share) => {
       const { guest, inputs, confidential, listing } = share;
       // This part of the key has no room for the slow digest of a secret.
@@ -100,8 +123,10 @@ export function mentionedParts(shares: readonly ShareFiles[], step: ProvisionSte
   const found: (readonly [string, string])[] = [];
   for (const share of shares) {
     for (const path of paths) {
-      if (!path.startsWith(`${share.guest}/`) || isDeclared(share, path)) continue;
-      const stamp = stampsOf(share).get(path.slice(share.guest.length + 1));
+      const root = [share.guest, share.samePath].find((each) => each !== undefined && path.startsWith(`${each}/`));
+      if (root === undefined) continue;
+      const name = path.slice(root.length + 1);
+      const stamp = isDeclared(share, `${share.guest}/${name}`) ? undefined : stampsOf(share).get(name);
       if (stamp !== undefined && !stamp.startsWith(directoryStamp)) found.push([path, stamp]);
     }
   }

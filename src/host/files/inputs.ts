@@ -46,7 +46,8 @@ export function createManifestFiles(stdin: Readable, digests?: DigestCache): Man
     inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
     inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree, digests),
     checkOverrides: async (directory) => (await import('../provision/files.ts')).checkOverrides(directory),
-    listShare: async (directory) => (await import('../provision/share-listing.ts')).listShare(directory),
+    listShare: async (directory, filter) =>
+      (await import('../provision/share-listing.ts')).listShare(directory, filter),
     readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
   };
 }

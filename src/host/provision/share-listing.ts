@@ -2,7 +2,7 @@
 import { type BigIntStats, fstatSync, lstatSync, opendirSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { directoryStamp, type ShareListing } from '../../core/copy/shares.ts';
+import { directoryStamp, type ListingFilter, type ShareListing } from '../../core/copy/shares.ts';
 import { errorCode } from '../files/fs.ts';
 
 const entriesPerTurn = 2000;
@@ -10,12 +10,12 @@ const entriesPerTurn = 2000;
 /** The swap and lock files of Vim and Emacs. */
 const editorFile = /^(?:\..+\.sw[a-p]|\.#.+|#.+#)$/u;
 
-export async function listShare(root: string, maxEntries = 200_000): Promise<ShareListing> {
+export async function listShare(root: string, filter: ListingFilter = {}, maxEntries = 200_000): Promise<ShareListing> {
   const ownOutput = outputFiles();
   const stamps = new Map<string, string>();
   let count = 0;
   try {
-    for (const { name, stats } of walk(root)) {
+    for (const { name, stats } of walk(root, filter)) {
       count += 1;
       if (count > maxEntries) return { problem: `it holds more than ${maxEntries} files` };
       if (count % entriesPerTurn === 0) await setImmediate();
@@ -31,16 +31,21 @@ export async function listShare(root: string, maxEntries = 200_000): Promise<Sha
 }
 
 /** Works with Latin-1, which keeps the bytes of every name. */
-function* walk(root: string): Generator<{ readonly name: string; readonly stats: BigIntStats }> {
+function* walk(
+  root: string,
+  { only, hidden = [] }: ListingFilter,
+): Generator<{ readonly name: string; readonly stats: BigIntStats }> {
   const locate = (name: string): Buffer => Buffer.concat([Buffer.from(`${root}/`), Buffer.from(name, 'latin1')]);
   const directories = [''];
   for (const directory of directories) {
     for (const child of readNames(locate(directory))) {
       const name = `${directory}${child}`;
+      const decoded = Buffer.from(name, 'latin1').toString();
+      if (hidden.includes(decoded) || (directory === '' && only?.includes(name) === false)) continue;
       const stats = lstatSync(locate(name), { bigint: true, throwIfNoEntry: false });
       if (stats === undefined) continue;
       if (stats.isDirectory()) directories.push(`${name}/`);
-      yield { name: Buffer.from(name, 'latin1').toString(), stats };
+      if (!hidden.some((each) => each.startsWith(`${decoded}/`))) yield { name: decoded, stats };
     }
   }
 }

@@ -15,6 +15,7 @@ import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { cachedUp, labWithCacheOf, withTimes } from '../../unit/engine/cached-lab.ts';
 import { type Lab, lab, reasonsOf, resolved, valueOf } from '../../unit/engine/lab.ts';
 import { withSteps } from '../../unit/engine/provision/steps-lab.ts';
+import { checkoutWithWorktree, git } from '../core/manifest/checkouts.ts';
 
 const layout = { home: '/nonexistent', cache: '/nonexistent' };
 const files = { layout, manifests: createManifestFiles(process.stdin), identifiers: createIdentifiers() };
@@ -39,15 +40,16 @@ function manifestOf({ options = ', inputs: [conf]', second = 'two', vars = '' } 
 async function build(
   effects = {},
   text = manifestOf(),
-  { supportsMigration = true, directory = 'first', canLoad = true, maxFiles } = {},
+  { supportsMigration = true, directory = 'first', canLoad = true, maxFiles, gitDirectory } = {},
 ) {
   write('paddock.yml', text);
   const manifest = valueOf(await loadManifest(files, { file: null, cwd }));
   last = labWithCacheOf(last);
   const { ports, host } = last;
   host.files.set(cwd, `folder ${directory}`);
+  if (gitDirectory !== undefined) host.files.set(gitDirectory, 'folder git');
   if (!canLoad) host.failing.set('load meta', [failure('saved_memory_unusable', { node: 'meta', problem: 'x' })]);
-  const manifests = { ...files.manifests, listShare: (root) => listShare(root, maxFiles) };
+  const manifests = { ...files.manifests, listShare: (root, filter) => listShare(root, filter, maxFiles) };
   const server = { ...valueOf(await ports.hypervisor.shareServer()), supportsMigration };
   const after =
     (effect, method) =>
@@ -107,6 +109,51 @@ test('edits of other files, of Git data and of swap files are a hit', async () =
   renameSync(path('new'), path('notes'));
   write('conf/app.ini', 'old');
   expect(await build()).toMatchObject({ result: 'hit', ran: [] });
+});
+
+test.each(['same_path: true', 'guest_dirs: [out]'])('a template without %s is a miss', async (field) => {
+  await build();
+  expect(await build({}, manifestOf({ options: `, inputs: [conf], ${field}` }))).toMatchObject({ result: 'miss' });
+});
+
+test("the host's guest_dirs are no inputs, and their new mount points are no writes", async () => {
+  const text = manifestOf({ options: ', inputs: [conf, out/lock], guest_dirs: [conf/modules, out, build/cache]' });
+  const boot = () => {
+    for (const name of ['conf/modules', 'out', 'build/cache']) mkdirSync(path(name), { recursive: true });
+  };
+  expect(await build({ boot }, text)).toMatchObject({ notSaved: null });
+  for (const name of ['conf/modules/a', 'out/lock', 'build/cache/a']) write(name);
+  expect(await build({}, text)).toMatchObject({ result: 'hit' });
+  write('build/other');
+  expect(await build({}, text)).toMatchObject({ result: 'prefix' });
+});
+
+test('an entry of guest_dirs that is a file on the host stays an input', async () => {
+  const text = manifestOf({ options: ', inputs: [conf], guest_dirs: [conf/app.ini]' });
+  await build({}, text);
+  write('conf/app.ini', 'new');
+  expect(await build({}, text)).toMatchObject({ result: 'prefix' });
+});
+
+test('a file that a step names by its host path is an input', async () => {
+  const text = manifestOf({ options: ', inputs: [conf], same_path: true', second: `cat ${path('notes')}` });
+  await build({}, text);
+  write('notes', 'newer');
+  expect(await build({}, text)).toMatchObject({ result: 'prefix', ran: allSteps.slice(1) });
+});
+
+test("a worktree's Git directory is no input, but a step that writes to it ends the templates", async () => {
+  const { main, feature, gitDirectory } = checkoutWithWorktree();
+  cwd = feature;
+  const options = ', inputs: [], same_path: true';
+  const slow1 = () => writeFileSync(join(gitDirectory, 'objects/unreferenced'), '');
+  expect(await build({ slow1 }, manifestOf({ options }), { gitDirectory })).toMatchObject({ notSaved: null });
+  git(main, 'branch', 'other');
+  expect(await build({}, manifestOf({ options }), { gitDirectory })).toMatchObject({ result: 'hit' });
+  const slow2 = () => writeFileSync(join(gitDirectory, 'hooks/pre-commit'), '');
+  expect(await build({ slow2 }, manifestOf({ options, second: 'install' }), { gitDirectory })).toMatchObject({
+    notSaved: 'share_modified',
+  });
 });
 
 function rewriteUnnoticeably(): void {
@@ -196,8 +243,8 @@ test('a share that is too large to watch prevents templates only if it is writab
 
 test('a listing follows no link and stops at its limit', async () => {
   symlinkSync('/usr', path('link'));
-  expect((await listShare(cwd, 6)).stamps.size).toBe(6);
-  expect(await listShare(cwd, 5)).toEqual({ problem: 'it holds more than 5 files' });
+  expect((await listShare(cwd, {}, 6)).stamps.size).toBe(6);
+  expect(await listShare(cwd, {}, 5)).toEqual({ problem: 'it holds more than 5 files' });
 });
 
 test('inputs change no spec, and are kept in the saved manifest', () => {
