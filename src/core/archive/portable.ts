@@ -14,7 +14,9 @@ type PortableLab = Pick<ArchiveDescription, 'lab' | 'omittedShares'>;
 /** Removes everything that refers to a host: shared directories, chosen ports, the accelerator and the history of repairs. */
 export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
   const specs = lab.nodes.map(({ applied }) => applied.spec);
-  const omittedShares = specs.flatMap(({ name, shares }) => shares.map(({ guest }) => ({ node: name, guest })));
+  const omittedShares = specs.flatMap(({ name, shares }) =>
+    shares.filter(({ gitDirectoryOf }) => gitDirectoryOf === undefined).map(({ guest }) => ({ node: name, guest })),
+  );
   const nodes = lab.nodes.map(nodeWithoutHost);
   return { lab: withPolicy({ ...lab, nodes }, lab, sha256), omittedShares };
 }

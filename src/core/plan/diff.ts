@@ -225,7 +225,10 @@ function compareDisks(current: NodeSpec, desired: NodeSpec, retainedPaths: reado
 function hidesMount(added: DiskSpec, current: NodeSpec, desired: NodeSpec): boolean {
   const disks = desired.disks.filter(({ id }) => current.disks.some((disk) => disk.id === id));
   const shares = desired.shares.filter((share) => current.shares.map(canonicalJson).includes(canonicalJson(share)));
-  const mounts = [...disks.map(({ path }) => path), ...shares.map(({ guest }) => guest)];
+  const mounts = [
+    ...disks.map(({ path }) => path),
+    ...shares.flatMap(({ guest, samePath }) => [guest, samePath ?? guest]),
+  ];
   return mounts.some((mount) => mount.startsWith(`${added.path}/`));
 }
 

@@ -117,7 +117,7 @@ function findGitShare(
     case 'separate':
       return `${host}/.git names a directory outside the share. Share a directory that contains both, with same_path: true`;
     case 'unconfirmed_worktree':
-      return `${host}/.git names a repository that does not record this worktree. Check that file, and if the worktree was moved, run git worktree repair in it on the host`;
+      return `${host}/.git names a repository that does not record this worktree. Check that file. If either was moved, run git worktree repair with this path in the main checkout on the host`;
     case 'worktree':
       break;
   }

@@ -14,6 +14,7 @@ import {
   validate,
   mapValues,
 } from '../base/schema.ts';
+import { hasCheckoutFields } from '../spec/shares.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import {
   type LabState,
@@ -124,7 +125,7 @@ const nodeFileSchema = storedNodeSchema
     macSeed: true,
   })
   .extend({
-    format: z.literal([1, 2, 3, 4]),
+    format: z.literal([1, 2, 3, 4, 5]),
     deploymentId: uuid,
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
@@ -168,8 +169,9 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
 
 /** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
 function nodeFileFormat({ origin, spec }: NodeRecord): NodeFile['format'] {
-  if (spec.serverAddresses !== undefined) return 4;
   const memory = origin?.memory?.saved;
+  if ([spec, { shares: memory?.shares?.specs ?? [] }].some(hasCheckoutFields)) return 5;
+  if (spec.serverAddresses !== undefined) return 4;
   if (spec.destinations !== undefined || memory?.hardware.multifunctionRng !== undefined) return 3;
   const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];
   return newValues.every((value) => value === undefined) ? 1 : 2;

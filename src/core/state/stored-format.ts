@@ -14,6 +14,7 @@ import {
   mapValues,
 } from '../base/schema.ts';
 import { usesLoginShell } from '../spec/sessions.ts';
+import { hasCheckoutFields } from '../spec/shares.ts';
 import { nodeSpecSchema, sharedPolicySchema } from '../spec/spec.ts';
 import {
   type AppliedNode,
@@ -140,7 +141,7 @@ export function toStored(state: LabState): StoredState {
     ...rest,
     ...(holdsServerAddresses(state) && { schema: 7 }),
     ...(applied.some(hasSessionsOrLoopback) && { schema: 8 }),
-    ...(applied.some(usesLoginShell) && { schema: 9 }),
+    ...((applied.some(usesLoginShell) || holdsCheckoutFields(state)) && { schema: 9 }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
@@ -156,6 +157,20 @@ function appliedNodes({ lab, replacements }: LabState): readonly AppliedNode[] {
 function holdsServerAddresses(state: LabState): boolean {
   const nodes = [...allInstances(state), ...Object.values(state.lab?.applied ?? {})];
   return state.lab?.serverAddresses !== undefined || nodes.some(({ spec }) => spec.serverAddresses !== undefined);
+}
+
+/** Saved memory and an unfinished reload also name shares, which no spec may have at that time. */
+function holdsCheckoutFields(state: LabState): boolean {
+  const instances = allInstances(state);
+  const memories = [
+    ...instances.flatMap(({ suspended, origin }) => [suspended?.memory, origin?.memory?.saved]),
+    ...(state.lab?.snapshots ?? []).flatMap(({ nodes }) => nodes.map(({ memory }) => memory)),
+  ];
+  return [
+    ...[...instances, ...appliedNodes(state)].map(({ spec }) => spec),
+    ...memories.map((memory) => ({ shares: memory?.shares?.specs ?? [] })),
+    ...(state.operation?.steps ?? []).flatMap(({ action }) => (action.kind === 'set_shares' ? action : [])),
+  ].some(hasCheckoutFields);
 }
 
 // An unchanged record keeps its stored object, so that a commit validates and encodes only what it changes.

@@ -11,6 +11,7 @@ import { type Template, type TemplateRecord, templateRecordSchema } from '../../
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
 import { usesLoginShell } from '../../core/spec/sessions.ts';
+import { hasCheckoutFields } from '../../core/spec/shares.ts';
 import { hasSessionsOrLoopback } from '../../core/state/model.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
@@ -172,7 +173,7 @@ function oldestSchemaFor({
   frozen,
   passwords,
 }: Pick<TemplateRecord, 'frozen' | 'passwords'>): TemplateRecord['schema'] {
-  if (frozen.nodes.some(({ applied }) => usesLoginShell(applied))) return 8;
+  if (frozen.nodes.some(({ applied }) => usesLoginShell(applied) || hasCheckoutFields(applied.spec))) return 8;
   if (passwords !== undefined || frozen.nodes.some(({ applied }) => hasSessionsOrLoopback(applied))) return 7;
   if (hasServerAddresses(frozen)) return 6;
   return frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined) ? 5 : 3;

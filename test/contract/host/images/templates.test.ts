@@ -89,6 +89,16 @@ test.each([
   expect(valueOf(await store.list())).toMatchObject([{ id, problem: null }]);
 });
 
+test('a template with guest_dirs has schema 8', async () => {
+  const shares = [{ host: '/srv/app', guest: '/src', readonly: false, guestDirs: ['node_modules'] }];
+  const nodes = contents.frozen.nodes.map(({ applied, ...node }) => ({
+    ...node,
+    applied: { ...applied, spec: { ...applied.spec, shares } },
+  }));
+  valueOf(await store.publish(await stage(), id, { ...contents, frozen: { ...contents.frozen, nodes } }));
+  expect(valueOf(await store.list())).toMatchObject([{ problem: null, record: { schema: 8, frozen: { nodes } } }]);
+});
+
 test('a template is private, and is listed only once it is published', async () => {
   expect(valueOf(await store.list())).toEqual([]);
   expect(existsSync(root)).toBe(false);
