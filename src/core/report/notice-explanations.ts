@@ -36,7 +36,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   misplaced_host: 'A host is indented as a variable, so it gets no VM. Put it directly under hosts.',
   misplaced_variable:
     "A variable is below a vars key that has no effect there. Put it directly under the host, or in the group's variables.",
-  share_cache_ignored: 'The node uses 9p, so its shares stay uncached. cache: true applies only to virtiofs.',
+  share_cache_ignored:
+    'The manifest selects 9p, so the shares of the node stay uncached. cache: true applies only to virtiofs.',
   share_cached:
     'For one second after a host edit, the guest can read a shared file at its old length. The message says whether a newer guest kernel or a newer virtiofsd prevents that.',
   share_git_unusable:

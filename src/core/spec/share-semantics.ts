@@ -4,7 +4,7 @@ import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { NodeRecord } from '../state/model.ts';
-import type { ShareServer } from './shares.ts';
+import { requestedShareTransport, type ShareServer } from './shares.ts';
 import type { NodeSpec } from './spec.ts';
 
 /** The catalog's families whose kernel is older than Linux 6.6. */
@@ -77,9 +77,14 @@ export function cachesAllShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
   return shares.every(({ cache }) => cache === true);
 }
 
-/** Warns about the nodes with 9p that ask for a cache. The caches of 9p never expire, so they would hide host edits. */
+/**
+ * Warns about the nodes that ask for both 9p and a cache. The caches of 9p never expire, so they would hide host edits.
+ * A manifest that leaves the transport open is right for other hosts, and gets no warning.
+ */
 export function ignoredCacheNotices(nodesWith9p: readonly SharingNode[]): readonly Notice[] {
-  const asking = nodesWith9p.filter(({ spec }) => spec.shares.some(({ cache }) => cache === true));
+  const asking = nodesWith9p.filter(
+    ({ spec }) => requestedShareTransport(spec) === '9p' && spec.shares.some(({ cache }) => cache === true),
+  );
   const [first] = asking;
   if (first === undefined) return [];
   const message = `cache: true has no effect on the shares of ${listNames(asking)}, which use 9p. Only virtiofs has a cache that expires`;

@@ -52,7 +52,7 @@ it.each([
     ['share_takes_host_uid', 'share_cache_ignored'],
     '9p',
   ],
-  ['a cache on the fallback', null, writableWith('cache: true'), ['share_takes_host_uid', 'share_cache_ignored'], '9p'],
+  ['a cache on the fallback', null, writableWith('cache: true'), ['share_takes_host_uid'], '9p'],
 ])('a server with %s', async (_, server, shares, notices, transport) => {
   const lab = await sharingLab(server, [shares]);
   expect(await lab.notices()).toEqual(notices);
