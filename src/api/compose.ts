@@ -29,7 +29,8 @@ import {
 import { version } from './version.ts';
 
 export { addJobListener, handleSignals, signalJobs } from '../host/system/signals.ts';
-export { readGitIdentity } from '../host/files/repository.ts';
+export { findDependencyDirectories, readGitIdentity } from '../host/files/repository.ts';
+export { inspectShare } from '../host/files/shared-directory.ts';
 export { rehearsalMarker } from '../host/ansible/rehearsal-files.ts';
 
 export { composeState, directories, isInstalled, labRegistry, userHome };

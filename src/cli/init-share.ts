@@ -1,15 +1,20 @@
 // Builds the manifest of `init dev` and `init --share`, which `up` also offers to write.
 import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
-import { directories } from '../api/compose.ts';
+import { directories, findDependencyDirectories, inspectShare } from '../api/compose.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { noServer, requestedServer } from '../api/remote/locate.ts';
 import { findCheckout } from '../api/selection/project.ts';
+import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result } from '../core/errors/result.ts';
 import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
-import { type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
+import { guestUserName, type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
+import { variables } from '../core/manifest/variables.ts';
 import { type Invocation, usageError } from './command.ts';
 import { type NewManifest, readSettings } from './init-settings.ts';
+
+/** Leaves room below the limit of a share for the user's own entries. */
+const maxGuestDirs = 32;
 
 const unsharedNote =
   'note: the node shares no directory. That needs a local lab, and a Git checkout that does not hold your home directory';
@@ -22,15 +27,34 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     );
   const settings = await readSettings(invocation, () => projectImage(invocation), await fittingSizes(invocation));
   if (!settings.ok) return settings;
-  const shared = sharedCheckout(invocation);
+  const shared = isDev ? await devCheckout(invocation) : sharedCheckout(invocation);
   const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
+  const user = userName();
+  const found = isDev && shared !== null ? await findDependencyDirectories(shared) : [];
+  const guestDirs = found.slice(0, maxGuestDirs).sort(compareText);
+  const notes = shared === null ? [unsharedNote] : [];
+  if (shared !== null && shared !== findCheckout(invocation))
+    notes.push(`note: this is a submodule, so the node shares its superproject ${oneLine(shared)}, which Git needs`);
+  if (found.length > guestDirs.length)
+    notes.push(
+      `note: guest_dirs lists ${guestDirs.length} of ${found.length} dependency directories. Add the others that you use`,
+    );
+  if (isDev) notes.push(...userNotes(user));
   return ok({
-    text: projectManifest({ ...settings.value, user: userName(), sharedDirectory, loginShell: isDev }),
+    text: projectManifest({ ...settings.value, user, sharedDirectory, ...(isDev && { dev: { guestDirs } }) }),
     origin: 'one node',
     exit: 0,
     json: { template: isDev ? 'dev' : 'single' },
-    lines: shared === null ? [unsharedNote] : [],
+    lines: notes,
   });
+}
+
+function userNotes(user: string): readonly string[] {
+  const login = guestUserName(user);
+  if (login === user) return [];
+  const cause = user === '' ? 'your account has no name' : `a node cannot have the login user ${JSON.stringify(user)}`;
+  const name = login ?? variables.node_admin_username.default;
+  return [`note: ${cause}, so you log in as ${name}. For another name, set node_admin_username before the first up`];
 }
 
 export function projectImage({ env }: Invocation): Result<string> {
@@ -38,8 +62,20 @@ export function projectImage({ env }: Invocation): Result<string> {
   return override.ok ? ok(repeatedImage(env) ?? downloadedImage) : override;
 }
 
+/** The directory that `init dev` shares. The Git directory of a submodule is in its outermost superproject. */
+export async function devCheckout(invocation: Invocation): Promise<string | null> {
+  let checkout = sharedCheckout(invocation);
+  while (checkout !== null) {
+    const { git } = await inspectShare(checkout, []);
+    const outer = git?.kind === 'submodule' ? findCheckout({ env: invocation.env, cwd: git.superproject }) : null;
+    if (outer === null) break;
+    checkout = outer;
+  }
+  return checkout;
+}
+
 /** A server cannot mount a directory of this machine. */
-export function sharedCheckout(invocation: Invocation): string | null {
+function sharedCheckout(invocation: Invocation): string | null {
   return isForServer(invocation) ? null : findCheckout(invocation);
 }
 

@@ -12,7 +12,7 @@ import type { CallName } from '../core/traits.ts';
 import { commandArguments, formatCommand, type InvocationOptions } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
 import { projectFile } from './commands/setup.ts';
-import { projectImage, sharedCheckout } from './init-share.ts';
+import { devCheckout, projectImage } from './init-share.ts';
 
 export interface Offer {
   /** The name of the suggested command. */
@@ -105,7 +105,7 @@ async function offerManifest(next: NextCommand, invocation: Invocation, failure:
   const existing = await findCheckoutManifest(invocation);
   if (existing !== null)
     return { file: existing, question: `There is no manifest here. Start the nodes of ${relative(cwd, existing)}?` };
-  const [file, shared] = [projectFile(invocation), sharedCheckout(invocation)];
+  const [file, shared] = [projectFile(invocation), await devCheckout(invocation)];
   const system = findCatalogImage(image.value)?.family.title ?? image.value;
   const access = shared === null ? '' : ` that can edit ${shared === cwd ? 'this directory' : oneLine(shared)}`;
   const server = global.remote === undefined ? [] : ['--remote', global.remote];

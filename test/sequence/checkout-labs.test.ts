@@ -259,7 +259,7 @@ test('init dev names the lab after the checkout, and init --share takes the defa
   await check('blog', 'init --share --image local-base');
   expect([await labOf('shop'), await labOf('blog')]).toEqual(['shop', 'default']);
   const [dev, shared] = ['shop', 'blog'].map((name) => readFileSync(projects.at(`${name}/paddock.yml`), 'utf8'));
-  expect(dev.replace(/^ *vm_login_shell: true.*\n/mu, '')).toBe(shared);
+  expect([dev, shared].map((text) => text.includes('same_path: true'))).toEqual([true, false]);
 });
 
 test('checkouts of one name that start at the same time get different labs, and follow a rename', async () => {

@@ -51,7 +51,8 @@ export interface ProjectSettings extends PresetSettings {
   readonly user: string;
   /** Relative to the manifest. Null to share nothing. */
   readonly sharedDirectory: string | null;
-  readonly loginShell: boolean;
+  /** Only for `init dev`. The manifest of `init --share` is a released interface. */
+  readonly dev?: { readonly guestDirs: readonly string[] };
 }
 
 /** Images have these accounts, with a home or a shell that allows no login. */
@@ -59,13 +60,15 @@ const systemAccountPattern =
   /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
 
 /** For `init dev` and `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
-export function projectManifest({ user, sharedDirectory, loginShell, ...settings }: ProjectSettings): string {
+export function projectManifest({ user, sharedDirectory, dev, ...settings }: ProjectSettings): string {
   const vars = [machineVars(settings)];
-  if (userNamePattern.test(user) && !systemAccountPattern.test(user))
-    vars.push(`node_admin_username: ${JSON.stringify(user)}`);
-  if (sharedDirectory !== null)
+  const login = dev === undefined ? user : guestUserName(user);
+  if (login !== null && isLoginName(login)) vars.push(`node_admin_username: ${JSON.stringify(login)}`);
+  if (sharedDirectory !== null && dev !== undefined) vars.push(...devShareVars(sharedDirectory, dev.guestDirs));
+  else if (sharedDirectory !== null)
     vars.push(`vm_shares: [{ host: ${JSON.stringify(sharedDirectory)}, guest: /src, readonly: false, workdir: true }]`);
-  if (loginShell) vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
+  if (dev !== undefined)
+    vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
   return `# One node for this project. After a change, run: paddock plan
 all:
   vars:
@@ -75,6 +78,45 @@ all:
   hosts:
     ${settings.network}.10: { nodename: dev }
 `;
+}
+
+/** The nearest name that every image accepts, such as `john-doe` for `John.Doe`. Null if there is none. */
+export function guestUserName(hostUser: string): string | null {
+  // A directory service writes DOMAIN\name or name@domain.
+  const account = hostUser.replace(/^.*\\|@.*$/gu, '');
+  const unaccented = account.normalize('NFD').replaceAll(/\p{M}/gu, '');
+  const name = unaccented.toLowerCase().replaceAll(/[. ]/gu, '-');
+  return isLoginName(name) ? name : null;
+}
+
+function isLoginName(name: string): boolean {
+  return userNamePattern.test(name) && !systemAccountPattern.test(name);
+}
+
+function devShareVars(directory: string, guestDirs: readonly string[]): readonly string[] {
+  const purpose = "kept on the node's disk, apart from the host's copy";
+  const entries = guestDirs.map((path) => (/^[a-z.][\w./-]*$/iu.test(path) ? path : JSON.stringify(path)));
+  const isShort = entries.join(', ').length <= 40;
+  const list = isShort
+    ? [
+        commented(
+          `    ${entries.length === 0 ? '# guest_dirs: [node_modules]' : `guest_dirs: [${entries.join(', ')}]`}`,
+          purpose,
+        ),
+      ]
+    : [commented('    guest_dirs:', purpose), ...entries.map((entry) => `      - ${entry}`)];
+  return [
+    commented('node_admin_uid: host', 'the login user has your uid, and so owns your files'),
+    'vm_shares:',
+    `  - host: ${/^\.[./]*$/u.test(directory) ? directory : JSON.stringify(directory)}`,
+    '    guest: /src',
+    '    readonly: false',
+    commented('    workdir: true', 'ssh and exec start in your current directory'),
+    commented('    same_path: true', 'also at its host path, so paths and Git worktrees work'),
+    commented('    watch: true', 'your edits raise file events in the node'),
+    commented('    cache: true', 'faster reads with virtiofs'),
+    ...list,
+  ];
 }
 
 function commented(line: string, comment: string): string {

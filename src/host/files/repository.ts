@@ -1,6 +1,12 @@
 // Asks Git about the repository of a directory.
 import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { compareText } from '../../core/base/text.ts';
+import { findGuestDirProblem } from '../../core/manifest/share-fields.ts';
+import { isFilePath } from '../../core/manifest/value-readers.ts';
 import { createPrograms } from '../system/exec.ts';
+import { inspectShare } from './shared-directory.ts';
 
 type Env = { readonly [name: string]: string | undefined };
 
@@ -35,6 +41,64 @@ export async function readGitIdentity({
   const lines = await gitLines(cwd ?? '/', ['config', '--get-regexp', '^user\\.(name|email)$'], variables);
   const matches = lines.map((line) => /^user\.(name|email) (.+)$/u.exec(line)).filter((match) => match !== null);
   return Object.fromEntries(matches.map(([, key = '', value = '']) => [key, value]));
+}
+
+/** The directory in which the tools of each project file install dependencies. */
+const dependencyDirectories: ReadonlyMap<string, string> = new Map([
+  ['package.json', 'node_modules'],
+  ['pyproject.toml', '.venv'],
+  ['requirements.txt', '.venv'],
+  ['setup.py', '.venv'],
+  ['Pipfile', '.venv'],
+]);
+
+/** Project files below these belong to dependencies or to test data. */
+const foreignDirectory = /(?:^|\/)(?:node_modules|\.?venv|vendor|_*fixtures_*|testdata)\//u;
+const maxProjectDepth = 4;
+const maxCandidates = 200;
+
+/**
+ * The dependency directories that the project files of a checkout imply, relative to it and shallowest first. Without
+ * Git, only the top directory counts.
+ */
+export async function findDependencyDirectories(checkout: string): Promise<readonly string[]> {
+  const names = [...dependencyDirectories.keys()];
+  const list = (...options: string[]): Promise<readonly string[]> =>
+    gitLines(checkout, [
+      '-c',
+      'core.quotePath=false',
+      'ls-files',
+      ...options,
+      '--',
+      ...names.map((name) => `*/${name}`),
+    ]);
+  const nested = await Promise.all([list('--recurse-submodules'), list('--others', '--exclude-standard')]);
+  const candidates = new Set<string>();
+  for (const file of [...names, ...nested.flat()]) {
+    const name = dependencyDirectories.get(basename(file));
+    if (name === undefined || foreignDirectory.test(file) || depthOf(file) > maxProjectDepth) continue;
+    const path = join(dirname(file), name);
+    const isValid = isFilePath(path) && !path.startsWith('~') && findGuestDirProblem(path) === null;
+    if (isValid && existsSync(join(checkout, file))) candidates.add(path);
+  }
+  const sorted = [...candidates].sort((a, b) => depthOf(a) - depthOf(b) || compareText(a, b)).slice(0, maxCandidates);
+  const { blocked } = await inspectShare(checkout, sorted);
+  const found: string[] = [];
+  for (const path of sorted) {
+    if (blocked.every(({ entry }) => entry !== path) && !(await isTracked(join(checkout, path)))) found.push(path);
+  }
+  return found;
+}
+
+function depthOf(path: string): number {
+  return path.split('/').length - 1;
+}
+
+/** Git runs beside the directory, which may be in a submodule. */
+async function isTracked(directory: string): Promise<boolean> {
+  return (
+    existsSync(directory) && (await gitLines(dirname(directory), ['ls-tree', 'HEAD', basename(directory)])).length > 0
+  );
 }
 
 async function gitLines(

@@ -40,16 +40,3 @@ test.each([
 ])('a host with %d CPUs and %d GiB gives %d CPUs and %d GiB', (hostCpus, hostGiB, cpus, gibibytes) => {
   expect(sizesForHost(hostCpus, hostGiB * 2 ** 30)).toEqual({ cpus, memoryBytes: gibibytes * 2 ** 30 });
 });
-
-test('init dev adds only vm_login_shell to the manifest of init --share', async () => {
-  const written = async (argument) => {
-    const home = temporaryDirectory('paddock-init-');
-    const cwd = join(home, 'shop');
-    mkdirSync(join(cwd, '.git'), { recursive: true });
-    expect(await runInProcess(['init', argument], home, { cwd })).toMatchObject({ exit: 0 });
-    return readFileSync(join(cwd, 'paddock.yml'), 'utf8');
-  };
-  const dev = await written('dev');
-  expect(parse(dev).all.vars.vm_login_shell).toBe(true);
-  expect(dev.replace(/ *vm_login_shell.*\n/u, '')).toBe(await written('--share'));
-});

@@ -106,12 +106,12 @@ withRealQemu(() => {
     expect(await lab.output('--lab bare exec -- hostname')).toBe('dev\n');
   });
 
-  test('init --share writes that manifest without the login shell, and ssh offers to create its lab', async () => {
+  test('init --share writes a plain share, and ssh offers to create its lab', async () => {
     await from('wiki/api').check('init --share');
     const [offered, written] = ['shop', 'wiki'].map((name) =>
       readFileSync(join(lab.folder, name, 'paddock.yml'), 'utf8'),
     );
-    expect(written).toBe(offered.replace(/ *vm_login_shell.*\n/u, ''));
+    expect([offered, written].map((text) => text.includes('same_path: true'))).toEqual([true, false]);
     // The virtiofs of older hosts cannot be suspended.
     writeFileSync(join(lab.folder, 'wiki/paddock.yml'), written.replace(/ *vm_shares.*\n/u, ''));
     await expectShell(await answer('cd wiki/api && paddock ssh', '\n'));
