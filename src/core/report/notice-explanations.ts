@@ -41,7 +41,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_cached:
     'For one second after a host edit, the guest can read a shared file at its old length. The message says whether a newer guest kernel or a newer virtiofsd prevents that.',
   share_git_unusable:
-    'The share is a linked worktree or a submodule, and the guest lacks its Git directory. The files are shared, but Git fails on them. The message names the remedy.',
+    'The share is a linked worktree or a submodule, and Git fails in the guest because its Git directory is not shared. The message names the remedy.',
   share_guest_dir_skipped:
     'An entry of guest_dirs, or one of its parents, is a file or a symlink on the host. The guest sees that instead of a directory of its own.',
   share_locks_local:
