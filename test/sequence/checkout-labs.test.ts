@@ -1,8 +1,9 @@
 // A lab with `workdir` belongs to its checkout. The repository `shop` has the default lab.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { manifest, openProjects } from './projects.ts';
@@ -290,4 +291,40 @@ releaseTest('a second conversion names the lab in its suggestions, as the first 
   const first = await convert('d12');
   expect(first).toContainEqual(expect.stringContaining('--lab d'));
   expect(await convert('d13')).toEqual(first);
+});
+
+test('the lab of a submodule shares the superproject, which still gets a lab of its own', async () => {
+  for (const directory of ['shop', 'library']) await repository(directory);
+  git('shop', '-c', 'protocol.file.allow=always', 'submodule', 'add', '../library');
+  for (const line of ['init dev --image local-base', 'up']) await check('shop/library', line);
+  expect(await labOf('shop/library/src')).toBe('library');
+  for (const line of ['init dev --image local-base', 'up']) await check('shop', line);
+  expect([await labOf('shop/src'), await labOf('shop/library/src')]).toEqual(['shop', 'library']);
+});
+
+test("a worktree's shares follow when the worktree and then its repository move", async () => {
+  // The rig may be in /dev/shm, where a guest can have no share.
+  const root = relative(projects.at('.'), temporaryDirectory('paddock-worktrees-'));
+  const [shop, fix, moved, store] = ['shop', 'fix', 'moved', 'store'].map((name) => join(root, name));
+  await repository(shop, manifest('same', { vm_shares: [{ ...share().vm_shares[0], same_path: true }] }));
+  git(shop, 'worktree', 'add', '../fix');
+  const expectPaths = async (worktree, main) => {
+    const [{ shares }] = (await check(worktree, 'plan --exit-code')).nodes;
+    expect(shares.map(({ samePath, guest }) => samePath ?? guest)).toEqual(
+      [worktree, `${main}/.git`].map((path) => projects.at(path)),
+    );
+  };
+  await check(fix, 'up');
+  await expectPaths(fix, shop);
+  await check(fix, 'stop');
+  git(shop, 'worktree', 'move', '../fix', '../moved');
+  await check(moved, 'reload --shares');
+  await expectPaths(moved, shop);
+  await projects.move(shop, store);
+  expect((await projects.run(moved, 'plan')).notices).toContainEqual(
+    expect.objectContaining({ reason: 'share_git_unusable' }),
+  );
+  git(store, 'worktree', 'repair', projects.at(moved));
+  await check(moved, 'reload --shares');
+  await expectPaths(moved, store);
 });
