@@ -24,6 +24,7 @@ const outputs = [
   'program.cache',
   'switch.cjs',
   'relay.cjs',
+  'watcher.cjs',
   'library.cjs',
   'library.d.cts',
   'worker.cjs',
@@ -157,6 +158,7 @@ async function build() {
     ),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
     bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/watcher/main.ts'], outfile: 'dist/watcher.cjs', define }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
       ...entryPoint,

@@ -20,6 +20,7 @@ import {
   sandboxNotices,
   type SharingNode,
 } from '../core/spec/share-semantics.ts';
+import { watchNotices } from '../core/spec/share-watch.ts';
 import type { CachePlan, MissingImage, RebuildPlan } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
@@ -168,6 +169,7 @@ async function shareLimitNotices(
       return transport.ok && transport.value.kind === kind;
     });
   const notices = [...lockNotices(nodes), ...ignoredCacheNotices(using('9p'))];
+  notices.push(...watchNotices(using('9p'), '9p'), ...watchNotices(using('virtiofs'), 'virtiofs'));
   if (!server.ok) return notices;
   const served = using('virtiofs');
   return [...sandboxNotices(served, server.value), ...notices, ...cacheNotices(served, server.value)];

@@ -76,6 +76,13 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
     labSwitch: modelSwitch(host),
+    shareWatchers: {
+      start: async () => ok(undefined),
+      hold: async () => undefined,
+      flush: async () => undefined,
+      inspect: async () => ({ loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null }),
+      stop: async () => undefined,
+    },
     hostNetwork: {
       inspect: async () =>
         ok({

@@ -41,6 +41,7 @@ export const guestScripts = {
   'grow-disks': ['wait', 'grow-disks'],
   'step-clock': ['clock', 'step-clock'],
   reseed: ['entropy', 'reseed'],
+  'inotify-usage': ['inotify-usage'],
   'shut-down': ['shut-down'],
   'saved-shares': ['wait', 'set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
   'set-up': [

@@ -102,6 +102,7 @@ export type NoticeReason =
   | 'share_locks_local'
   | 'share_no_sandbox'
   | 'share_same_path_refused'
+  | 'share_watch_unavailable'
   | 'similar_destination'
   | 'similar_variable'
   | 'template_not_evaluated'

@@ -50,6 +50,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Allow user namespaces on the host, or share only with guests that you trust.',
   share_same_path_refused:
     "The share's host path would hide or damage something in the guest, so the share appears only at its guest path. Move the directory, or remove same_path.",
+  share_watch_unavailable:
+    'A share that is read-only or uses 9p raises no file events, so programs in the guest must poll. watch still keeps the clock in step.',
   similar_destination:
     'An entry of vm_internet resembles packages, but allows only a host of that name. Correct it, or write the full name of the host.',
   similar_variable:

@@ -19,6 +19,11 @@ export function relaySockets({
   return { control: `${monitor}.c`, monitor: `${monitor}.r`, login: `${monitor}.l`, tunnel: `${monitor}.t` };
 }
 
+/** The control socket of the watcher of a VM's shares. It is no longer than the VM's other socket paths. */
+export function watcherSocket({ monitor }: VmSockets): string {
+  return `${monitor}.w`;
+}
+
 /** The socket on which an added NIC listens for the switch. It is no longer than the VM's other socket paths. */
 export function nicSocket({ network }: VmSockets, index: number): string {
   return `${network}${index}`;

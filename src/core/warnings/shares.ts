@@ -40,6 +40,20 @@ export const shareWarningTexts = {
     `${staleSource(f)}. To share the directory that replaced it, run ${run(['restart', f.node])}`,
   share_source_unusable: (f: OnShare & { problem: string }) =>
     `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
+  /** `causes` is empty unless the watcher has just failed to start. */
+  share_watcher_stopped: (f: OnNode & Caused, run: CommandFormatter) =>
+    `shares: the watcher is not running${f.causes.length === 0 ? '' : ` (${describeCauses(f, run)})`}, so host edits raise no file events. To start it, run ${run(['up', f.node])}`,
+  share_watcher_disconnected: (f: OnNode & { problem: string }, run: CommandFormatter) =>
+    `shares: the watcher cannot work in the guest (${f.problem}), so host edits raise no file events. It keeps trying, and needs sudo without a password. If that works, run ${run(['restart', f.node])}`,
+  share_watch_limit: (f: OnNode & { side: 'host' | 'guest'; setting: string }, run: CommandFormatter) =>
+    f.side === 'host'
+      ? `shares: the host has reached its limit fs.inotify.${f.setting}, so file events can be seconds late. Raise it with sysctl, or add large directories to .gitignore. Then run ${run(['up', f.node])}`
+      : `shares: the guest has reached its limit fs.inotify.${f.setting}, so its programs miss file events. Raise it with sysctl in the guest, and restart those programs`,
+  /** `refused` is null if the host's queue has overflowed. */
+  share_events_lost: (f: OnNode & { refused: { count: number; path: string } | null }, run: CommandFormatter) =>
+    f.refused === null
+      ? `shares: the host lost file events, so the watcher had to search for the edits. Raise fs.inotify.max_queued_events with sysctl, or add busy directories to .gitignore. To clear this warning, run ${run(['up', f.node])}`
+      : `shares: the guest could not raise ${f.refused.count === 1 ? 'a file event,' : `${f.refused.count} file events, the last`} for ${JSON.stringify(f.refused.path)}. The file must be yours, and the share writable. To clear this warning, run ${run(['up', f.node])}`,
   /** `isApplied` is false if only the manifest gives the node a work directory. */
   session_starts_at_home: (f: OnNode & { isApplied: boolean }, run: CommandFormatter) =>
     f.isApplied

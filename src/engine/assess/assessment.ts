@@ -11,6 +11,7 @@ import { warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import type { StateSession } from '../runtime/state-session.ts';
 import { type OperationPlan, type OperationOutcome, executeOperation } from '../runtime/operation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { startWatchers } from '../runtime/share-watchers.ts';
 import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
 import { assessHost, type HostRequest, type Assessment } from './host.ts';
 import { type Probing, type NodeNeed, type Review, decideNeeds } from './needs.ts';
@@ -86,6 +87,7 @@ export async function reportIfNoop(
   // A grant without a node, such as purging the lab directory, always has work to do.
   if (grants.some(({ node }) => node === null) || needs.some(({ need }) => need !== 'nothing')) return null;
   await storeMissingBaseImages(ports, state);
+  await startWatchers(ports, state);
   return assessedReport(assessment, state, null);
 }
 

@@ -10,6 +10,7 @@ import { findFailedUnits } from './failed-units.ts';
 import { loopbackServerWarnings } from './forwards.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
+import { watcherWarnings } from './share-watch.ts';
 import { probeFileSystems } from './unwritable.ts';
 
 const minPatienceMs = 60_000;
@@ -26,6 +27,8 @@ const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
   'layer_truncated',
   'share_server_exited',
   'share_source_replaced',
+  'share_watcher_disconnected',
+  'share_watcher_stopped',
 ]);
 
 interface HealthQuery {
@@ -71,6 +74,7 @@ async function checkNode(
   if (unwritable.length > 0) warnings.push(warning('file_system_unwritable', { node: node.name, paths: unwritable }));
   if (full.length > 0) warnings.push(warning('file_system_full', { paths: full }));
   warnings.push(...(await loopbackServerWarnings(ports, record, query)));
+  warnings.push(...(await watcherWarnings(ports, record, query)));
   const { units, warnings: unitWarnings } = await findFailedUnits(ports, record, query.signal);
   return { ...node, guest, warnings: [...warnings, ...unitWarnings], ...(units.length > 0 && { failedUnits: units }) };
 }

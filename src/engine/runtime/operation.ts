@@ -20,6 +20,7 @@ import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
 import { blockNewAddresses, warnAboutBypass } from './server-addresses.ts';
+import { holdWatchers, startWatchers } from './share-watchers.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -93,12 +94,14 @@ export async function executeOperation(
     ? [inputs.host.accelerator.accelerator]
     : header.scope.map((name) => before.nodes[name]?.machine?.accelerator);
   const isEmulated = accelerators.includes('tcg');
+  await holdWatchers(ports, before, operation);
   const runs = await runSchedule(ports, session, {
     phases,
     inputs,
     parallel: (phase) => parallel ?? defaultParallel(ports.resources.cpus(), { isEmulated, boots: bootsGuests(phase) }),
     signal,
   });
+  await startWatchers(ports, session.state);
   plan.onEnd?.(runs);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   if (header.command !== 'purge') warnAboutLostSnapshots(ports, before, session.state);

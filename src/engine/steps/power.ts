@@ -5,6 +5,7 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { rootDiskPath } from '../../core/spec/disks.ts';
+import { hasWatcher } from '../../core/spec/share-watch.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
@@ -343,15 +344,17 @@ function discardsAllData({ nodes, operation }: LabState, instance: NodeRecord): 
   return deletesNodes({ operation }) && !retainsDisk && leavesNoData(instance, { deletePersistent: true });
 }
 
-/** Ends the SSH connection, the share servers and, after the last VM, the switch. The VM must be proven gone. */
+/** Ends the SSH connection, the watcher, the share servers and, after the last VM, the switch. The VM must be proven gone. */
 export async function releaseHostResources(
   context: NodeContext,
   permit: Running<ActionOf<'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
 ): Promise<Result<void>> {
-  const { guest, hypervisor, labSwitch, layout } = context.ports;
+  const { guest, hypervisor, labSwitch, layout, shareWatchers } = context.ports;
+  const record = getNodeRecord(context);
   await guest.disconnect(permit.uuid);
+  if (hasWatcher(record.spec)) await shareWatchers.stop(vmTarget(layout, record));
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
-  const serversStopped = await hypervisor.stopShares(permit, shareSockets(layout, getNodeRecord(context)));
+  const serversStopped = await hypervisor.stopShares(permit, shareSockets(layout, record));
   if (!serversStopped.ok) return serversStopped;
   return labSwitch.stopIfUnused(permit, switchConfig(context.ports, context.session.state));
 }

@@ -41,6 +41,7 @@ describe('the built command', () => {
       'remote-worker.cjs',
       'switch.cjs',
       'tui.mjs',
+      'watcher.cjs',
       'worker.cjs',
     ];
     expect(readdirSync(join(root, 'dist')).toSorted()).toEqual(files);

@@ -1,0 +1,114 @@
+// What the watcher needs to know about the Git repository of a share: its ignored directories, and whether Git is at work.
+import { spawnSync } from 'node:child_process';
+import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join, relative, resolve } from 'node:path';
+import ignore, { type Ignore } from 'ignore';
+import { statPath } from './file-state.ts';
+
+const gitTimeoutMs = 3_000;
+const maxRulesBytes = 1024 * 1024;
+/** The longest pause between two steps of a rebase that is waited out. */
+const gitPauseMs = 2_000;
+const signsOfWork = ['index.lock', 'rebase-merge', 'rebase-apply', 'sequencer'];
+
+/** The patterns that are relative to one directory. */
+interface Rules {
+  readonly directory: string;
+  readonly patterns: Ignore;
+}
+
+export class Repository {
+  /** The top of the working tree, or the share itself if it is in no repository. */
+  readonly #top: string;
+  readonly #gitDirectory: string | null = null;
+  readonly #excludes: string = '';
+  /** By directory. The innermost rules come first. */
+  readonly #rules = new Map<string, readonly Rules[]>();
+  /** The text of each .gitignore that has been read, by directory. */
+  readonly #texts = new Map<string, string>();
+
+  constructor(share: string) {
+    const top = findTop(share);
+    this.#top = top ?? share;
+    if (top === null) return;
+    const [gitDirectory, exclude] = askGit(top, ['rev-parse', '--git-dir', '--git-path', 'info/exclude']);
+    const [global] = askGit(top, ['config', '--path', 'core.excludesFile']);
+    this.#gitDirectory = resolve(top, gitDirectory ?? '.git');
+    const files = [global ?? join(homedir(), '.config', 'git', 'ignore'), exclude ?? '.git/info/exclude'];
+    this.#excludes = files.map((file) => readRules(resolve(top, file), 0)).join('\n');
+  }
+
+  /** The parents of the directory are not checked. */
+  ignoresDirectory(path: string): boolean {
+    for (const { directory, patterns } of this.#rulesIn(dirname(path))) {
+      const name = relative(directory, path);
+      const { ignored, unignored } = patterns.test(`${name}/`);
+      if (unignored) return false;
+      // These patterns may ignore a parent that an inner .gitignore has included again.
+      if (ignored && (dirname(name) === '.' || !patterns.ignores(`${dirname(name)}/`))) return true;
+    }
+    return false;
+  }
+
+  /** True if the directory's .gitignore has changed since it was used. */
+  isOutdated(directory: string): boolean {
+    return this.#rules.has(directory) && (this.#texts.get(directory) ?? '') !== readGitignore(directory);
+  }
+
+  /** Git takes a file whose ctime changes during a rebase for a local edit, and stops. Events must wait meanwhile. */
+  isBusy(): boolean {
+    const directory = this.#gitDirectory;
+    if (directory === null || !signsOfWork.some((name) => existsSync(join(directory, name)))) return false;
+    return ['index', 'index.lock'].some((name) => {
+      const stats = statPath(join(directory, name));
+      return stats !== null && Math.abs(Date.now() - Number(stats.mtimeMs)) < gitPauseMs;
+    });
+  }
+
+  #rulesIn(directory: string): readonly Rules[] {
+    const known = this.#rules.get(directory);
+    if (known !== undefined) return known;
+    const isTop = directory === this.#top || directory === dirname(directory);
+    // The patterns of a superproject do not apply in a submodule.
+    const outer = isTop || existsSync(join(directory, '.git')) ? [] : this.#rulesIn(dirname(directory));
+    const own = readGitignore(directory);
+    if (own !== '') this.#texts.set(directory, own);
+    const text = isTop ? `${this.#excludes}\n${own}` : own;
+    const options = { ignoreCase: false, allowRelativePaths: true };
+    const rules = text === '' ? outer : [{ directory, patterns: ignore(options).add(text) }, ...outer];
+    this.#rules.set(directory, rules);
+    return rules;
+  }
+}
+
+function findTop(directory: string): string | null {
+  if (existsSync(join(directory, '.git'))) return directory;
+  return directory === dirname(directory) ? null : findTop(dirname(directory));
+}
+
+/** Returns no lines if Git is missing or fails. */
+function askGit(cwd: string, args: readonly string[]): readonly string[] {
+  const { status, stdout } = spawnSync('git', args, { cwd, encoding: 'utf8', timeout: gitTimeoutMs });
+  return status === 0 ? stdout.split('\n').filter((line) => line !== '') : [];
+}
+
+/** Like Git, this does not follow a link. */
+function readGitignore(directory: string): string {
+  return readRules(join(directory, '.gitignore'), constants.O_NOFOLLOW);
+}
+
+function readRules(path: string, flags: number): string {
+  if (!existsSync(path)) return '';
+  try {
+    const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | flags);
+    try {
+      const stats = fstatSync(file);
+      return stats.isFile() && stats.size <= maxRulesBytes ? readFileSync(file, 'utf8') : '';
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,87 @@
+// Starts, queries and stops the watcher of a VM.
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { watcherSocket } from '../../core/spec/vm.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { VmTarget } from '../../ports/backend.ts';
+import type { Processes } from '../../ports/host.ts';
+import type { ShareWatchers, WatcherConfig, WatcherReport } from '../../ports/share-watcher.ts';
+import { poll, sendRequest } from '../control-socket.ts';
+import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
+import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
+import { reportSchema, watcherFlag, watcherScript } from './protocol.ts';
+
+const launchTimeoutMs = 30_000;
+const exitTimeoutMs = 5_000;
+/** Each exceeds the time for which the watcher itself waits. */
+const replyTimeoutsMs = { start: 5_000, hold: 35_000, flush: 6_000, inspect: 20_000 };
+/** A scan of a large tree would otherwise grow the young generation by 48 MiB. */
+const nodeOptions = ['--max-semi-space-size=1'];
+
+interface WatcherHost {
+  readonly processes: Processes;
+  /** The directory of the bundles. */
+  readonly bundles: string;
+}
+
+export function createShareWatchers(host: WatcherHost): ShareWatchers {
+  return {
+    start: (target, config) => startWatcher(target, config, host),
+    async hold(target) {
+      await request(target, 'hold', { pid: process.pid });
+    },
+    async flush(target) {
+      await request(target, 'flush');
+    },
+    inspect: (target) => request(target, 'inspect'),
+    stop: (target) => stopWatcher(target, host),
+  };
+}
+
+async function startWatcher(target: VmTarget, config: WatcherConfig, host: WatcherHost): Promise<Result<void>> {
+  const configure = () => request(target, 'start', { config });
+  if ((await configure()) !== null) return ok(undefined);
+  await stopWatcher(target, host);
+  const program = {
+    executable: process.execPath,
+    argv: [...nodeOptions, join(host.bundles, watcherScript), watcherFlag, watcherSocket(target.sockets)],
+    logFile: labPaths.qemuLog(dirname(target.rootDisk)),
+  };
+  const spawned = spawnDetached(program);
+  if (!spawned.ok) return spawned;
+  const child = spawned.value;
+  try {
+    if (await poll(configure, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
+    const command = { ...failedCommand(program, child), name: 'share watcher' };
+    child.kill();
+    return fail(failure('command_failed', { command }));
+  } finally {
+    child.release();
+  }
+}
+
+async function stopWatcher(target: VmTarget, { processes }: WatcherHost): Promise<void> {
+  const socket = watcherSocket(target.sockets);
+  if (!existsSync(socket)) return;
+  const found = processes
+    .findByArguments([watcherFlag, socket])
+    .filter(({ argv }) => argv.some((arg) => basename(arg) === watcherScript));
+  for (const { identity } of found) {
+    // The watcher leads a process group, which includes its ssh.
+    if (processes.checkLiveness(identity) === 'alive') sendSignal(-identity.pid, 'SIGKILL');
+    await waitForProcessExit(identity, processes, exitTimeoutMs);
+  }
+  // A socket that cannot be deleted matters only to the next launch, which reports it.
+  await rm(socket).catch(() => undefined);
+}
+
+async function request(
+  target: VmTarget,
+  kind: keyof typeof replyTimeoutsMs,
+  fields: object = {},
+): Promise<WatcherReport | null> {
+  const reply = await sendRequest(watcherSocket(target.sockets), { kind, ...fields }, replyTimeoutsMs[kind]);
+  return reportSchema.safeParse(reply).data ?? null;
+}
