@@ -1,8 +1,8 @@
 # shellcheck shell=dash
 # Prints `exhausted SETTING` for each inotify limit that a user of the guest has reached.
 set -u
-read -r max_watches </proc/sys/fs/inotify/max_user_watches || exit 0
-read -r max_instances </proc/sys/fs/inotify/max_user_instances || exit 0
+max_watches=$(cat /proc/sys/fs/inotify/max_user_watches) || exit 0
+max_instances=$(cat /proc/sys/fs/inotify/max_user_instances) || exit 0
 # The link of a descriptor belongs to the user of its process. An instance that a child has inherited counts twice.
 # shellcheck disable=SC2012  # ls reads all links in one process
 ls -ln /proc/[0-9]*/fd/ 2>/dev/null | awk -v max_watches="$max_watches" -v max_instances="$max_instances" '

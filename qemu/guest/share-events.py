@@ -12,6 +12,7 @@ AT_FDCWD = -100
 AT_SYMLINK_NOFOLLOW = 0x100
 AT_STATX_FORCE_SYNC = 0x2000
 STATX_BASIC_STATS = 0x7FF
+UTIME_NOW = (1 << 30) - 1
 UTIME_OMIT = (1 << 30) - 2
 SECOND_NS = 10**9
 
@@ -28,7 +29,7 @@ def main(state_directory: str) -> None:
         if verb == b"root":
             root = unescape(rest) if os.path.ismount(unescape(rest) + b"/.") else None
         elif verb == b"refresh" and root:
-            refresh(root + b"/" + unescape(rest))
+            refresh(root, unescape(rest))
         elif verb == b"raise" and root:
             number, mtime, name = rest.split(b" ", 2)
             path = root + b"/" + unescape(name)
@@ -66,9 +67,12 @@ def unescape(text: bytes) -> bytes:
     return first + b"".join(bytes([int(part[:3], 8)]) + part[3:] for part in rest)
 
 
-def refresh(path: bytes) -> None:
-    """A link to another file system always fails, but first makes the kernel ask the host for the name."""
-    libc.link(b"/dev/null", path)
+def refresh(root: bytes, name: bytes) -> None:
+    """Works like the function in share-events.sh."""
+    if name == b".":
+        libc.utimensat(AT_FDCWD, root, (ctypes.c_long * 4)(0, UTIME_NOW, 0, UTIME_OMIT), 0)
+    else:
+        libc.link(b"/dev/null", root + b"/" + name)
 
 
 def raise_event(path: bytes, expected_ns: int) -> bool:

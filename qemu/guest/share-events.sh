@@ -94,11 +94,12 @@ unescape() {
   case $1 in *\\*) REPLY=$(printf %b. "$1") && REPLY=${REPLY%.} ;; esac
 }
 
-# A link to another file system always fails, but first makes the kernel ask the host for the name.
+# A link to another file system always fails, but first makes the kernel ask the host for the name. The share itself
+# has no name to ask for, but the reply to a new access time has all attributes.
 refresh() {
   unescape "$2"
-  ln -T /dev/null "$1/$REPLY" 2>/dev/null
-}
+  if [ "$REPLY" = . ]; then touch -c -a "$1"; else link /dev/null "$1/$REPLY"; fi
+} 2>/dev/null
 
 # raise ROOT 'MTIME PATH': setting only the modification time raises MODIFY. Setting both times would raise ATTRIB.
 raise() {

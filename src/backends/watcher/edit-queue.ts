@@ -15,6 +15,8 @@ const maxGitWaitMs = 30_000;
 const maxBatchLength = 200;
 const maxBatchMs = 50;
 const maxAttempts = 3;
+/** All attempts together outlast the guest's cache. */
+const retryDelayMs = 600;
 /** All echoes have arrived after this much silence. */
 const echoTimeoutMs = 120_000;
 
@@ -30,7 +32,7 @@ export class EditQueue {
   readonly #pending = new Map<BytePath, number>();
   /** The states that the guest has seen. */
   readonly #delivered = new Map<BytePath, FileState>();
-  readonly #failedAttempts = new Map<BytePath, number>();
+  readonly #failures = new Map<BytePath, { readonly count: number; readonly atMs: number }>();
   readonly #forget = setTimeout(() => {
     this.#delivered.clear();
   }, echoTimeoutMs).unref();
@@ -60,6 +62,7 @@ export class EditQueue {
     for (const [name, sinceMs] of this.#pending) {
       if (edits.length >= maxBatchLength || performance.now() - startMs > maxBatchMs) break;
       if (startMs - sinceMs < gitWaitMs) break;
+      if (pace === 'patient' && startMs - (this.#failures.get(name)?.atMs ?? -Infinity) < retryDelayMs) continue;
       const stats = statPath(this.tree.hostPath(name));
       const isRestless = stats !== null && Math.abs(Date.now() - Number(stats.mtimeMs)) < quietMs;
       if (pace === 'patient' && isRestless && startMs - sinceMs < maxRestlessMs) continue;
@@ -82,8 +85,8 @@ export class EditQueue {
       if (missed === null) this.#add(name);
       const path = this.tree.hostPath(name);
       const stats = statPath(path);
-      const attempts = (this.#failedAttempts.get(name) ?? 0) + 1;
-      this.#failedAttempts.delete(name);
+      const attempts = (this.#failures.get(name)?.count ?? 0) + 1;
+      this.#failures.delete(name);
       this.#delivered.delete(name);
       if (state === null || stats === null) continue;
       const current = readFileState(path, stats);
@@ -91,7 +94,7 @@ export class EditQueue {
       if (missed === null || !isSameState(state, current)) {
         this.#add(name);
       } else if (missed.has(edit) && attempts < maxAttempts) {
-        this.#failedAttempts.set(name, attempts);
+        this.#failures.set(name, { count: attempts, atMs: performance.now() });
         this.#add(name);
       } else {
         this.#delivered.set(name, state);
