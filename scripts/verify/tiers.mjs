@@ -157,6 +157,7 @@ const guestTests = [
   'real/guest/clock',
   'real/guest/like-host',
   'real/guest/login-fallback',
+  'real/guest/share-watch',
   'real/guest/shares',
   'real/library/clone',
   'real/manual',

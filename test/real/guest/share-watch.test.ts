@@ -1,0 +1,162 @@
+/** @module-tag root */
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { rootShell } from '../../lab/commands.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { followEvents, installTools, measureClockLeadMs, watcherPids, watchManifest } from '../../lab/share-watch.ts';
+import { expectSeededEdits, expectBranchSwitch } from '../../lab/share-watch-scenarios.ts';
+import { until } from '../../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { byTier } from '../../setup/tiers.ts';
+
+withRealQemu(() => {
+  describe('a cached share with watch, in a guest with BusyBox', { timeout: 60 * 60_000 }, () => {
+    let lab: Lab;
+    const host = (path: string) => join(lab.folder, 'src', path);
+    const warnings = async (exit = 0) => (await lab.json('status --check', { exit })).nodes[0].warnings;
+
+    async function expectEvent(label: string) {
+      const watch = await followEvents(lab, '/src');
+      writeFileSync(host('file'), label);
+      await watch.expectText('/src/file', label);
+      await watch.stop();
+    }
+
+    async function expectClockInStep() {
+      const leadMs = await measureClockLeadMs(lab);
+      expect(leadMs).toBeGreaterThan(-20);
+      expect(leadMs).toBeLessThan(200);
+    }
+
+    beforeAll(async () => {
+      lab = openLab({ manifest: watchManifest(), ordinaryUser: true });
+      for (const name of ['', 'sub', 'build']) mkdirSync(host(name));
+      writeFileSync(host('.gitignore'), 'build/\n.env\n');
+      for (const name of ['file', '.env', 'sub/doomed']) writeFileSync(host(name), 'old');
+      execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, host('')]);
+      await lab.check('up');
+      await installTools(lab);
+    }, 10 * 60_000);
+    afterAll(() => lab.close());
+
+    test('the clock is in step after the first boot', expectClockInStep);
+
+    test('each kind of edit raises one event, and keeps its modification time', async () => {
+      const watch = await followEvents(lab, '/src /src/sub /src/build');
+      const odd = ['new\nline\n', ' -x \\0101 $(id) ', 'caf\u00e9', '\xff\xfe'];
+      const names = ['file', '.env', 'renamed', ...odd];
+      const bytes = (name: string) => Buffer.from(host(name), 'latin1');
+      const create = (name: string) => {
+        writeFileSync(join(lab.folder, 'draft'), `new ${name}`, 'latin1');
+        execFileSync('chown', [`${lab.uid}`, join(lab.folder, 'draft')]);
+        renameSync(join(lab.folder, 'draft'), bytes(name));
+      };
+      writeFileSync(host('build/output'), 'ignored');
+      for (const name of ['file', '.env']) writeFileSync(host(name), `new ${name}`);
+      for (const name of ['renamed', ...odd]) create(name);
+      rmSync(host('sub/doomed'));
+      symlinkSync('../.gitignore', host('sub/link'));
+      const times = () => names.map((name) => lstatSync(bytes(name), { bigint: true }).mtimeNs);
+      const [before, target] = [times(), lstatSync(host('.gitignore')).ctimeMs];
+
+      for (const name of names) await watch.expectText(`/src/${name}`, `new ${name}`);
+      for (const directory of ['/src/sub', '/src']) await watch.expectText(directory, '');
+      // An echo would come within this time.
+      await sleep(3_000);
+      await watch.stop();
+      const files = watch.events().filter(({ text }) => text !== '');
+      expect(files.map(({ path }) => path).sort()).toEqual(names.map((name) => `/src/${name}`).sort());
+      expect(times()).toEqual(before);
+      expect(lstatSync(host('.gitignore')).ctimeMs).toBe(target);
+      expect(existsSync(host('sub/doomed'))).toBe(false);
+      expect(await warnings()).toEqual([]);
+    });
+
+    test('seeded edits end with the new contents and a newer time', () =>
+      expectSeededEdits(lab, byTier({ default: 20, release: 50, full: 1_000 })));
+
+    test('a branch switch raises an event for every file', () =>
+      expectBranchSwitch(lab, byTier({ default: 100, release: 100, full: 5_000 })));
+
+    test("status reports a file of another user, and the guest's exhausted limit", async () => {
+      const watch = await followEvents(lab, '/src');
+      writeFileSync(host('foreign'), 'of root');
+      await lab.guest('meta', 'sysctl -w fs.inotify.max_user_watches=1', rootShell);
+      await expect
+        .poll(async () => (await warnings()).join('\n'), { timeout: 60_000 })
+        .toMatch(/src\/foreign.*\n.*the guest has reached its limit fs\.inotify\.max_user_watches/u);
+      await lab.guest('meta', 'sysctl -w fs.inotify.max_user_watches=8192', rootShell);
+      await watch.stop();
+      rmSync(host('foreign'));
+      await lab.check('up');
+      expect(await warnings()).toEqual([]);
+    });
+
+    test('the clock catches up after the VM was stopped by a signal, and after it was set ahead', async () => {
+      const [{ pid }] = lab.vms();
+      process.kill(pid, 'SIGSTOP');
+      await sleep(2_000);
+      process.kill(pid, 'SIGCONT');
+      await lab.guest('meta', 'date -s "@$(($(date +%s) - 28800))"', rootShell);
+      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
+      await lab.guest('meta', 'date -s "@$(($(date +%s) + 2))"', rootShell);
+      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
+    });
+
+    test('up starts a watcher that has died, which delivers the edits that it missed', async () => {
+      const watch = await followEvents(lab, '/src');
+      process.kill(watcherPids(lab)[0], 'SIGKILL');
+      writeFileSync(host('file'), 'missed');
+      const { json } = await lab.runJson('status --check');
+      expect(json.nodes[0]).toMatchObject({ healthy: false, warnings: [expect.stringContaining('paddock up meta')] });
+      await lab.check('up');
+      await watch.expectText('/src/file', 'missed');
+      await watch.stop();
+    });
+
+    test('events return after a lost connection and a reboot from inside', async () => {
+      await lab.guest('meta', 'kill "$(cat /run/paddock-share-events/pid)"', rootShell);
+      await expectEvent('reconnected');
+      const readBootId = 'cat /proc/sys/kernel/random/boot_id';
+      const before = await lab.guest('meta', readBootId);
+      await lab.runGuest('meta', 'reboot', rootShell);
+      await expect.poll(() => lab.guest('meta', readBootId), { timeout: 180_000, interval: 1_000 }).not.toBe(before);
+      await installTools(lab);
+      await expectEvent('rebooted');
+    });
+
+    test('stop leaves nothing, and events return after up --no-wait and restart', async () => {
+      await lab.check('stop');
+      expect(watcherPids(lab)).toEqual([]);
+      const sockets = readdirSync(join(lab.folder, 'run'), { recursive: true, encoding: 'utf8' });
+      expect(sockets.filter((name) => name.endsWith('.w'))).toEqual([]);
+      for (const line of ['up --no-wait', 'restart']) {
+        await lab.check(line);
+        await expect.poll(() => lab.guest('meta', 'cat /src/.env'), { timeout: 180_000 }).toBe('new .env');
+        await installTools(lab);
+        await expectEvent(line);
+        expect(readFileSync(host('file'), 'utf8')).toBe(line);
+        expect(watcherPids(lab)).toHaveLength(1);
+      }
+    });
+
+    test('the watcher exits when its VM is killed', async () => {
+      process.kill(lab.vms()[0].pid, 'SIGKILL');
+      await until('the watcher to exit', () => watcherPids(lab).length === 0, 30_000);
+      expect(watcherPids(lab)).toEqual([]);
+    });
+  });
+});
