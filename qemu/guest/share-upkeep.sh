@@ -24,6 +24,7 @@ look_up() { link /dev/null "$1" 2>/dev/null; }
 
 # A remount forgets every name and size, apart from those of the files that are in use.
 look_up_open_files() {
+  local path
   # shellcheck disable=SC2012  # ls reads all links in one process
   ls -l /proc/[0-9]*/exe /proc/[0-9]*/fd/ 2>/dev/null | BELOW=$1/ awk '
     { sub(/.* -> /, "") } index($0, ENVIRON["BELOW"]) == 1 && !seen[$0]++' | {
@@ -37,7 +38,7 @@ look_up_open_files() {
 
 # make_directory PATH USER LIST: appends the new directories to LIST.
 make_directory() {
-  [ -d "$1/" ] || { make_directory "${1%/*}" "$2" "$3" && mkdir "$1" && chown "$2:" "$1" && printf '%s\n' "$1" >>"$3"; }
+  [ -d "$1/" ] || { make_directory "${1%/*}" "$2" "$3" && mkdir -p "$1" && chown "$2:" "$1" && printf '%s\n' "$1" >>"$3"; }
 }
 
 # do_task KIND PATH USER
@@ -66,15 +67,19 @@ upkeep() {
 # Usage: upkeep_as_user TEXT KIND:PATH...
 # Starts sudo only if a task is due. TEXT is that of this file. Without a terminal, sudo takes none of the user's input.
 upkeep_as_user() {
-  local text="$1" task failed launcher=
+  local text="$1" task failed='' launcher=
   shift
   for task; do
-    is_done "${task%%:*}" "${task#*:}" && continue
-    command -v setsid >/dev/null && launcher=setsid
-    # shellcheck disable=SC2016  # for the inner shell
-    failed=$($launcher sudo -n sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null 2>/dev/null) ||
-      failed=$(sleep 1 && for task; do case $task in dir:* | place:*) is_done "${task%%:*}" "${task#*:}" || echo "${task#*:}" ;; esac; done)
-    [ -z "$failed" ] || printf 'paddock: warning: these paths of guest_dirs or of Git worktrees are not protected. That needs sudo and a writable root disk:\n%s\n' "$failed" >&2
-    return 0
+    is_done "${task%%:*}" "${task#*:}" || break
+    task=
   done
+  [ -n "$task" ] || return 0
+  command -v setsid >/dev/null && launcher=setsid
+  # shellcheck disable=SC2016  # for the inner shell
+  if ! failed=$($launcher sudo -n sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null 2>/dev/null); then
+    # The cache expires by itself.
+    case " $*" in *' fresh:'*) sleep 1 ;; esac
+    failed=$(for task; do case $task in dir:* | place:*) is_done "${task%%:*}" "${task#*:}" || echo "${task#*:}" ;; esac; done)
+  fi
+  [ -z "$failed" ] || printf 'paddock: warning: these guest_dirs or Git worktrees are not protected, which needs sudo and a writable root disk:\n%s\n' "$failed" >&2
 }

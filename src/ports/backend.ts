@@ -3,6 +3,7 @@ import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
 import type { ImageInfo } from '../core/image/facts.ts';
+import type { GitDirectory, MountPoint } from '../core/guest/share-upkeep.ts';
 import type { Action, ActionOf } from '../core/plan/actions.ts';
 import type { Evidence } from '../core/recovery/evidence.ts';
 import type { PackageAdvice } from '../core/spec/host-tools.ts';
@@ -107,6 +108,14 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   servedShares(sockets: readonly string[]): readonly string[];
   /** Whether the share server with this command line lets its guest trust names and sizes for a second. */
   isCachingServer(argv: readonly string[]): boolean;
+  /** Returns the Git directories among about the first `limit` directories of a share. */
+  findGitDirectories(source: string, limit: number): readonly GitDirectory[];
+  /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */
+  createMountPoints(
+    source: string,
+    paths: readonly string[],
+    options: { readonly withParents: boolean },
+  ): readonly MountPoint[];
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
   cont(permit: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
   /**

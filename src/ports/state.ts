@@ -1,7 +1,6 @@
 // The interfaces to the lab directory: the state, the operation history, node files and the lock queue.
 import type { Instant, NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
-import type { GitDirectory, MountPoint } from '../core/guest/share-upkeep.ts';
 import type { ActionOf } from '../core/plan/actions.ts';
 import type { VmSockets } from '../core/spec/vm.ts';
 import type { ArchivedOperation, Operation, LabState } from '../core/state/model.ts';
@@ -116,14 +115,6 @@ export interface NodeFiles {
   writeSeed(permit: Running<ActionOf<'write_seed'>>, file: string, bytes: Uint8Array): Promise<Result<void>>;
   /** Checks that a directory can be shared and returns its identity. */
   probeShare(source: string): Promise<ShareProbe>;
-  /** Returns the Git directories that the first `limit` directories of a share contain. */
-  findGitDirectories(source: string, limit: number): readonly GitDirectory[];
-  /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */
-  createMountPoints(
-    source: string,
-    paths: readonly string[],
-    options: { readonly withParents: boolean },
-  ): readonly MountPoint[];
   /** Rechecks the file's identity and deletes it. Idempotent. A symlink or directory fails with `foreign_file`. */
   removeFile(permit: Running<RemoveFileAction>, file: string): Promise<Result<void>>;
   /** Deletes the sockets and pid file of an exited VM. Idempotent. Other file types fail with `foreign_file`. */

@@ -188,8 +188,6 @@ function modelNodeFiles(host: ModelHost): NodeFiles {
       const problem = found.startsWith('folder') ? null : 'does not exist';
       return Promise.resolve(problem === null ? { problem, identity: found, durableIdentity: found } : { problem });
     },
-    findGitDirectories: () => [],
-    createMountPoints: () => [],
     missing: (files) => Promise.resolve(ok(files.filter((file) => (host.files.get(file) ?? '') === ''))),
     lastWritten: (files) =>
       Promise.resolve(new Map(files.filter((file) => host.files.has(file)).map((file) => [file, writtenAt]))),

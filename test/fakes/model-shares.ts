@@ -18,7 +18,16 @@ export function connectShares({ files }: ModelHost, shares: readonly VmShare[]):
 /** Share servers for a model host. A file at the socket path represents the server process. */
 export function modelShares(
   host: ModelHost,
-): Pick<Hypervisor, 'shareServer' | 'launchShare' | 'stopShares' | 'servedShares' | 'isCachingServer'> {
+): Pick<
+  Hypervisor,
+  | 'shareServer'
+  | 'launchShare'
+  | 'stopShares'
+  | 'servedShares'
+  | 'isCachingServer'
+  | 'findGitDirectories'
+  | 'createMountPoints'
+> {
   return {
     shareServer: () =>
       Promise.resolve(
@@ -53,6 +62,8 @@ export function modelShares(
       return Promise.resolve(ok(undefined));
     },
     isCachingServer: () => false,
+    findGitDirectories: () => [],
+    createMountPoints: () => [],
     servedShares: (sockets) => sockets.filter((socket) => host.files.has(socket)),
   };
 }

@@ -52,8 +52,8 @@ async function findTasks(ports: EnginePorts, record: NodeRecord, limit: number):
     facts.push({
       share,
       isCached: isCached(ports, record, index),
-      mountPoints: ports.nodeFiles.createMountPoints(share.host, share.guestDirs ?? [], { withParents: false }),
-      gitDirectories: ports.nodeFiles.findGitDirectories(share.host, limit),
+      mountPoints: ports.hypervisor.createMountPoints(share.host, share.guestDirs ?? [], { withParents: false }),
+      gitDirectories: ports.hypervisor.findGitDirectories(share.host, limit),
     });
   }
   return upkeepTasks(shares, facts);

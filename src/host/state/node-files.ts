@@ -22,7 +22,6 @@ import {
   removeIfKind,
   listDirectory,
 } from '../files/fs.ts';
-import { createMountPoints, findGitDirectories } from '../files/share-contents.ts';
 import { ensureKeyPair } from '../ssh/keys.ts';
 
 const maxNodeJsonBytes = 4 * 1024 * 1024;
@@ -57,8 +56,6 @@ export function createNodeFiles({
     probe: inspectFile,
     missing: findMissingFiles,
     probeShare: inspectShareAsCurrentUser,
-    findGitDirectories,
-    createMountPoints,
     lastWritten,
     writeSeed: (permit, file, bytes) =>
       runIfLockHeld(permit, () => writeFileAtomic(file, bytes, { existing: 'replace' })),

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { prepareCondaPackage } from '../../lab/conda-package.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { openReader } from '../../lab/manual-reader.ts';
+import { copyImages } from '../../lab/mini-image.ts';
 import { startPackageProxy } from '../../lab/packages/package-proxy.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
@@ -22,9 +23,11 @@ test.skipIf(debianSkipReason !== null)(
   'Compose on the host mounts the checkout, and a reboot keeps its mounts',
   { timeout: 40 * 60_000 },
   async () => {
-    prepareDebianImage();
+    const images = prepareDebianImage();
     const reader = await openReader({ project: 'shop', directories: { shop: createProject() }, isolateNetwork: true });
     const { lab, cwd, env, run } = reader;
+    copyImages(images, lab.cache, 'local-debian');
+    execFileSync('chown', ['-R', String(lab.uid), lab.cache]);
     env.PADDOCK_CACHE = lab.cache;
     const output = async (line) => (await run(line)).stdout;
     installDocker(lab.folder);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createMountPoints, findGitDirectories } from '../../../../src/host/files/share-contents.ts';
+import { createMountPoints, findGitDirectories } from '../../../../src/backends/qemu/shares/contents.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 function createShare(script) {

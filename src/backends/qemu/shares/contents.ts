@@ -2,20 +2,23 @@
 // the synchronous calls, which are several times as fast.
 import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { GitDirectory, MountPoint, WorktreeRecord } from '../../core/guest/share-upkeep.ts';
+import type { GitDirectory, MountPoint, WorktreeRecord } from '../../../core/guest/share-upkeep.ts';
 
 /** Longer than a guest's cache lasts, also on a busy host. */
 const newForMs = 5000;
 const maxRecordBytes = 4096;
+/** Reading this many entries takes about as long as opening a directory. */
+const entriesPerDirectory = 50;
 
-/** Searches level by level, and follows no link. Reads at most `limit` directories. */
+/** Searches level by level, and follows no link. Stops after `limit` directories, of which a large one counts as several. */
 export function findGitDirectories(root: string, limit: number): readonly GitDirectory[] {
   const found: GitDirectory[] = [];
   const queue = [''];
-  for (let count = 0; count < limit; count += 1) {
+  for (let count = 0; count < limit || queue[0]?.endsWith('.git') === true; count += 1) {
     const path = queue.shift();
     if (path === undefined) break;
     const entries = listDirectory(join(root, path));
+    count += Math.floor(entries.length / entriesPerDirectory);
     const directories = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
     if (directories.includes('objects') && entries.some(({ name }) => name === 'HEAD')) {
       found.push({ path, worktrees: directories.includes('worktrees') ? readWorktrees(join(root, path)) : [] });
