@@ -8,7 +8,7 @@ import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import type { DiskImport } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
 import { errorCodeOrText, type QemuHost, syncPath, withoutBacking } from '../files.ts';
-import { createPrivateFile, inspectImage, runQemuImg } from './volumes.ts';
+import { createPrivateFile, inspectImage, noCopyOnWrite, runQemuImg } from './volumes.ts';
 
 const createTimeoutMs = 30_000;
 
@@ -40,9 +40,16 @@ interface Target {
 async function prepareTarget(file: string, { tempFile, disk }: Target, host: QemuHost): Promise<Result<unknown>> {
   if (disk.snapshots.length === 0) {
     const backing = disk.backingFile === null ? [] : ['-u', '-b', disk.backingFile, '-F', 'qcow2'];
-    const args = ['create', '-q', '-f', 'qcow2', ...backing, tempFile, String(disk.virtualSizeBytes)];
+    const args = ['create', '-q', '-f', 'qcow2', ...noCopyOnWrite, ...backing, tempFile, String(disk.virtualSizeBytes)];
     return runQemuImg(args, createTimeoutMs, host);
   }
+  // Only an empty file can take the disk's attribute, without which btrfs would refuse the reflink.
+  const marked = await runQemuImg(
+    ['create', '-q', '-f', 'raw', ...noCopyOnWrite, tempFile, '0'],
+    createTimeoutMs,
+    host,
+  );
+  if (!marked.ok) return marked;
   try {
     await copyFile(file, tempFile, constants.COPYFILE_FICLONE);
     return ok(undefined);

@@ -34,6 +34,12 @@ const qcow2Magic = 'QFI\u00fb';
 /** Bounds the truncation check to tens of milliseconds. With 64 KiB clusters, these tables cover 256 GiB. */
 const maxL2Tables = 512;
 
+/**
+ * Options of `qemu-img create` for a disk that a guest writes to, which copy-on-write would fragment on btrfs. Other file
+ * systems ignore them. Immutable images stay without them, because btrfs reflinks only between files of the same kind.
+ */
+export const noCopyOnWrite: readonly string[] = ['-o', 'nocow=on'];
+
 interface NewImage {
   readonly file: string;
   readonly sizeBytes: number;
@@ -53,7 +59,7 @@ export async function createImage(image: NewImage, host: QemuHost): Promise<Resu
   if (!backing.ok) return backing;
   const written = await writeImage(image, (tempFile) =>
     runQemuImg(
-      ['create', '-q', '-f', 'qcow2', ...backing.value, tempFile, String(image.sizeBytes)],
+      ['create', '-q', '-f', 'qcow2', ...noCopyOnWrite, ...backing.value, tempFile, String(image.sizeBytes)],
       createTimeoutMs,
       host,
     ),
