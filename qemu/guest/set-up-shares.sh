@@ -39,7 +39,10 @@ detect_share_type() {
 # share_options TYPE ro|rw: sets $REPLY to the mount options.
 share_options() {
   local type="$1" options="$2"
-  [ "$type" != 9p ] || options=$options,trans=virtio,version=9p2000.L,msize=262144
+  # cache=mmap allows the shared, writable mappings that SQLite's WAL mode needs. From Linux 6.4 it also caches reads and
+  # writes, which directio prevents. Older kernels ignore that option, so one fstab entry fits every kernel. Recent
+  # kernels append at the size that they last saw, which can be out of date while the guest has the file open.
+  [ "$type" != 9p ] || options=$options,trans=virtio,version=9p2000.L,msize=262144,cache=mmap,directio
   # Host files have no usable labels. The policy has booleans that open nfs_t to confined services.
   if has_selinux; then options=$options,context=system_u:object_r:nfs_t:s0; fi
   REPLY=$options

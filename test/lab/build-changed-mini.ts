@@ -52,6 +52,8 @@ export const raidTools: readonly RecipeChange[] = [
 interface ChangedMini {
   readonly name: string;
   readonly changes: readonly RecipeChange[];
+  /** The Debian release that provides the packages and the kernel, instead of the host's. */
+  readonly suite?: 'bookworm' | 'trixie';
 }
 
 const originalRecipe = join(checkout, 'qemu', 'images', 'mini');
@@ -66,8 +68,8 @@ function recipeVersion(changes: readonly RecipeChange[]): string {
 }
 
 /** Returns the path of a mini image from a modified recipe. Building a missing or outdated image takes about a minute. */
-export function changedMiniImage(changes: readonly RecipeChange[]): string {
-  const image = join(dirname(imageCache), 'stock', `mini-${recipeVersion(changes)}.qcow2`);
+export function changedMiniImage(changes: readonly RecipeChange[], suite?: ChangedMini['suite']): string {
+  const image = join(dirname(imageCache), 'stock', `${suite ?? 'mini'}-${recipeVersion(changes)}.qcow2`);
   if (existsSync(image)) return image;
   mkdirSync(dirname(image), { recursive: true });
   const recipe = mkdtempSync(join(tmpdir(), 'paddock-recipe-'));
@@ -81,8 +83,12 @@ export function changedMiniImage(changes: readonly RecipeChange[]): string {
     }
     // Shares the package cache of the original recipe. Each package is verified again against the signed lists.
     const packages = join(imageCache, 'recipes', 'mini');
-    const script = '[ -e "$2" ] || { sh "$1/build.sh" "$2.new" "$3" && mv "$2.new" "$2"; }';
-    const args = [`${image}.lock`, 'sh', '-c', script, 'sh', recipe, image, packages];
+    const build =
+      suite === undefined
+        ? [join(recipe, 'build.sh'), `${image}.new`, packages]
+        : [join(import.meta.dirname, 'build-debian-mini.sh'), suite, `${image}.new`, recipe];
+    const script = '[ -e "$0" ] || { sh "$@" && mv "$0.new" "$0"; }';
+    const args = [`${image}.lock`, 'sh', '-c', script, image, ...build];
     execFileSync('flock', args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 10 * 60_000 });
   } finally {
     rmSync(recipe, { recursive: true, force: true });
@@ -93,11 +99,11 @@ export function changedMiniImage(changes: readonly RecipeChange[]): string {
 /** Imports a modified mini image as `local-NAME` into the lab's own cache, and returns the environment that selects it. */
 export async function buildChangedMini(
   lab: Lab,
-  { name, changes }: ChangedMini,
+  { name, changes, suite }: ChangedMini,
 ): Promise<{ readonly PADDOCK_CACHE: string }> {
   // An ordinary user may be unable to read the checkout.
   const image = join(lab.folder, `${name}.qcow2`);
-  writeFileSync(image, readFileSync(changedMiniImage(changes)), { mode: 0o644 });
+  writeFileSync(image, readFileSync(changedMiniImage(changes, suite)), { mode: 0o644 });
   const env = { PADDOCK_CACHE: join(lab.folder, 'cache') };
   const args = ['image', 'import', image, '--name', name, '--boot', 'both'];
   const imported = await lab.run(args, { env, timeoutMs: 10 * 60_000 });

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: build-debian-mini.sh SUITE OUTPUT.qcow2
+# Usage: build-debian-mini.sh SUITE OUTPUT.qcow2 [RECIPE]
 # Builds the mini image from the packages and kernel of one Debian release. The host's package lists do not change.
 set -eu
 suite=${1:?usage: build-debian-mini.sh SUITE OUTPUT.qcow2}
@@ -23,4 +23,4 @@ APT::Sandbox::User "root";
 END
 export APT_CONFIG="$work/apt.conf"
 apt-get update -q
-sh "$(dirname "$0")/../../qemu/images/mini/build.sh" "$output" "$work/cache"
+sh "${3:-$(dirname "$0")/../../qemu/images/mini}/build.sh" "$output" "$work/cache"

@@ -10,6 +10,12 @@ import { oneNode } from './two-nodes.ts';
 /** Runs the copy of the host's Perl that is in the share. */
 export const perl = ['bin/ld-linux-x86-64.so.2', '--library-path', 'bin', 'bin/perl', '-e'];
 
+export function copyPerl(share: string): void {
+  mkdirSync(join(share, 'bin'));
+  const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
+  for (const file of ['/usr/bin/perl', ...libraries]) copyFileSync(file, join(share, 'bin', basename(file)));
+}
+
 /** Shares `src`, with `fileCount` files in `many`. The guest has Linux 6.1 with `bookworm`, and 6.12 with `trixie`. */
 export async function openSharingLab(host: HostOptions, suite: 'bookworm' | 'trixie', fileCount = 0): Promise<Lab> {
   const shares = 'vm_shares: [{ host: src, guest: /src, readonly: false }]';
@@ -18,10 +24,9 @@ export async function openSharingLab(host: HostOptions, suite: 'bookworm' | 'tri
     .replace('nodename: meta', `nodename: meta, ${shares}`);
   const lab = openLab({ manifest, ...host });
   const source = join(lab.folder, 'src');
-  for (const name of ['bin', 'many']) mkdirSync(join(source, name), { recursive: true });
+  mkdirSync(join(source, 'many'), { recursive: true });
   for (let index = 0; index < fileCount; index += 1) writeFileSync(join(source, 'many', String(index)), '');
-  const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
-  for (const file of ['/usr/bin/perl', ...libraries]) copyFileSync(file, join(source, 'bin', basename(file)));
+  copyPerl(source);
   writeFileSync(join(source, 'mapped'), '.....');
   execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, source]);
   const image = join(dirname(imageCache), `mini-${suite}.qcow2`);
