@@ -5,6 +5,7 @@ import { prepareDebianImage } from '../test/lab/debian-image.ts';
 import { copyImages, prepareMiniImage } from '../test/lab/mini-image.ts';
 import { type Lab, type LabOptions, openLab } from '../test/lab/open-lab.ts';
 import type { Finished } from '../test/lab/run-command.ts';
+import type { HostOptions } from '../test/lab/test-host.ts';
 import type { Subject } from './subject.ts';
 
 /** A Paddock lab or a Vagrant project. */
@@ -41,8 +42,8 @@ export async function openMiniLab(subject: Subject, options: LabOptions): Promis
   return openSubjectLab(subject, { ...options, cache: await subject.once(miniCache) });
 }
 
-export async function openDebianLab(subject: Subject, manifest = debianManifest): Promise<Lab> {
-  return openSubjectLab(subject, { manifest, cache: await subject.once(debianCache), isolateNetwork: true });
+export async function openDebianLab(subject: Subject, manifest = debianManifest, host: HostOptions = {}): Promise<Lab> {
+  return openSubjectLab(subject, { ...host, manifest, cache: await subject.once(debianCache), isolateNetwork: true });
 }
 
 /** The lab closes with the subject, unless the caller closes it earlier. */

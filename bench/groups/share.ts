@@ -6,6 +6,7 @@ import { miniManifest, openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import { targets } from '../targets.mjs';
+import { checkoutSuite } from './share-checkout.ts';
 
 const [directories, filesEach] = [50, 100];
 const places = { disk: '/var/tree', cached: '/cached', uncached: '/uncached' };
@@ -13,10 +14,10 @@ const shares = 'vm_shares: [{ host: cached, guest: /cached, cache: true }, { hos
 /** The guest takes the time, which excludes the SSH login. */
 const walk = 'sync; echo 3 >/proc/sys/vm/drop_caches; cat /proc/uptime; find "$0" -type f | wc -l; cat /proc/uptime';
 
-export function shareSuites({ guestRounds }: Options): Suite[] {
+export function shareSuites(options: Options): Suite[] {
   const find: Measurement = {
     groups: ['share'],
-    rounds: guestRounds,
+    rounds: options.guestRounds,
     rows: [
       { name: 'find in a share with cache: true', series: 'cached', baseline: 'disk', target: targets.cachedShare },
       { name: 'find in a default share', series: 'uncached', baseline: 'disk' },
@@ -31,7 +32,7 @@ export function shareSuites({ guestRounds }: Options): Suite[] {
       };
     },
   };
-  return [[find]];
+  return [[find], checkoutSuite(options)];
 }
 
 function createTree(root: string): void {
