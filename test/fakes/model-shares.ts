@@ -38,6 +38,7 @@ export function modelShares(
           supportsUncachedMmap: true,
           supportsFileHandles: false,
           supportsMigration: false,
+          openFileLimit: 524_288,
           asRoot: true,
           user: { uid: 0, gid: 0 },
           mapping: { kind: 'translate' },

@@ -6,13 +6,17 @@ import { join } from 'node:path';
 import { type Lab, openLab } from './open-lab.ts';
 import { asUser } from './test-host.ts';
 
-/** A stand-in for virtiofsd 1.10, which Debian does not package: version 1.13 without the options that came later. */
+/**
+ * A stand-in for virtiofsd 1.10, which Debian does not package: version 1.13 without the options that came later. Like
+ * that version, it needs newuidmap to map even one ID.
+ */
 const olderServer = `#!/bin/sh
 server=/usr/libexec/virtiofsd
 for argument; do
   case $argument in
-    --help) $server --help | grep -vE -e '--(translate-|readonly|migration-)'; exit ;;
-    --translate-* | --readonly | --migration-*) echo "error: unexpected argument '$argument' found" >&2; exit 2 ;;
+    --help) $server --help | grep -vE -e '--(translate-|readonly|migration-|allow-mmap)'; exit ;;
+    --translate-* | --readonly | --migration-* | --allow-mmap) echo "error: unexpected argument '$argument' found" >&2; exit 2 ;;
+    --uid-map=*) [ -x /usr/bin/newuidmap ] || { echo 'newuidmap: not found' >&2; exit 1; } ;;
   esac
 done
 exec $server "$@"
@@ -24,6 +28,18 @@ export function withoutTranslation({ folder }: Lab) {
   mkdirSync(directory, { recursive: true, mode: 0o755 });
   writeFileSync(join(directory, 'virtiofsd'), olderServer, { mode: 0o755 });
   return { PATH: `${directory}:/usr/bin:/bin` };
+}
+
+/** Returns the environment in which Paddock reads that AppArmor restricts user namespaces. Nothing enforces that. */
+export function withAppArmorSetting({ folder }: Lab) {
+  const preload = join(folder, 'apparmor.cjs');
+  const program = `const fs = require('node:fs');
+const read = fs.readFileSync;
+fs.readFileSync = (path, options) =>
+  path === '/proc/sys/kernel/apparmor_restrict_unprivileged_userns' ? '1' : read(path, options);
+`;
+  writeFileSync(preload, program, { mode: 0o644 });
+  return { NODE_OPTIONS: `--require ${preload}` };
 }
 
 /** Opens the lab of an ordinary user on Debian 13. The user owns these directories of the project. */

@@ -29,7 +29,7 @@ export interface LabOptions extends HostOptions {
   readonly isolateHostFiles?: boolean;
   /** After each command that can boot a guest, waits for systemd in the lab's running guests and fails if a unit has. */
   readonly checkUnits?: boolean;
-  /** Keeps the warnings about KVM and DNS in stderr. They depend on the machine that runs the test. */
+  /** Keeps the warnings about KVM, DNS and the limit on open files in stderr. They depend on the machine that runs the test. */
   readonly showsHostWarnings?: boolean;
 }
 
@@ -121,7 +121,7 @@ export function openLab(options: LabOptions): Lab {
 
 function withoutHostWarnings(command: RunningCommand): RunningCommand {
   const strip = (text: string) =>
-    text.replace(/^warning: guests (?:use slow software emulation|have no DNS).*\n/gmu, '');
+    text.replace(/^warning: (?:guests (?:use slow software emulation|have no DNS)|a cached share of).*\n/gmu, '');
   return {
     ...command,
     stderr: () => strip(command.stderr()),

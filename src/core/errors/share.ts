@@ -25,12 +25,17 @@ export const shareTexts = {
     explanation:
       "Without root, virtiofsd before version 1.13 needs user namespaces and subordinate IDs (usermod --add-subuids and --add-subgids) to map IDs. QEMU 7's cannot run without user namespaces, which AppArmor can deny on Ubuntu.",
   }),
-  share_no_sandbox: defineError<{ server: string; appArmor: boolean }>({
+  /** `lacksHelper` means that newuidmap is missing. */
+  share_no_sandbox: defineError<{ server: string; appArmor: boolean; lacksHelper?: boolean }>({
     class: 'capability',
-    message: (f) =>
-      `${f.server} runs without its sandbox, because this host denies it a user namespace. It has all of your rights, so share directories only with guests that you trust${f.appArmor ? appArmorRemedy : ''}`,
+    message({ server, appArmor, lacksHelper = false }, run) {
+      const risk = 'It has all of your rights, so share directories only with guests that you trust';
+      return lacksHelper
+        ? `${server} runs without its sandbox, because newuidmap is not installed. ${risk}. To install newuidmap, run ${run(['setup'])}`
+        : `${server} runs without its sandbox, because this host denies it a user namespace. ${risk}${appArmor ? appArmorRemedy : ''}`;
+    },
     explanation:
-      'This is only a warning: user namespaces are denied, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
+      'This is only a warning: user namespaces are denied or newuidmap is missing, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
     commands: ['doctor'],
   }),
   /** `guest` is the mount point of a read-only share. */

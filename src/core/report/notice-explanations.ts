@@ -39,7 +39,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_cache_ignored:
     'The manifest selects 9p, so the shares of the node stay uncached. cache: true applies only to virtiofs.',
   share_cached:
-    'For one second after a host edit, the guest can read a shared file at its old length. The message says whether a newer guest kernel or a newer virtiofsd prevents that.',
+    'The shares are cached without cache: true, because shared mmap would fail otherwise. A command that starts after a host edit reads that edit, but a program that is already running can read old or truncated contents for up to a second.',
   share_git_unusable:
     'The share is a linked worktree or a submodule, and Git fails in the guest because its Git directory is not shared. The message names the remedy.',
   share_guest_dir_skipped:
@@ -47,7 +47,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_locks_local:
     'Several nodes write to one directory, but a file lock on a share applies only inside its own node. Do not rely on such locks between nodes, or with the host.',
   share_no_sandbox:
-    'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Allow user namespaces on the host, or share only with guests that you trust.',
+    'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Install newuidmap or allow user namespaces on the host, as the message says, or share only with guests that you trust.',
   share_same_path_refused:
     "The share's host path would hide or damage something in the guest, so the share appears only at its guest path. Move the directory, or remove same_path.",
   share_watch_unavailable:

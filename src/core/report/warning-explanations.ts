@@ -171,7 +171,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_needs_host_uid:
     'The shares will use 9p, which maps no user IDs, so the login user may be unable to write to your files. A new node gets your uid unless you are root, and needs node_admin_uid: host for that if it has a persistent disk.',
   share_takes_host_uid:
-    'Neither 9p nor an old virtiofsd without user namespaces maps IDs, so the login user of a new node with a writable share gets your uid. To give it to all nodes, set node_admin_uid: host.',
+    'Neither 9p nor an old virtiofsd on a host that restricts user namespaces maps IDs, so the login user of a new node with a writable share gets your uid. To give it to all nodes, set node_admin_uid: host.',
   share_ids_differ:
     'The login user cannot create files in a share, because virtiofsd cannot map its IDs to yours. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab.',
   share_ids_not_mapped:
@@ -179,9 +179,9 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_mmap_unavailable:
     "The guest's kernel needs a cache for a shared mmap of a file in a share. To enable the cache, run paddock restart NODE.",
   share_cache_unneeded:
-    'The guest caches shared files, which can hide a host edit for one second, although its kernel does not need that. To disable the cache, run paddock restart NODE.',
+    'The guest caches shared files, which can hide a host edit from a running program for a second, although its kernel does not need that. To disable the cache, run paddock restart NODE.',
   share_open_file_limit:
-    "The share's server is near its limit of open files. Raise the hard limit (ulimit -Hn), then run paddock restart NODE.",
+    "The share's server is near its limit of open files, or that limit is low for a cached share. Raise the hard limit of your shell with sudo prlimit --pid $$ --nofile=:524288, then run paddock restart NODE.",
   share_server_exited:
     "The share's server on the host has exited, so access from the guest hangs. Run paddock restart NODE.",
   share_source_replaced:

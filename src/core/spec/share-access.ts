@@ -1,5 +1,5 @@
 // The limits of shares without ID mapping: 9p, and a virtiofsd such as version 1.10 without a user namespace.
-import type { Result } from '../errors/result.ts';
+import { ok, type Result } from '../errors/result.ts';
 import type { NodeRecord, RetainedDisk } from '../state/model.ts';
 import type { ShareTransport } from './devices.ts';
 import { firstOrdinaryIds, type LoginIds, loginIds, type ShareServer } from './shares.ts';
@@ -69,6 +69,35 @@ export function canTakeHostIds(
   if (settings.uid === undefined && owner !== undefined) return owner.uid === host.uid;
   if (expectedUid(settings, host) === host.uid) return true;
   return settings.uid === undefined && !disks.some(({ persistent }) => persistent);
+}
+
+/** The server for which a new node chooses its IDs. `owner` is the result of `keptOwner`. */
+export function serverForNewNode(
+  found: Result<ShareServer>,
+  settings: LoginSettings,
+  spec: Pick<NodeSpec, 'shares' | 'disks'>,
+  owner?: WriterIds,
+): Result<ShareServer> {
+  if (!found.ok || !canTakeHostIds(settings, spec, found.value.user, owner)) return found;
+  // The files on a kept disk would lose their group.
+  if (owner !== undefined && owner.gid !== found.value.user.gid) return found;
+  return ok(inOwnSandbox(found.value, spec) ?? found.value);
+}
+
+/** A node that has run with subordinate IDs keeps them, because they own some of its files on the host. */
+export function serverForNode(server: ShareServer, record: NodeRecord): ShareServer {
+  const { loginUid: mappedUid = null, fixedIds } = record.shareServers?.outputs ?? {};
+  const hasMappedIds = mappedUid !== null && fixedIds !== true;
+  if (hasMappedIds || lacksHostIds(record, server.user)) return server;
+  return inOwnSandbox(server, record.spec) ?? server;
+}
+
+/** Null unless the host prefers that sandbox to subordinate IDs. It cannot enforce a read-only share. */
+function inOwnSandbox(server: ShareServer, { shares }: Pick<NodeSpec, 'shares'>): ShareServer | null {
+  const { mapping } = server;
+  if (mapping.kind !== 'namespace' || mapping.prefersOwnSandbox !== true) return null;
+  if (shares.some(({ readonly }) => readonly)) return null;
+  return { ...server, mapping: { kind: 'none', failures: [] }, sandbox: { kind: 'own' } };
 }
 
 /** The IDs that the instance's seed requests, unless they are the defaults of its login user. */

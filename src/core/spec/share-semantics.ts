@@ -1,10 +1,11 @@
 // Decides when a guest may cache the files of a share, and describes where shares differ from a local file system.
-import { describeFailure } from '../errors/catalog.ts';
+import { describeFailure, plainCommand } from '../errors/catalog.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { NodeRecord } from '../state/model.ts';
-import { requestedShareTransport, type ShareServer } from './shares.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
+import { requestedShareTransport, type ShareServer, usesFileHandles } from './shares.ts';
 import type { NodeSpec } from './spec.ts';
 
 /** The catalog's families whose kernel is older than Linux 6.6. */
@@ -62,15 +63,36 @@ export function lockNotices(nodes: readonly SharingNode[]): readonly Notice[] {
 
 /** Notes the nodes that keep their cache, because this server could not disable it without breaking shared mmap. */
 export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer): readonly Notice[] {
-  if (server.kind === 'c') return [];
-  const cached = nodes.filter(
-    ({ spec, record }) => !cachesAllShares(spec) && !(server.supportsUncachedMmap && canMapUncached(spec, record)),
-  );
+  const cached = nodes.filter((node) => !cachesAllShares(node.spec) && needsCache(node, server));
   const [first] = cached;
   if (first === undefined) return [];
-  const remedy = server.supportsUncachedMmap ? 'an image with Linux 6.6 or newer' : 'a newer virtiofsd';
-  const message = `for one second after a host edit, ${listNames(cached)} can read a shared file at its old length. To prevent that, use ${remedy}`;
+  const cause = server.supportsUncachedMmap
+    ? '. To prevent that, use an image with Linux 6.6 or newer'
+    : ', because this virtiofsd caches every share';
+  const message = `a program that is already running in ${listNames(cached)} can read old or truncated contents for up to a second after a host edit${cause}`;
   return [{ level: 'note', reason: 'share_cached', at: first.at, message }];
+}
+
+function needsCache({ spec, record }: Omit<SharingNode, 'at'>, server: ShareServer): boolean {
+  return server.kind !== 'c' && !(server.supportsUncachedMmap && canMapUncached(spec, record));
+}
+
+/** A checkout with its dependencies has tens of thousands of files. Desktops allow 524,288, and many servers 65,535. */
+const sufficientOpenFiles = 50_000;
+
+/** Warns if the server can open too few files for these nodes. It holds each file that a caching guest has seen. */
+export function lowOpenFileWarnings(
+  nodes: readonly Omit<SharingNode, 'at'>[],
+  server: ShareServer,
+): readonly Warning[] {
+  const { openFileLimit: limit } = server;
+  if (limit === null || limit >= sufficientOpenFiles || usesFileHandles(server)) return [];
+  const cached = nodes.filter(
+    (node) => needsCache(node, server) || node.spec.shares.some(({ cache }) => cache === true),
+  );
+  if (cached.length === 0) return [];
+  const isCacheOptional = !cached.some((node) => needsCache(node, server));
+  return [warning('share_open_file_limit', { nodes: cached.map(({ spec }) => spec.name), limit, isCacheOptional })];
 }
 
 export function cachesAllShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
@@ -95,11 +117,20 @@ export function ignoredCacheNotices(nodesWith9p: readonly SharingNode[]): readon
 export function sandboxNotices([first]: readonly SharingNode[], server: ShareServer): readonly Notice[] {
   const problem = missingSandbox(server);
   if (first === undefined || problem === null) return [];
-  return [{ level: 'warning', reason: 'share_no_sandbox', at: first.at, message: describeFailure(problem).message }];
+  return [
+    {
+      level: 'warning',
+      reason: 'share_no_sandbox',
+      at: first.at,
+      message: describeFailure(problem, plainCommand).message,
+    },
+  ];
 }
 
 export function missingSandbox({ executable: server, sandbox }: ShareServer): Failure | null {
-  return sandbox.kind === 'none' ? failure('share_no_sandbox', { server, appArmor: sandbox.appArmor }) : null;
+  if (sandbox.kind !== 'none') return null;
+  const { appArmor, lacksHelper } = sandbox;
+  return failure('share_no_sandbox', { server, appArmor, ...(lacksHelper && { lacksHelper }) });
 }
 
 function listNames(nodes: readonly SharingNode[]): string {

@@ -94,6 +94,8 @@ export interface ShareServer {
   readonly supportsFileHandles: boolean;
   /** Can save its state with the VM's memory, and detect replaced files when it loads that state. */
   readonly supportsMigration: boolean;
+  /** The hard limit on open files that the server inherits, or null if it is unknown. */
+  readonly openFileLimit: number | null;
   readonly asRoot: boolean;
   /** The host user who runs the server. */
   readonly user: LoginIds;
@@ -101,14 +103,27 @@ export interface ShareServer {
   readonly sandbox: Sandbox;
 }
 
-/** The server creates the namespaces of its sandbox itself, is started inside them, or has all rights of its user. */
-type Sandbox = { readonly kind: 'own' | 'unshare' } | { readonly kind: 'none'; readonly appArmor: boolean };
+/**
+ * The server creates the namespaces of its sandbox itself, is started inside them, or has all rights of its user.
+ * `lacksHelper` means that the server's own sandbox needs newuidmap, which is not installed.
+ */
+type Sandbox =
+  | { readonly kind: 'own' | 'unshare' }
+  | { readonly kind: 'none'; readonly appArmor: boolean; readonly lacksHelper?: true };
 
-/** How guest IDs become host IDs: by the server's own translation, by a user namespace, or not at all. */
+/**
+ * How guest IDs become host IDs: by the server's own translation, by a user namespace, or not at all. `prefersOwnSandbox`
+ * means that AppArmor restricts user namespaces, but allows the server its own sandbox, which maps no IDs.
+ */
 type IdMapping =
   | { readonly kind: 'translate' }
-  | { readonly kind: 'namespace'; readonly ids: HostIds }
+  | { readonly kind: 'namespace'; readonly ids: HostIds; readonly prefersOwnSandbox?: true }
   | { readonly kind: 'none'; readonly failures: readonly Failure[] };
+
+/** File handles do not work in a user namespace. */
+export function usesFileHandles({ supportsFileHandles, mapping }: ShareServer): boolean {
+  return supportsFileHandles && mapping.kind !== 'namespace';
+}
 
 export interface HostIds {
   readonly user: HostId;

@@ -8,6 +8,20 @@ interface OnShare extends OnNode {
   readonly guest: string;
 }
 
+/** The limit on open files of the servers that are about to start. */
+interface LowLimit {
+  readonly nodes: readonly string[];
+  readonly limit: number;
+  /** The shares are cached only because the manifest says so. */
+  readonly isCacheOptional: boolean;
+}
+
+/** The open files of a running server. */
+interface NearLimit extends OnShare {
+  readonly open: number;
+  readonly limit: number;
+}
+
 /** How a login user without the host user's uid gets write access to a 9p share. */
 export type UidRemedy = 'permissions' | 'recreate' | 'manifest';
 
@@ -29,11 +43,15 @@ export const shareWarningTexts = {
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
     `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
   share_mmap_unavailable: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
-    `shares: shared mmap fails, because Linux ${f.kernel} needs a cache for it. To enable the cache, which can hide a host edit for one second, run ${run(['restart', f.node])}`,
+    `shares: shared mmap fails, because Linux ${f.kernel} needs a cache for it. To enable the cache, which can hide a host edit from a running program for a second, run ${run(['restart', f.node])}`,
   share_cache_unneeded: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
-    `shares: the guest's cache can hide a host edit for one second, and Linux ${f.kernel} does not need it. To disable the cache, run ${run(['restart', f.node])}`,
-  share_open_file_limit: (f: OnShare & { open: number; limit: number }, run: CommandFormatter) =>
-    `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". Raise the hard limit (ulimit -Hn), then run ${run(['restart', f.node])}`,
+    `shares: the guest's cache can hide a host edit from a running program for a second, and Linux ${f.kernel} does not need it. To disable the cache, run ${run(['restart', f.node])}`,
+  share_open_file_limit(f: LowLimit | NearLimit, run: CommandFormatter) {
+    if (!('nodes' in f))
+      return `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". ${raiseLimit(f.limit)}, and then ${run(['restart', f.node])}`;
+    const alternative = f.isCacheOptional ? ', or else remove cache: true from the share' : '';
+    return `a cached share of ${f.nodes.join(', ')} fails with "Too many open files" once the guest has seen about ${f.limit} of its files, which is your limit (ulimit -Hn). ${raiseLimit(f.limit)}${alternative}. A node that is already running then needs ${run(['restart', ...f.nodes])}`;
+  },
   share_server_exited: (f: OnShare, run: CommandFormatter) =>
     `share ${f.guest}: its server on the host has exited, so access from the guest hangs. To restore it, run ${run(['restart', f.node])}`,
   share_source_replaced: (f: OnShare, run: CommandFormatter) =>
@@ -64,6 +82,12 @@ export const shareWarningTexts = {
   shares_detached: (f: OnNode, run: CommandFormatter) =>
     `the restore returns to the shares that it had at the save. To attach those of the manifest again, run ${run(['reload', '--shares', f.node])}`,
 };
+
+/** `ulimit` cannot raise a hard limit, and `sudo` would lose the new limit when it exits. */
+function raiseLimit(limit: number): string {
+  const raised = limit < 524_288 ? 524_288 : 1_048_576;
+  return `To raise the limit in this shell, run sudo prlimit --pid $$ --nofile=:${raised}`;
+}
 
 function staleSource({ guest, host }: OnShare): string {
   return `share ${guest}: the guest still uses the directory that was at ${host} when the VM started`;

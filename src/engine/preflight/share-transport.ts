@@ -6,9 +6,11 @@ import {
   expectedUid,
   hasWritableShare,
   keptOwner,
+  serverForNewNode,
   type WriterIds,
   writerIds,
 } from '../../core/spec/share-access.ts';
+import { lowOpenFileWarnings } from '../../core/spec/share-semantics.ts';
 import { loginIds, recordedShareTransport } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -41,6 +43,7 @@ export async function checkShareTransport(
   const server = await ports.hypervisor.shareServer();
   const failures: Failure[] = [];
   const writers: Writer[] = [];
+  const served: typeof nodes = [];
   for (const node of nodes) {
     const { spec } = node;
     const transport = selectShareTransport(server, features.ok ? features.value : null, node);
@@ -49,16 +52,18 @@ export async function checkShareTransport(
       failures.push(missing9pFailure(spec, transport.value.virtiofsFailures));
       continue;
     }
-    const ids = writerIds(transport.value.kind, server, ports.resources.uid());
-    if (ids === null || !hasWritableShare(spec)) continue;
+    if (transport.value.kind === 'virtiofs') served.push(node);
     const kept = request.disksToReattach.map(({ disk }) => disk).filter((disk) => disk.node === spec.name);
     const current = request.replaces.find((each) => each.spec.name === spec.name)?.current;
     const owner = node.record === null ? keptOwner(kept, current) : undefined;
-    writers.push({ ...node, ids, owner, transport: transport.value });
+    const chosen = node.record === null ? serverForNewNode(server, request.login, spec, owner) : server;
+    const ids = writerIds(transport.value.kind, chosen, ports.resources.uid());
+    if (ids !== null && hasWritableShare(spec)) writers.push({ ...node, ids, owner, transport: transport.value });
   }
   const refusal = findUidRefusal(writers, request);
   if (refusal !== null) return [refusal, ...failures];
-  for (const each of [...takenUidWarnings(writers, request), ...keptUidWarnings(writers, request)])
+  const lowLimit = server.ok ? lowOpenFileWarnings(served, server.value) : [];
+  for (const each of [...takenUidWarnings(writers, request), ...keptUidWarnings(writers, request), ...lowLimit])
     ports.events.emit({ kind: 'warning', node: null, warning: each });
   return failures;
 }

@@ -4,7 +4,13 @@ import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/clou
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
 import { appliedLab, desiredSetup } from '../../core/guest/setup.ts';
-import { canTakeHostIds, customLoginIds, mayTakeHostIds, writerIds } from '../../core/spec/share-access.ts';
+import {
+  canTakeHostIds,
+  customLoginIds,
+  mayTakeHostIds,
+  serverForNewNode,
+  writerIds,
+} from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
@@ -126,7 +132,7 @@ async function newLoginIds(
   const { envelope } = record.labSettings;
   const owner = customLoginIds(record);
   if (mayTakeHostIds(envelope, spec)) {
-    const server = await hypervisor.shareServer();
+    const server = serverForNewNode(await hypervisor.shareServer(), envelope, spec, owner);
     const transport = selectShareTransport(server, host?.features ?? null, { spec, record: null });
     const ids = writerIds(transport.ok ? transport.value.kind : 'virtiofs', server, resources.uid());
     if (ids !== null && canTakeHostIds(envelope, spec, ids, owner)) return { ...owner, ...ids };

@@ -3,7 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
-import { needsHostIds } from '../../core/spec/share-access.ts';
+import { needsHostIds, serverForNode } from '../../core/spec/share-access.ts';
 import { canMapUncached } from '../../core/spec/share-semantics.ts';
 import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
@@ -72,8 +72,9 @@ async function startShareServers(
   context: NodeContext,
   permit: Running<ActionOf<'start_shares' | 'start_vm'>>,
   record: RecordUpdate,
-  server: ShareServer,
+  found: ShareServer,
 ): Promise<Result<void>> {
+  const server = serverForNode(found, getNodeRecord(context));
   const { hypervisor, layout } = context.ports;
   const { spec, folder } = getNodeRecord(context);
   const sockets = shareSockets(layout, getNodeRecord(context));

@@ -2,8 +2,9 @@
 import { chownSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { openLabWithoutNamespaces, withoutTranslation } from '../../lab/denied-namespaces.ts';
+import { openLabWithoutNamespaces, withAppArmorSetting, withoutTranslation } from '../../lab/denied-namespaces.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { asUser } from '../../lab/test-host.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -18,7 +19,11 @@ function describeNode(lab: Lab, ...variables: readonly string[]) {
 
 const withStep = (lab: Lab) =>
   writeFileSync(lab.manifest, readFileSync(lab.manifest, 'utf8').replace('vm_disks: []', `vm_disks: [], ${step}`));
-const noticesOf = async (lab: Lab) => ((await lab.json('plan')).notices ?? []).map(({ reason }) => reason);
+/** The limit on open files depends on the machine that runs the test. */
+const noticesOf = async (lab: Lab) =>
+  ((await lab.json('plan')).notices ?? [])
+    .map(({ reason }) => reason)
+    .filter((reason) => reason !== 'share_open_file_limit');
 const shareCheck = async (lab: Lab) => (await lab.json('doctor')).checks.find(({ name }) => name === 'shares');
 
 /** The login user and root each read a private file of the host user, and create, change and delete files. */
@@ -151,7 +156,7 @@ withRealQemu(() => {
     test('serves steps, the login user and root of an unedited lab', async () => {
       describeNode(lab, `vm_shares: [${project}]`);
       withStep(lab);
-      expect(await noticesOf(lab)).toEqual(['share_takes_host_uid', 'share_no_sandbox']);
+      expect(await noticesOf(lab)).toEqual(['share_takes_host_uid', 'share_no_sandbox', 'share_cached']);
       expect(await shareCheck(lab)).toMatchObject({ saw: expect.stringContaining('no sandbox, no ID mapping') });
       await lab.check('up');
       expect(await lab.guest('meta', 'id -u; id -g; grep . /vagrant/built')).toBe(`${lab.uid}\n${lab.uid}\nbuilt`);
@@ -182,8 +187,45 @@ withRealQemu(() => {
     mkdirSync(join(lab.folder, 'project'));
     chownSync(join(lab.folder, 'project'), lab.uid, lab.uid);
     describeNode(lab, `vm_shares: [${project}]`, 'node_admin_uid: host');
-    expect(await noticesOf(lab)).toEqual([]);
+    expect(await noticesOf(lab)).toEqual(['share_cached']);
     await lab.check('up');
     await expectReadsAndWrites(lab);
+  });
+
+  describe('where AppArmor restricts user namespaces, a stand-in for virtiofsd 1.10', () => {
+    let unrestricted: Lab;
+    let lab: Lab;
+
+    beforeAll(() => {
+      const opened = openLab({ manifest: '', ordinaryUser: true, qemu10: true });
+      unrestricted = opened.with({ env: withoutTranslation(opened), trim: true, errexit: true });
+      lab = unrestricted.with({ env: withAppArmorSetting(opened) });
+      mkdirSync(join(lab.folder, 'project'));
+      chownSync(join(lab.folder, 'project'), lab.uid, lab.uid);
+      describeNode(lab, `vm_shares: [${project}]`);
+    }, 15 * 60_000);
+    afterAll(() => lab.close());
+
+    test('suggests setup if newuidmap is missing', async () => {
+      const hide = ['sh', '-c', 'mount --bind /dev/null /usr/bin/newuidmap && exec "$@"', 'sh', ...asUser(lab.uid)];
+      const { notices } = await lab.json('plan', { asRoot: true, under: hide });
+      const { message } = notices.find(({ reason }) => reason === 'share_no_sandbox');
+      expect(message).toMatch(/newuidmap is not installed.*paddock setup$/u);
+    });
+
+    test('keeps the subordinate IDs of an existing node', async () => {
+      await unrestricted.check('up');
+      await lab.guest('meta', 'echo before >/vagrant/old', { sudo: true });
+      await lab.check('restart');
+      expect(await lab.guest('meta', 'touch /vagrant/new; stat -c %u /vagrant/old', { sudo: true })).toBe('0');
+      for (const name of ['old', 'new']) expect(statSync(join(lab.folder, 'project', name)).uid).toBe(1_700_000);
+    });
+
+    test("gives the files of a new node's root to the host user", async () => {
+      await lab.check('purge --yes');
+      expect(await noticesOf(lab)).toEqual(['share_takes_host_uid', 'share_cached']);
+      await lab.check('up');
+      await expectReadsAndWrites(lab);
+    });
   });
 });

@@ -1,10 +1,12 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { fail, failure, ok } from '../../../src/core/errors/result.ts';
 import { modelCli } from './model-cli.ts';
 
 const denied = { kind: 'none', failures: [failure('share_needs_root', { server: 'virtiofsd', problem: 'denied' })] };
 const current = { asRoot: false, user: { uid: 501, gid: 20 }, sandbox: { kind: 'none' }, supportsReadonly: true };
 const older = { ...current, mapping: denied, supportsReadonly: false };
+const subordinate = { ...older, sandbox: { kind: 'unshare' }, mapping: { kind: 'namespace' } };
+const restricted = { ...subordinate, mapping: { kind: 'namespace', prefersOwnSandbox: true } };
 const writable = 'vm_shares: [{ host: /srv, guest: /src, readonly: false }]';
 const readOnly = 'vm_shares: [{ host: /srv, guest: /src }]';
 const writableWith = (keys: string) => writable.replace(' }', `, ${keys} }`);
@@ -87,6 +89,55 @@ it.each([
   expect([loginUid, loginGid]).toEqual(ids);
   expect((await lab.run('status')).answer.nodes[0].warnings).toEqual([]);
   expect(await lab.run('plan --exit-code')).toMatchObject({ exit: 0 });
+});
+
+/** The ID mapping and the sandbox of each server that the command starts. */
+async function launchedBy(lab, line: string) {
+  const launch = vi.spyOn(lab.ports.hypervisor, 'launchShare');
+  launch.mockClear();
+  expect(await lab.run(line)).toMatchObject({ exit: 0 });
+  return launch.mock.calls.map(([, { server }]) => `${server.mapping.kind} ${server.sandbox.kind}`);
+}
+
+it.each([
+  [[writable], ['share_takes_host_uid'], 501, 'none own'],
+  [[writable, 'node_admin_uid: host', persistent], [], 501, 'none own'],
+  [[readOnly], [], 88, 'namespace unshare'],
+  [[writable, persistent], [], 88, 'namespace unshare'],
+  [[writable, 'node_admin_uid: 1000'], [], 1000, 'namespace unshare'],
+])('under AppArmor, a new node with %j avoids subordinate IDs if it can', async (variables, notices, uid, server) => {
+  const lab = await sharingLab(restricted, variables);
+  expect(await lab.notices()).toEqual(notices);
+  for (const line of ['up', 'restart']) expect(await launchedBy(lab, line)).toEqual([server]);
+  expect(lab.record().seed.outputs.loginUid).toBe(uid);
+  expect((await lab.run('status')).answer.nodes[0].warnings).toEqual([]);
+});
+
+it.each([
+  [subordinate, 'namespace unshare'],
+  [older, 'none own'],
+])("under AppArmor, an existing node with the host user's IDs keeps its file owners (%#)", async (earlier, server) => {
+  const user = { uid: 1000, gid: 1000 };
+  const lab = await sharingLab({ ...earlier, user }, [writable, 'node_admin_uid: 1000']);
+  await lab.run('up');
+  lab.install({ ...restricted, user });
+  for (const line of ['restart', 'reload --shares']) expect(await launchedBy(lab, line)).toEqual([server]);
+  expect(await lab.run('plan --exit-code')).toMatchObject({ exit: 0 });
+});
+
+it.each([
+  ['a cached share', { openFileLimit: 20_000 }, 'cache: true', true],
+  ['a server that caches every share', { openFileLimit: 4096, supportsUncachedMmap: false }, 'cache: false', true],
+  ['an uncached share', { openFileLimit: 20_000 }, 'cache: false', false],
+  ['9p', { openFileLimit: 20_000 }, 'cache: true, transport: 9p', false],
+  ['the limit of a desktop', { openFileLimit: 524_288 }, 'cache: true', false],
+  ['file handles', { openFileLimit: 20_000, supportsFileHandles: true }, 'cache: true', false],
+])('plan and up decide on a warning about open files for %s', async (_, server, keys, warns) => {
+  const lab = await sharingLab(server, [writableWith(keys)]);
+  expect((await lab.notices()).includes('share_open_file_limit')).toBe(warns);
+  expect(await lab.run('up')).toMatchObject({ exit: 0 });
+  expect(lab.ports.seen.some(({ warning }) => warning?.reason === 'share_open_file_limit')).toBe(warns);
+  expect(await lab.notices()).not.toContain('share_open_file_limit');
 });
 
 it.each(['node_admin_uid: 1000', persistent])('refuses to change the uid of a node with %s', async (variable) => {

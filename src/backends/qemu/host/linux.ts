@@ -103,6 +103,12 @@ export function canOpenFileHandles(): boolean {
   return (BigInt(`0x${effective}`) & capDacReadSearch) !== 0n;
 }
 
+/** virtiofsd raises its soft limit to this hard limit. */
+export function readOpenFileLimit(): number | null {
+  const limit = /^Max open files +\d+ +(\d+)/mu.exec(readKernelFile('/proc/self/limits'))?.[1];
+  return limit === undefined ? null : Number(limit);
+}
+
 function readKernelFile(path: string): string {
   try {
     return readFileSync(path, 'utf8');

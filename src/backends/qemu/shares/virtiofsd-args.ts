@@ -1,5 +1,5 @@
 // Builds the command line of virtiofsd: its sandbox, ID mapping, cache mode and read-only mode.
-import type { LoginIds, ShareProcess, ShareServer } from '../../../core/spec/shares.ts';
+import { type LoginIds, type ShareProcess, type ShareServer, usesFileHandles } from '../../../core/spec/shares.ts';
 import { asNamespaceRoot, bashCommand, type CommandLine, idCount, withMappedIds } from '../host/linux.ts';
 
 interface ShareCommand extends CommandLine {
@@ -70,16 +70,16 @@ function serverArgv(share: ShareProcess, listen: string, options: readonly strin
 }
 
 /**
- * By default a guest trusts names and sizes for a second, so it can read new bytes at an old length. It also remembers
- * every file that it has seen, and each costs the server a descriptor. Disabling that cache solves both problems.
+ * By default a guest trusts names and sizes for a second, so a running program can read new bytes at an old length. The
+ * guest also remembers every file that it has seen, and each costs the server a descriptor. Disabling that cache solves
+ * both problems.
  */
 function cacheOptions({ server, uncached, cache = false }: ShareProcess): readonly string[] {
   // The page cache remains, and with it shared mmap. READDIRPLUS would fetch attributes that have already expired.
   if (server.kind === 'c') return ['-o', cache ? 'timeout=1' : 'timeout=0,no_readdirplus'];
   // The Rust server has no separate timeout.
   if (uncached && !cache) return ['--cache=never', '--allow-mmap'];
-  // File handles do not work in a user namespace.
-  return server.supportsFileHandles && server.mapping.kind !== 'namespace' ? ['--inode-file-handles=prefer'] : [];
+  return usesFileHandles(server) ? ['--inode-file-handles=prefer'] : [];
 }
 
 /** In a sandbox, the server sees the host user as ID 0. An ordinary user has one ID, so every guest user writes as it. */

@@ -11,6 +11,7 @@ import {
   type CommandLine,
   isRestrictedByAppArmor,
   readHostIds,
+  readOpenFileLimit,
   withMappedIds,
 } from '../host/linux.ts';
 import { rootIds, sandboxOptions } from './virtiofsd-args.ts';
@@ -42,8 +43,12 @@ export async function findShareServer(host: ProbedHost): Promise<Result<ShareSer
   if (help.value.includes('--translate-uid'))
     return ok({ ...server, mapping: { kind: 'translate' }, sandbox: await findSandbox(host, server) });
   const mapped = await probeNamespace(host, installed);
-  if (mapped.ok || (server.kind === 'c' && !server.asRoot)) return mapped;
-  const sandbox = await probeOwnSandbox(host, server, user);
+  if (mapped.ok) return ok(await noteOwnSandbox(host, mapped.value));
+  if (server.kind === 'c' && !server.asRoot) return mapped;
+  const own = await probeOwnSandbox(host, server, user);
+  // Version 1.10 runs newuidmap even to map a single ID.
+  const lacksHelper = own.kind === 'none' && !findTool('newuidmap', host).ok;
+  const sandbox = lacksHelper ? { ...own, lacksHelper } : own;
   return ok({ ...server, mapping: { kind: 'none', failures: mapped.failures }, sandbox });
 }
 
@@ -58,7 +63,19 @@ export function readShareServer(found: InstalledServer, help: string): ServerFea
     // Migration is older than ID translation, which marks 1.13: the version that it has been tested with.
     supportsMigration: help.includes('--migration-verify-handles') && help.includes('--translate-uid'),
     supportsFileHandles: help.includes('--inode-file-handles') && found.asRoot && canOpenFileHandles(),
+    openFileLimit: readOpenFileLimit(),
   };
+}
+
+/**
+ * AppArmor restricts only the process that creates a user namespace, so joining one with subordinate IDs still works.
+ * The sandbox that the host allows is the server's own.
+ */
+async function noteOwnSandbox(host: ProbedHost, server: ShareServer): Promise<ShareServer> {
+  const { kind, asRoot, mapping, user } = server;
+  if (kind === 'c' || asRoot || mapping.kind !== 'namespace' || !isRestrictedByAppArmor()) return server;
+  const own = await probeOwnSandbox(host, server, user);
+  return own.kind === 'own' ? { ...server, mapping: { ...mapping, prefersOwnSandbox: true } } : server;
 }
 
 /**

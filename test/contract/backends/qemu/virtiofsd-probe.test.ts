@@ -1,4 +1,7 @@
-import fs, { writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import fs, { rmSync, writeFileSync } from 'node:fs';
+import fsPromises from 'node:fs/promises';
+import os from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
@@ -6,7 +9,7 @@ import { findShareProcesses } from '../../../../src/backends/qemu/shares/virtiof
 import { findShareServer } from '../../../../src/backends/qemu/shares/virtiofsd-probe.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { missingSandbox } from '../../../../src/core/spec/share-semantics.ts';
+import { missingSandbox, sandboxNotices } from '../../../../src/core/spec/share-semantics.ts';
 import { must } from '../hypervisor/fixture.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -15,26 +18,48 @@ import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 const sysctl = { name: 'apparmor_restrict_unprivileged_userns', value: '0' };
 const readFileSync = (path, options) =>
   path === `/proc/sys/kernel/${sysctl.name}` ? `${sysctl.value}\n` : fs.readFileSync(path, options);
-replaceBuiltin([fs, { readFileSync }]);
-afterEach(() => vi.restoreAllMocks());
+const readFile = async (path, options) =>
+  /^\/etc\/sub[ug]id$/u.test(path) ? 'tester:100000:65536\n' : fsPromises.readFile(path, options);
+const userInfo = () => ({ username: 'tester', uid: 1700 });
+replaceBuiltin([fs, { readFileSync }], [fsPromises, { readFile }], [os, { userInfo }]);
+afterEach(() => {
+  vi.restoreAllMocks();
+  sysctl.value = '0';
+});
 
 const directory = temporaryDirectory('virtiofsd-');
 const executable = join(directory, 'virtiofsd');
+const helper = join(directory, 'newuidmap');
 writeFileSync(executable, '', { mode: 0o755 });
 
-const olderHelp = '--shared-dir --allow-mmap';
+/** Version 1.10 lacks --allow-mmap, --readonly and --translate-uid. */
+const olderHelp = '--shared-dir';
 
 /** Finds virtiofsd for an ordinary user, on a host where only these programs may create a user namespace. */
-async function findServer(allowed: readonly string[], help = `${olderHelp} --readonly --translate-uid`) {
+async function findServer(
+  allowed: readonly string[],
+  help = `${olderHelp} --allow-mmap --readonly --translate-uid`,
+  hasHelper = true,
+) {
+  rmSync(helper, { force: true });
+  if (hasHelper) writeFileSync(helper, '', { mode: 0o755 });
   vi.spyOn(process, 'getuid').mockReturnValue(1700);
   vi.spyOn(process, 'getgid').mockReturnValue(1800);
   const run = async ({ executable: name, arguments: argv }) => {
     if (argv[0] === '--help') return ok({ stdout: help, stderr: '' });
     const stderr = allowed.includes(name) ? 'Waiting for vhost-user socket connection...' : 'Operation not permitted';
-    if (name === executable || allowed.includes(name)) return ok({ stdout: '', stderr });
+    if (name === executable || allowed.includes(name)) return ok({ stdout: help, stderr });
     return fail(failure('command_failed', { command: { name, argv, exitStatus: 1, stderr } }));
   };
-  return must(await findShareServer({ platform: 'linux', arch: 'amd64', searchPath: directory, programs: { run } }));
+  return must(
+    await findShareServer({
+      platform: 'linux',
+      arch: 'amd64',
+      searchPath: directory,
+      fallbackDirectories: [],
+      programs: { run },
+    }),
+  );
 }
 
 const share = { source: '/srv', socket: '/run/x.fs0', login: { uid: 88, gid: 88 }, readonly: false, uncached: true };
@@ -83,7 +108,7 @@ it.each([
 ])('an older server that cannot map IDs keeps its sandbox if it can (%j)', async (allowed, options) => {
   const server = await findServer(allowed, olderHelp);
   expect(server.mapping.kind).toBe('none');
-  expect(shareCommand({ ...share, login: null, server }).argv.slice(4)).toEqual(options);
+  expect(shareCommand({ ...share, login: null, uncached: false, server }).argv.slice(2)).toEqual(options);
 });
 
 it.each([
@@ -95,6 +120,32 @@ it.each([
     expect(server.sandbox).toEqual({ kind: 'none', appArmor });
     expect(describeFailure(missingSandbox(server)).message.includes(sysctl.name)).toBe(appArmor);
   }
+});
+
+it('suggests setup instead of a sysctl if an older server lacks newuidmap', async () => {
+  sysctl.value = '1';
+  const server = await findServer([], olderHelp, false);
+  expect(server.sandbox).toMatchObject({ kind: 'none', lacksHelper: true });
+  const [{ message }] = sandboxNotices([{ at: null }], server);
+  expect([message.includes('paddock setup'), message.includes(sysctl.name)]).toEqual([true, false]);
+});
+
+it.each([
+  ['1', ['bash', executable], true],
+  ['1', ['bash'], undefined],
+  ['0', ['bash', executable], undefined],
+])(
+  'with sysctl %s and namespaces for %j, an older server prefers its own sandbox: %s',
+  async (value, allowed, prefers) => {
+    sysctl.value = value;
+    const { mapping, supportsUncachedMmap } = await findServer(allowed, olderHelp);
+    expect([mapping.kind, mapping.prefersOwnSandbox, supportsUncachedMmap]).toEqual(['namespace', prefers, false]);
+  },
+);
+
+it('reads the hard limit on open files', async () => {
+  const limit = execFileSync('sh', ['-c', 'ulimit -Hn'], { encoding: 'utf8' });
+  expect((await findServer([executable])).openFileLimit).toBe(Number(limit));
 });
 
 it('recognizes the servers that Paddock 0.2 started, and no other program with their argument', () => {
