@@ -11,6 +11,7 @@ import { networkSuites } from './groups/network.ts';
 import { provisionSuites } from './groups/provision.ts';
 import { restoreScaleSuites } from './groups/restore-scale.ts';
 import { shareSuites } from './groups/share.ts';
+import { shareWatchSuites } from './groups/share-watch.ts';
 import { startupSuites } from './groups/startup.ts';
 import { upSuites } from './groups/up.ts';
 import { type Options, parseOptions } from './options.ts';
@@ -24,6 +25,7 @@ const withGuests = [
   fileCopySuites,
   clientSuites,
   shareSuites,
+  shareWatchSuites,
   networkSuites,
   restoreScaleSuites,
   debianSuites,

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { checkout } from './checkout.ts';
 import type { Lab } from './open-lab.ts';
 import { until } from './until.ts';
 
@@ -22,7 +23,7 @@ export async function installTools(lab: Lab): Promise<void> {
   const tools = join(lab.folder, 'tools');
   mkdirSync(tools, { recursive: true });
   const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
-  for (const file of ['/usr/bin/perl', ...libraries, join(import.meta.dirname, 'log-events.pl')])
+  for (const file of ['/usr/bin/perl', ...libraries, join(checkout, 'test/lab/log-events.pl')])
     copyFileSync(file, join(tools, basename(file)));
   await lab.check(['cp', '-r', tools, 'meta:/tmp/tools']);
 }

@@ -14,13 +14,15 @@ export interface ClockSample {
   readonly guestMs: number;
 }
 
-/**
- * Returns the step to make, or 0. A step corrects only the error that the sample proves, so a slow reply cannot spoil a
- * good clock. With `exact`, a clock that is not measurably behind gets its lead too.
- */
-export function clockStepMs({ sentMs, receivedMs, guestMs }: ClockSample, mode: 'exact' | 'tolerant'): number {
+/** With `exact`, a clock that is not measurably behind gets its lead too. `after_step` follows a step at once. */
+export type ClockMode = 'exact' | 'tolerant' | 'after_step';
+
+/** Returns the step to make, or 0. Only an error that the sample proves counts, so a slow reply cannot spoil a good clock. */
+export function clockStepMs({ sentMs, receivedMs, guestMs }: ClockSample, mode: ClockMode): number {
   const [leastLeadMs, mostLeadMs] = [guestMs - receivedMs, guestMs - sentMs];
   if (leastLeadMs > maxLeadMs) return targetLeadMs - leastLeadMs;
-  const isBehind = mostLeadMs < (mode === 'exact' ? targetLeadMs - minStepMs : -toleratedLagMs);
-  return isBehind ? targetLeadMs - mostLeadMs : 0;
+  if (mostLeadMs >= (mode === 'exact' ? targetLeadMs - minStepMs : -toleratedLagMs)) return 0;
+  const errorMs = targetLeadMs - mostLeadMs;
+  // A guest that sets its clock with a program is late by the program's start, and will be as late again.
+  return mode === 'after_step' ? errorMs + Math.min(errorMs, maxLeadMs - targetLeadMs) : errorMs;
 }

@@ -2,7 +2,7 @@
 import type { BigIntStats } from 'node:fs';
 import { dirname } from 'node:path';
 import type { WatchedShare } from '../../core/spec/share-watch.ts';
-import { type FileState, isSameState, readFileState, repairLostTime, statPath } from './file-state.ts';
+import { type FileState, isSameState, readFileState, repairLostTime } from './file-state.ts';
 import type { Request } from './guest-session.ts';
 import { type BytePath, Tree } from './tree.ts';
 
@@ -48,24 +48,30 @@ export class EditQueue {
     return this.#pending.size === 0;
   }
 
+  /** The monotonic time since which the oldest edit has waited, or infinity. */
+  get oldestMs(): number {
+    return this.#pending.values().next().value ?? Infinity;
+  }
+
   /** For a new session, whose guest may have returned to an earlier state. */
   restart(seenUntilMs: number | null): void {
     this.#delivered.clear();
     if (seenUntilMs !== null) this.tree.catchUp(seenUntilMs);
   }
 
-  /** Removes the next edits from the queue. Those that are `urgent` wait for nothing. Pass the result to `settle`. */
-  take(pace: 'urgent' | 'patient'): readonly Edit[] {
+  /** Removes the next edits from the queue. Those from before `urgentUntilMs` wait for nothing. Pass the result to `settle`. */
+  take(urgentUntilMs: number): readonly Edit[] {
     const startMs = performance.now();
-    const gitWaitMs = pace === 'patient' && !this.isEmpty && this.tree.isGitBusy ? maxGitWaitMs : 0;
+    const gitWaitMs = !this.isEmpty && this.tree.isGitBusy ? maxGitWaitMs : 0;
     const edits: Edit[] = [];
     for (const [name, sinceMs] of this.#pending) {
       if (edits.length >= maxBatchLength || performance.now() - startMs > maxBatchMs) break;
-      if (startMs - sinceMs < gitWaitMs) break;
-      if (pace === 'patient' && startMs - (this.#failures.get(name)?.atMs ?? -Infinity) < retryDelayMs) continue;
-      const stats = statPath(this.tree.hostPath(name));
+      const canWait = sinceMs > urgentUntilMs;
+      if (canWait && startMs - sinceMs < gitWaitMs) break;
+      if (canWait && startMs - (this.#failures.get(name)?.atMs ?? -Infinity) < retryDelayMs) continue;
+      const stats = this.tree.stat(name);
       const isRestless = stats !== null && Math.abs(Date.now() - Number(stats.mtimeMs)) < quietMs;
-      if (pace === 'patient' && isRestless && startMs - sinceMs < maxRestlessMs) continue;
+      if (canWait && isRestless && startMs - sinceMs < maxRestlessMs) continue;
       this.#pending.delete(name);
       const edit = this.#describe(name, stats);
       if (edit !== null) edits.push(edit);
@@ -84,13 +90,13 @@ export class EditQueue {
       const { name, state } = edit;
       if (missed === null) this.#add(name);
       const path = this.tree.hostPath(name);
-      const stats = statPath(path);
+      const stats = this.tree.stat(name);
       const attempts = (this.#failures.get(name)?.count ?? 0) + 1;
       this.#failures.delete(name);
       this.#delivered.delete(name);
       if (state === null || stats === null) continue;
       const current = readFileState(path, stats);
-      if (edit.mtimeNs !== null) repairLostTime(path, state, current);
+      if (edit.mtimeNs !== null && missed?.has(edit) !== true) repairLostTime(path, state, current);
       if (missed === null || !isSameState(state, current)) {
         this.#add(name);
       } else if (missed.has(edit) && attempts < maxAttempts) {

@@ -44,14 +44,20 @@ export interface GuestSession {
   readonly ended: Promise<string>;
 }
 
-export function openGuestSession(login: ForwardLogin, scriptsDirectory: string): GuestSession {
+/** Read these once, because an upgrade of Paddock may replace them while the watcher runs. */
+export function readGuestPrograms(scriptsDirectory: string): readonly string[] {
+  const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
+  return [compactScript(read('share-events.sh')), read('share-events.py')];
+}
+
+export function openGuestSession(login: ForwardLogin, programs: readonly string[]): GuestSession {
   const files = { loginKey: basename(labPaths.loginKey), knownHosts: basename(labPaths.knownHosts) };
   const command = ['sudo', '-n', ...fastShell(loader)];
   const argv = sshArgv(login, files, { command, isInternal: true, terminal: false, connectTimeoutSeconds: 15 });
   const ssh = spawn('ssh', argv, { cwd: login.keysDirectory });
   const end = (): void => void ssh.kill('SIGKILL');
   process.once('exit', end);
-  const session = new ProcessSession(ssh, scriptsDirectory);
+  const session = new ProcessSession(ssh, programs);
   void session.ended.then(() => process.off('exit', end));
   return session;
 }
@@ -59,14 +65,14 @@ export function openGuestSession(login: ForwardLogin, scriptsDirectory: string):
 class ProcessSession implements GuestSession {
   readonly ended: Promise<string>;
   readonly #child: ChildProcessWithoutNullStreams;
-  readonly #scriptsDirectory: string;
+  readonly #programs: readonly string[];
   #onReply: (words: readonly string[]) => void = () => undefined;
   #hasEnded = false;
   #unreadBytes = 0;
 
-  constructor(child: ChildProcessWithoutNullStreams, scriptsDirectory: string) {
+  constructor(child: ChildProcessWithoutNullStreams, programs: readonly string[]) {
     this.#child = child;
-    this.#scriptsDirectory = scriptsDirectory;
+    this.#programs = programs;
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4096)));
     child.stdin.on('error', () => undefined);
@@ -89,9 +95,7 @@ class ProcessSession implements GuestSession {
   }
 
   async greet(): Promise<Greeting | null> {
-    const read = (name: string): string => readFileSync(join(this.#scriptsDirectory, name), 'utf8');
-    const programs = [compactScript(read('share-events.sh')), read('share-events.py')];
-    const reply = await this.#ask([...programs.map((text) => escapeBytes(Buffer.from(text))), 'hello']);
+    const reply = await this.#ask([...this.#programs.map((text) => escapeBytes(Buffer.from(text))), 'hello']);
     if (reply === null) return null;
     const [bootId = '', uptimeSeconds, isWatched, storedMs] = reply;
     const seenUntilMs = Number(storedMs) || Date.now() - Number(uptimeSeconds) * 1000;

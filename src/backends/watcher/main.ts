@@ -6,22 +6,22 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { WatcherConfig } from '../../ports/share-watcher.ts';
 import { encodeMessage, readMessage } from '../control-socket.ts';
-import { openGuestSession } from './guest-session.ts';
+import { openGuestSession, readGuestPrograms } from './guest-session.ts';
 import { requestSchema, watcherFlag } from './protocol.ts';
 import { Watcher } from './watcher.ts';
 
 const requestTimeoutMs = 60_000;
 const tickMs = 1_000;
-const guestScripts = join(import.meta.dirname, '..', 'qemu', 'guest');
 
 function serve(controlSocket: string): void {
+  const programs = readGuestPrograms(join(import.meta.dirname, '..', 'qemu', 'guest'));
   let current: { readonly watcher: Watcher; readonly config: WatcherConfig } | null = null;
   let holderPid: number | null = null;
   const answer = async (client: Socket): Promise<void> => {
     const request = requestSchema.safeParse(await readMessage(client, requestTimeoutMs)).data;
     if (request?.kind === 'start') {
       const { config } = request;
-      current ??= { config, watcher: new Watcher(config, (login) => openGuestSession(login, guestScripts)) };
+      current ??= { config, watcher: new Watcher(config, (login) => openGuestSession(login, programs)) };
       if (!servesSameShares(current.config, config)) return void client.end();
       holderPid = null;
       current.watcher.start(config);

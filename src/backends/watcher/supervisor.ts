@@ -17,8 +17,8 @@ const launchTimeoutMs = 30_000;
 const exitTimeoutMs = 5_000;
 /** Each exceeds the time for which the watcher itself waits. */
 const replyTimeoutsMs = { start: 5_000, hold: 35_000, flush: 6_000, inspect: 20_000 };
-/** A scan of a large tree would otherwise grow the young generation by 48 MiB. */
-const nodeOptions = ['--max-semi-space-size=1'];
+/** The garbage of the first scan would otherwise double the memory for a large tree. */
+const nodeOptions = ['--optimize-for-size'];
 
 interface WatcherHost {
   readonly processes: Processes;

@@ -1,10 +1,11 @@
 // Watches the host directory of one share, and reports the paths that may have changed.
 import { isUtf8 } from 'node:buffer';
-import { lstatSync, readdirSync, type Stats } from 'node:fs';
+import { type BigIntStats, lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Watchpack from 'watchpack';
 import type { WatchedShare } from '../../core/spec/share-watch.ts';
+import { statPath } from './file-state.ts';
 import { Repository } from './repository.ts';
 
 /** File systems stamp files with a coarse clock, and an event may still be on its way. */
@@ -94,6 +95,17 @@ export class Tree {
     if (inode === null) this.#inodes.delete(path);
     else this.#inodes.set(path, inode);
     return former === inode ? null : former;
+  }
+
+  /** Null if the path is missing, or if one of its directories has become a link, which could lead out of the share. */
+  stat(path: BytePath): BigIntStats | null {
+    const parent = dirname(path);
+    try {
+      const resolve = (each: BytePath): string => realpathSync.native(this.hostPath(each), 'latin1');
+      return parent === '.' || resolve(parent) === join(resolve('.'), parent) ? statPath(this.hostPath(path)) : null;
+    } catch {
+      return null;
+    }
   }
 
   hostPath(path: BytePath): Buffer {

@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ForwardLogin } from '../../ports/backend.ts';
 import type { WatcherConfig, WatcherReport } from '../../ports/share-watcher.ts';
-import { clockStepMs } from './clock.ts';
+import { type ClockMode, clockStepMs } from './clock.ts';
 import { EditQueue } from './edit-queue.ts';
 import type { Greeting, GuestSession } from './guest-session.ts';
 import { observeKernelEvents } from './kernel-events.ts';
@@ -25,13 +25,16 @@ const inspectTimeoutMs = 15_000;
 export class Watcher {
   readonly #queues: readonly EditQueue[];
   readonly #openSession: (login: ForwardLogin) => GuestSession;
-  /** `wake` and `edit` give the main loop work. It emits `rest` when it has none. */
+  /** `wake` and `edit` give the main loop work. It emits `progress` after each piece of it. */
   readonly #signals = new EventEmitter().setMaxListeners(0);
   #config: WatcherConfig;
   #problems: WatcherReport = { loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null };
   #activity: 'login' | 'work' | 'rest' | 'offline' = 'login';
   #isHeld = false;
-  #flushes = 0;
+  /** The monotonic time of the last flush. */
+  #urgentUntilMs = 0;
+  /** The monotonic time of the oldest edit on which the guest may be working. */
+  #sentSinceMs = Infinity;
   #lastClockCheck: { readonly wallMs: number; readonly monotonicMs: number } | null = null;
   /** The host's time up to which all edits are known to have been reported. */
   #reportedUntilMs = Date.now() - timeMarginMs;
@@ -68,7 +71,7 @@ export class Watcher {
   /** A guest that is saved within a batch would set old modification times after each restore. */
   async hold(): Promise<void> {
     this.#isHeld = true;
-    if (this.#activity === 'work') await this.#awaitRest(holdTimeoutMs);
+    await this.#waitUntil(() => this.#activity !== 'work', holdTimeoutMs);
   }
 
   release(): void {
@@ -80,20 +83,22 @@ export class Watcher {
   async flush(): Promise<void> {
     // An event that is older than the request arrives in the same turn of the event loop at the latest.
     await nextTurn();
-    if (this.#isHeld || this.#activity === 'offline') return;
-    const isDone = this.#queues.every(({ isEmpty }) => isEmpty) && !this.#isClockSuspect();
-    if (this.#activity === 'rest' && isDone) return;
-    this.#flushes += 1;
+    const untilMs = performance.now();
+    this.#urgentUntilMs = untilMs;
+    // Later edits do not count, because a file that never rests would delay every command.
+    const isDelivered = (): boolean =>
+      !this.#isClockSuspect() && Math.min(this.#sentSinceMs, ...this.#queues.map(({ oldestMs }) => oldestMs)) > untilMs;
+    const isOver = (): boolean => this.#isHeld || this.#activity === 'offline' || isDelivered();
+    if (isOver()) return;
     this.#wake();
-    await this.#awaitRest(this.#isClockSuspect() ? flushTimeoutsMs.login : flushTimeoutsMs.edits);
-    this.#flushes -= 1;
+    await this.#waitUntil(isOver, this.#isClockSuspect() ? flushTimeoutsMs.login : flushTimeoutsMs.edits);
   }
 
   /** Repeats a failed login, so that the report is current. */
   async inspect(): Promise<void> {
     if (this.#isHeld || this.#problems.loginProblem === null) return;
     this.#wake();
-    await this.#awaitRest(inspectTimeoutMs);
+    await this.#waitUntil(() => this.#activity !== 'login', inspectTimeoutMs);
   }
 
   report(): WatcherReport {
@@ -108,8 +113,9 @@ export class Watcher {
         const greeting = await session.greet();
         if (greeting !== null) {
           this.#note({ loginProblem: null });
+          const startedMs = performance.now();
           await this.#serve(session, greeting);
-          delayMs = retryDelaysMs.first;
+          if (performance.now() - startedMs > retryDelaysMs.last) delayMs = retryDelaysMs.first;
         }
         this.#note({ loginProblem: await session.ended });
         this.#lastClockCheck = null;
@@ -133,11 +139,8 @@ export class Watcher {
       }
       this.#activity = 'work';
       if (this.#isClockDue()) await this.#checkClock(session, bootId);
-      else if (await this.#deliver(session)) await nextTurn();
-      else if (this.#queues.every(({ isEmpty }) => isEmpty))
-        await this.#rest('rest', clockIntervalMs, ['wake', 'edit']);
-      else if (this.#flushes > 0) await nextTurn();
-      else await this.#rest('rest', pendingPollMs, ['wake']);
+      else if (!(await this.#deliver(session))) await this.#awaitEdits();
+      this.#signals.emit('progress');
     }
   }
 
@@ -145,18 +148,28 @@ export class Watcher {
   async #deliver(session: GuestSession): Promise<boolean> {
     let hasSent = false;
     for (const queue of this.#queues) {
-      const edits = queue.take(this.#flushes > 0 ? 'urgent' : 'patient');
+      const { oldestMs } = queue;
+      const edits = queue.take(this.#urgentUntilMs);
       if (edits.length === 0) continue;
       hasSent = true;
-      for (const path of queue.settle(edits, await session.deliver(edits)))
+      this.#sentSinceMs = oldestMs;
+      const missed = await session.deliver(edits);
+      this.#sentSinceMs = Infinity;
+      for (const path of queue.settle(edits, missed))
         this.#note({ refused: { count: (this.#problems.refused?.count ?? 0) + 1, path } });
     }
     return hasSent;
   }
 
+  #awaitEdits(): Promise<void> {
+    return this.#queues.every(({ isEmpty }) => isEmpty)
+      ? this.#rest('rest', clockIntervalMs, ['wake', 'edit'])
+      : this.#rest('rest', pendingPollMs, ['wake']);
+  }
+
   /** Also tells the guest how far it is, so that a guest that continues from saved memory can ask for the rest. */
   async #checkClock(session: GuestSession, bootId: string): Promise<void> {
-    const mode = this.#lastClockCheck === null ? 'exact' : 'tolerant';
+    let mode: ClockMode = this.#lastClockCheck === null ? 'exact' : 'tolerant';
     const isCurrent = this.#queues.every(({ isEmpty, tree }) => isEmpty && !tree.isScanning);
     const seenUntilMs = isCurrent && this.#problems.exhaustedLimit === null ? Date.now() - timeMarginMs : null;
     for (let check = 0; check < maxClockChecks; check += 1) {
@@ -165,8 +178,10 @@ export class Watcher {
       const receivedMs = Date.now();
       if (guestMs === null || this.#isHeld || this.#keepsClock(bootId)) break;
       const stepMs = clockStepMs({ sentMs, receivedMs, guestMs }, mode);
-      if (stepMs !== 0) await session.stepClock(stepMs);
-      else if (receivedMs - sentMs <= maxRoundTripMs) break;
+      if (stepMs === 0 && receivedMs - sentMs <= maxRoundTripMs) break;
+      if (stepMs === 0) continue;
+      await session.stepClock(stepMs);
+      mode = 'after_step';
     }
     this.#reportedUntilMs = seenUntilMs ?? this.#reportedUntilMs;
     this.#lastClockCheck = { wallMs: Date.now(), monotonicMs: performance.now() };
@@ -203,7 +218,7 @@ export class Watcher {
 
   #rest(activity: 'rest' | 'offline', timeoutMs: number, signals: readonly ('wake' | 'edit')[]): Promise<void> {
     this.#activity = activity;
-    this.#signals.emit('rest');
+    this.#signals.emit('progress');
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
@@ -215,7 +230,8 @@ export class Watcher {
     });
   }
 
-  async #awaitRest(timeoutMs: number): Promise<void> {
-    await once(this.#signals, 'rest', { signal: AbortSignal.timeout(timeoutMs) }).catch(() => undefined);
+  async #waitUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
+    const signal = AbortSignal.timeout(timeoutMs);
+    while (!condition() && !signal.aborted) await once(this.#signals, 'progress', { signal }).catch(() => undefined);
   }
 }

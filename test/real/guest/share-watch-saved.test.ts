@@ -1,4 +1,5 @@
 /** @module-tag root */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -84,18 +85,20 @@ withRealQemu(() => {
     let lab: Lab;
 
     beforeAll(async () => {
-      const base = openLab({ manifest: watchManifest({ transport: '9p', cache: false }, { vm_image: 'local-whole' }) });
+      const manifest = watchManifest({ transport: '9p', cache: false }, { vm_image: 'local-whole' });
+      const base = openLab({ manifest, ordinaryUser: true });
       const env = await buildChangedMini(base, { name: 'whole', changes: fullKernel });
       lab = base.with({ env, timeoutMs: 300_000 });
       mkdirSync(join(lab.folder, 'src', 'sub'), { recursive: true });
       for (const name of ['top', 'sub/nested']) writeFileSync(join(lab.folder, 'src', name), '');
+      execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, join(lab.folder, 'src')]);
       await lab.check('up');
       await installTools(lab);
     }, timeout);
     afterAll(() => lab.close());
 
     test('plan names the polling settings, because even an edit in the guest raises no event below the top', async () => {
-      expect(JSON.stringify(await lab.json('plan'))).toMatch(/share_watch_unavailable|usePolling/u);
+      expect(JSON.stringify(await lab.json('plan'))).toContain('usePolling');
       await logEventsInGuest(lab, '/src /src/sub /src/sub/nested');
       await lab.guest('meta', 'echo edit >>/src/sub/nested; echo edit >>/src/top', rootShell);
       await expect.poll(() => loggedEvents(lab), { timeout: 60_000 }).toEqual([{ path: '/src/top', text: 'edit\n' }]);

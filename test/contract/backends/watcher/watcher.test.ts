@@ -11,6 +11,7 @@ import {
   mkdtempSync,
   renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
@@ -173,6 +174,27 @@ releaseTest('a flush delivers the edit before it, also in a read-only share', as
   watcher.write('a');
   await watcher.ask('flush');
   expect([watcher.paths('refresh'), watcher.raised()]).toEqual([['a'], []]);
+});
+
+releaseTest('a flush does not wait for a file that never rests', async () => {
+  const watcher = await openWatcher({ files: ['log'] });
+  watcher.guest.onRaise = () => watcher.write('log', randomUUID());
+  watcher.write('log');
+  await watcher.ask('flush');
+  expect(watcher.paths('raise').length).toBeLessThan(10);
+});
+
+releaseTest('a directory that becomes a link does not lead out of the share', async () => {
+  const watcher = await openWatcher({ files: ['sub/a', '../outside/a'] });
+  await watcher.ask('hold', { pid: process.pid });
+  watcher.write('sub/a');
+  await watcher.ask('flush');
+  renameSync(watcher.host('sub'), watcher.host('../away'));
+  symlinkSync('../outside', watcher.host('sub'));
+  await watcher.start();
+  await watcher.settle();
+  expect(watcher.paths('refresh')).toContain('sub/a');
+  expect(watcher.raised()).toEqual(['.']);
 });
 
 releaseTest('a hold lasts until the next start or the end of its process, and loses nothing', async () => {

@@ -11,6 +11,7 @@ const sample = (leadMs: number, thereMs: number, backMs: number) => ({
 test.each([
   [-28_800_000, 'tolerant', 28_800_050],
   [-20, 'tolerant', 70],
+  [-20, 'after_step', 140],
   [0, 'tolerant', 0],
   [0, 'exact', 50],
   [150, 'exact', 0],

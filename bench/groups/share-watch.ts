@@ -1,0 +1,86 @@
+// The cost of `watch`, in a mini node whose share has 100,000 files: the time from an edit to its event, and the
+// memory and idle CPU time of the watcher with its ssh.
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { followEvents, installTools, watcherPids, watchManifest } from '../../test/lab/share-watch.ts';
+import { openMiniLab, run } from '../labs.ts';
+import type { Options } from '../options.ts';
+import type { Measurement, Suite } from '../runner.ts';
+import { targets } from '../targets.mjs';
+
+const [groups, directoriesEach, filesEach] = [100, 50, 20];
+const editsPerRound = 10;
+const idleSeconds = 15;
+
+export function shareWatchSuites({ guestRounds }: Options): Suite[] {
+  const watch: Measurement = {
+    groups: ['share'],
+    rounds: guestRounds,
+    aloneReason: 'earlier releases have no watch',
+    rows: [
+      { name: 'From a host edit to its event in the guest', series: 'event', target: targets.watchEvent },
+      { name: 'Peak memory for watching 100,000 files', series: 'memory', unit: 'MiB', target: targets.watchMemory },
+      { name: 'CPU time per idle second for watching 100,000 files', series: 'idle', target: targets.watchIdle },
+    ],
+    async open(subject) {
+      const lab = await openMiniLab(subject, { manifest: watchManifest() });
+      createTree(join(lab.folder, 'src'));
+      await run(lab, ['up']);
+      await installTools(lab);
+      const events = await followEvents(lab, '/src/0/0');
+      const [watcher] = watcherPids(lab);
+      const pids = [
+        watcher,
+        ...readProcess(watcher, `task/${watcher}/children`).split(' ').filter(Boolean).map(Number),
+      ];
+      // The first scan ends, and V8 collects its garbage.
+      await sleep(2 * idleSeconds * 1000);
+      return async (round) => {
+        const beforeMs = sum(pids.map(cpuTimeMs));
+        await sleep(idleSeconds * 1000);
+        subject.record('idle', (sum(pids.map(cpuTimeMs)) - beforeMs) / idleSeconds);
+        const timesMs = [];
+        for (let edit = 0; edit < editsPerRound; edit += 1) {
+          const startedMs = performance.now();
+          writeFileSync(join(lab.folder, 'src/0/0/0.js'), `${round}.${edit}`);
+          await once(events.command.child.stdout, 'data', { signal: AbortSignal.timeout(60_000) });
+          timesMs.push(performance.now() - startedMs);
+          await events.expectText('/src/0/0/0.js', `${round}.${edit}`);
+          await sleep(300);
+        }
+        subject.record('event', sum(timesMs) / editsPerRound);
+        subject.record('memory', sum(pids.map(peakMemoryMiB)));
+      };
+    },
+  };
+  return [[watch]];
+}
+
+function createTree(root: string): void {
+  for (let index = 0; index < groups * directoriesEach; index += 1) {
+    const directory = join(root, String(index % groups), String(Math.floor(index / groups)));
+    mkdirSync(directory, { recursive: true });
+    for (let file = 0; file < filesEach; file += 1) writeFileSync(join(directory, `${file}.js`), '');
+  }
+  writeFileSync(join(root, '.gitignore'), 'node_modules/\ndist/\n*.log\n');
+}
+
+function readProcess(pid: number, name: string): string {
+  return readFileSync(`/proc/${pid}/${name}`, 'utf8');
+}
+
+/** The user and system time of all threads, which Linux counts in ticks of 10 ms. */
+function cpuTimeMs(pid: number): number {
+  const fields = readProcess(pid, 'stat').split(') ').at(-1).split(' ');
+  return (Number(fields[11]) + Number(fields[12])) * 10;
+}
+
+function peakMemoryMiB(pid: number): number {
+  return Number(/^VmHWM:\s*(\d+)/mu.exec(readProcess(pid, 'status'))[1]) / 1024;
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
