@@ -1,5 +1,6 @@
 """Serves the requests that share-events.sh describes. The argument is the state directory. Needs Python 3.6."""
 import os
+import select
 import sys
 import time
 
@@ -15,6 +16,7 @@ STATX_BASIC_STATS = 0x7FF
 UTIME_NOW = (1 << 30) - 1
 UTIME_OMIT = (1 << 30) - 2
 SECOND_NS = 10**9
+IDLE_SECONDS = 0.08
 
 libc = ctypes.CDLL(None)
 
@@ -43,7 +45,6 @@ def main(state_directory: str) -> None:
         elif verb == b"finish":
             reply(b" ".join(missed))
             missed = []
-            former_inodes.raise_events()
         elif verb == b"time":
             reply(b"%d" % (time.time() * 1000))
             if rest:
@@ -51,6 +52,9 @@ def main(state_directory: str) -> None:
         elif verb == b"step":
             time.clock_settime(time.CLOCK_REALTIME, time.time() + int(rest) / 1000)
             reply(b"")
+        # The search of /proc is slow, so it waits until the host has nothing more to send.
+        if verb in (b"finish", b"time") and former_inodes.edited and not select.select([0], [], [], IDLE_SECONDS)[0]:
+            former_inodes.raise_events()
 
 
 def reply(text: bytes) -> None:
@@ -107,7 +111,7 @@ class FormerInodes:
             self.edited.add((root, path))
 
     def raise_events(self) -> None:
-        handles = read_watch_handles() if self.edited else {}
+        handles = read_watch_handles()
         for root, path in self.edited:
             inodes = self.inodes_by_path.pop(path, ())
             watched = {inode for inode in inodes if raise_on_deleted(root, inode, handles)}

@@ -1,11 +1,11 @@
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { chownSync, copyFileSync, cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { imageCache } from '../../lab/mini-image.ts';
+import { copyImages, imageCache } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { installTools, measureClockLeadMs, watchManifest } from '../../lab/share-watch.ts';
 import { expectBranchSwitch, expectSeededEdits } from '../../lab/share-watch-scenarios.ts';
@@ -47,19 +47,23 @@ withRealQemu(() => {
 
     function edit(label: string, how: 'in place' | 'by rename'): void {
       for (const name of Object.keys(readers)) {
-        writeFileSync(host(how === 'in place' ? name : `.${name}.swp`), `console.log('<${label}>');\n`);
-        if (how === 'by rename') renameSync(host(`.${name}.swp`), host(name));
+        const path = host(how === 'in place' ? name : `.${name}.swp`);
+        writeFileSync(path, `console.log('<${label}>');\n`);
+        chownSync(path, lab.uid, lab.uid);
+        if (how === 'by rename') renameSync(path, host(name));
       }
     }
 
     async function expectFollowed(label: string): Promise<void> {
       for (const reader of Object.values(readers))
         await expect
-          .poll(() => lab.guest('meta', reader), { timeout: 300_000, interval: 2_000 })
+          .poll(() => lab.guest('meta', reader), { timeout: 180_000, interval: 2_000 })
           .toContain(`<${label}>`);
     }
 
     async function startWith(label: string): Promise<void> {
+      // Vite would watch the files of the earlier tests.
+      rmSync(host('branches'), { recursive: true, force: true });
       edit(label, 'in place');
       await lab.guest('meta', startPrograms);
       await expectFollowed(label);
@@ -67,10 +71,13 @@ withRealQemu(() => {
 
     beforeAll(async () => {
       prepareDebianImage();
-      lab = openLab({ manifest: watchManifest({}, vars), qemu10: true, isolateNetwork: true }).with({ timeoutMs });
+      const options = { qemu10: true, ordinaryUser: true, isolateNetwork: true };
+      lab = openLab({ manifest: watchManifest({}, vars), ...options }).with({ timeoutMs });
+      copyImages(imageCache, lab.cache, 'local-debian');
       mkdirSync(host(''));
       writeFileSync(host('.gitignore'), 'app/\n');
       stagePrograms(host('app'));
+      execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, lab.cache, host('')]);
       await lab.check('up');
       await lab.guest('meta', 'cp -a /src/app /opt/app', rootShell);
       await installTools(lab);
