@@ -1,9 +1,8 @@
 // Watchpack decides which directories to watch, but hides what the kernel says about them: an exhausted limit, an
 // overflow, and edits that keep the modification time. This module observes Watchpack's calls of `fs.watch` to learn those.
-import fs, { type FSWatcher, readFileSync } from 'node:fs';
+import fs, { type FSWatcher } from 'node:fs';
 import type { WatcherReport } from '../../ports/share-watcher.ts';
-
-const defaultQueueLength = 16_384;
+import { readQueueLength } from './linux.ts';
 
 export interface KernelListener {
   /** `name` has U+FFFD for each byte that is not UTF-8. */
@@ -39,12 +38,4 @@ export function observeKernelEvents(listener: KernelListener): void {
     }
   };
   Object.assign(fs, { watch: observed });
-}
-
-function readQueueLength(): number {
-  try {
-    return Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'));
-  } catch {
-    return defaultQueueLength;
-  }
 }

@@ -1,12 +1,13 @@
 // The entry point of dist/watcher.cjs. A watcher serves the shares with `watch` of one VM, which it gets over its
 // control socket. It exits when that VM does.
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { WatcherConfig } from '../../ports/share-watcher.ts';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { openGuestSession, readGuestPrograms } from './guest-session.ts';
+import { isZombie } from './linux.ts';
 import { requestSchema, watcherFlag } from './protocol.ts';
 import { Watcher } from './watcher.ts';
 
@@ -54,7 +55,7 @@ function servesSameShares(a: WatcherConfig, b: WatcherConfig): boolean {
 function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    return process.platform !== 'linux' || !/\) Z [^)]*$/u.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+    return process.platform !== 'linux' || !isZombie(pid);
   } catch {
     return false;
   }

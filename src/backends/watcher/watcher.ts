@@ -107,21 +107,25 @@ export class Watcher {
 
   async #run(): Promise<never> {
     for (let delayMs = retryDelaysMs.first; ; delayMs = Math.min(2 * delayMs, retryDelaysMs.last)) {
-      if (!this.#isHeld) {
-        this.#activity = 'login';
-        const session = this.#openSession(this.#config.login);
-        const greeting = await session.greet();
-        if (greeting !== null) {
-          this.#note({ loginProblem: null });
-          const startedMs = performance.now();
-          await this.#serve(session, greeting);
-          if (performance.now() - startedMs > retryDelaysMs.last) delayMs = retryDelaysMs.first;
-        }
-        this.#note({ loginProblem: await session.ended });
-        this.#lastClockCheck = null;
-      }
+      const servedMs = this.#isHeld ? 0 : await this.#runSession();
+      if (servedMs > retryDelaysMs.last) delayMs = retryDelaysMs.first;
       await this.#rest('offline', delayMs, ['wake']);
     }
+  }
+
+  /** Returns the time from the login to the end of the session. */
+  async #runSession(): Promise<number> {
+    this.#activity = 'login';
+    const session = this.#openSession(this.#config.login);
+    const greeting = await session.greet();
+    const startedMs = performance.now();
+    if (greeting !== null) {
+      this.#note({ loginProblem: null });
+      await this.#serve(session, greeting);
+    }
+    this.#note({ loginProblem: await session.ended });
+    this.#lastClockCheck = null;
+    return performance.now() - startedMs;
   }
 
   /** Returns when the session has ended. */

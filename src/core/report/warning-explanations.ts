@@ -191,11 +191,11 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_watcher_stopped:
     "The process that raises file events for a share with watch, and keeps the guest's clock, is not running. Run paddock up NODE.",
   share_watcher_disconnected:
-    'The watcher of a share with watch cannot log in to the guest or use sudo there. It keeps trying. Repair the login, or run paddock restart NODE.',
+    'The watcher of a share with watch cannot log in to the guest or use sudo there, and keeps trying. Repair the login, or run paddock restart NODE.',
   share_watch_limit:
-    'The host or the guest has reached an inotify limit, so file events are late or missing. Raise the named setting with sysctl. For the host, then run paddock up NODE.',
+    'The host or the guest has reached an inotify limit, so file events are late or missing. Raise the named setting with sysctl, and for the host then run paddock up NODE.',
   share_events_lost:
-    "The host's queue of file events overflowed, or the guest could not raise an event for a file. The message has the remedy. paddock up NODE clears the warning.",
+    "The host's queue of file events overflowed, or the guest could not raise an event for a file. Follow the message, then run paddock up NODE to clear the warning.",
   session_starts_at_home:
     "In a project with workdir, ssh or exec starts in the guest's home directory. Change to a shared directory, or run paddock up if workdir is new.",
   shares_detached:

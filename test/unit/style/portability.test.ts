@@ -18,6 +18,7 @@ test('only the Linux modules mention /proc on the host', () => {
     'backends/qemu/host/kvm.ts',
     'backends/qemu/host/linux.ts',
     'backends/qemu/process/scope.ts',
+    'backends/watcher/linux.ts',
     'host/system/linux.ts',
   ]);
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));

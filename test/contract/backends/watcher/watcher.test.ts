@@ -49,7 +49,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
   for (const path of ['marker', ...files]) write(path, 'first');
   prepare?.(host);
   writeFileSync(join(folder, 'ssh'), bridge, { mode: 0o755 });
-  const guest = { lines: [] as string[], lagMs: 0, seenUntilMs: 0, onRaise: (_path: string) => undefined as void };
+  const guest = { lines: [] as string[], lagMs: 0, seenUntilMs: 0, onRaise: (_path: string): unknown => undefined };
   const paths = (verb: string) =>
     guest.lines.filter((line) => line.startsWith(`${verb} `)).map((line) => line.split(' ').at(-1));
   const sockets = new Set<{ destroy(): void }>();
