@@ -52,6 +52,8 @@ def main(state_directory: str) -> None:
         elif verb == b"step":
             time.clock_settime(time.CLOCK_REALTIME, time.time() + int(rest) / 1000)
             reply(b"")
+        elif verb == b"run":
+            reply(b"%d" % os.system(unescape(rest)))
         # The search of /proc is slow, so it waits until the host has nothing more to send.
         if verb in (b"finish", b"time") and former_inodes.edited and not select.select([0], [], [], IDLE_SECONDS)[0]:
             former_inodes.raise_events()

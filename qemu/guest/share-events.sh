@@ -11,6 +11,7 @@
 #   finish                  Replies with the IDs for which `raise` has failed.
 #   time [SEEN_UNTIL]       Stores SEEN_UNTIL for `hello`, and replies with the time in milliseconds.
 #   step MILLISECONDS       Steps the clock, and replies.
+#   run SCRIPT              Runs a script that uses none of its streams, and replies with 0 if it succeeds.
 #
 # Nothing stays open in a share between two requests, so the share can be unmounted.
 set -u
@@ -79,6 +80,11 @@ serve() {
       'step '*)
         step_clock "$rest"
         reply ''
+        ;;
+      'run '*)
+        unescape "$rest"
+        sh -c "$REPLY"
+        reply $?
         ;;
     esac
   done

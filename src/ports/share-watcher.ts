@@ -1,5 +1,7 @@
 import type { Result } from '../core/errors/result.ts';
+import type { UpkeepTask } from '../core/guest/share-upkeep.ts';
 import type { WatchedShare } from '../core/spec/share-watch.ts';
+import type { ShareSpec } from '../core/spec/spec.ts';
 import type { ForwardLogin, VmTarget } from './backend.ts';
 
 /**
@@ -13,6 +15,8 @@ export interface ShareWatchers {
   hold(target: VmTarget): Promise<void>;
   /** Waits briefly until the guest has seen all edits so far. */
   flush(target: VmTarget): Promise<void>;
+  /** Returns true if the watcher's session has done every task. */
+  runUpkeep(target: VmTarget, tasks: readonly UpkeepTask[]): Promise<boolean>;
   /** Null if the watcher is not running, or does not answer. */
   inspect(target: VmTarget): Promise<WatcherReport | null>;
   /** The VM must be proven gone. */
@@ -23,6 +27,8 @@ export interface WatcherConfig {
   readonly vmPid: number;
   readonly login: ForwardLogin;
   readonly shares: readonly WatchedShare[];
+  /** All shares of the node, whose worktrees the watcher protects. */
+  readonly nodeShares: readonly ShareSpec[];
   /** Present if the guest keeps its own time. With a boot ID, that ends at a reboot. */
   readonly keptClock?: { readonly bootId: string | null } | undefined;
 }

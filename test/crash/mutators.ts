@@ -86,7 +86,7 @@ const changes = {
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },
   templates: { list: false, stage: true, publish: true, remove: true, digestSecret: false },
-  shareWatchers: { start: true, hold: false, flush: false, inspect: false, stop: true },
+  shareWatchers: { start: true, hold: false, flush: false, runUpkeep: false, inspect: false, stop: true },
   labSwitch: {
     isMulticastInUse: false,
     inspect: false,

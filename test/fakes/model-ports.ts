@@ -80,6 +80,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       start: async () => ok(undefined),
       hold: async () => undefined,
       flush: async () => undefined,
+      runUpkeep: async () => true,
       inspect: async () => ({ loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null }),
       stop: async () => undefined,
     },

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { compactScript } from '../../core/guest/scripts.ts';
+import { rootUpkeepScript, type UpkeepTask } from '../../core/guest/share-upkeep.ts';
 import { fastShell } from '../../core/guest/shell.ts';
 import { sshArgv } from '../../core/guest/ssh.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -40,24 +41,31 @@ export interface GuestSession {
   /** Stores the time for the next greeting, unless it is null. Returns the guest's time, or null if the session has ended. */
   readClock(seenUntilMs: number | null): Promise<number | null>;
   stepClock(deltaMs: number): Promise<void>;
+  /** Returns true if the guest has done every task. */
+  runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean>;
   /** Resolves to the reason. */
   readonly ended: Promise<string>;
 }
 
-/** Read these once, because an upgrade of Paddock may replace them while the watcher runs. */
-export function readGuestPrograms(scriptsDirectory: string): readonly string[] {
-  const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
-  return [compactScript(read('share-events.sh')), read('share-events.py')];
+interface GuestPrograms {
+  readonly server: readonly string[];
+  readonly upkeep: string;
 }
 
-export function openGuestSession(login: ForwardLogin, programs: readonly string[]): GuestSession {
+/** Read these once, because an upgrade of Paddock may replace them while the watcher runs. */
+export function readGuestPrograms(scriptsDirectory: string): GuestPrograms {
+  const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
+  return { server: [compactScript(read('share-events.sh')), read('share-events.py')], upkeep: read('share-upkeep.sh') };
+}
+
+export function openGuestSession(login: ForwardLogin, programs: GuestPrograms): GuestSession {
   const files = { loginKey: basename(labPaths.loginKey), knownHosts: basename(labPaths.knownHosts) };
   const command = ['sudo', '-n', ...fastShell(loader)];
   const argv = sshArgv(login, files, { command, isInternal: true, terminal: false, connectTimeoutSeconds: 15 });
   const ssh = spawn('ssh', argv, { cwd: login.keysDirectory });
   const end = (): void => void ssh.kill('SIGKILL');
   process.once('exit', end);
-  const session = new ProcessSession(ssh, programs);
+  const session = new ProcessSession(ssh, programs, login.user);
   void session.ended.then(() => process.off('exit', end));
   return session;
 }
@@ -65,14 +73,16 @@ export function openGuestSession(login: ForwardLogin, programs: readonly string[
 class ProcessSession implements GuestSession {
   readonly ended: Promise<string>;
   readonly #child: ChildProcessWithoutNullStreams;
-  readonly #programs: readonly string[];
+  readonly #programs: GuestPrograms;
+  readonly #user: string;
   #onReply: (words: readonly string[]) => void = () => undefined;
   #hasEnded = false;
   #unreadBytes = 0;
 
-  constructor(child: ChildProcessWithoutNullStreams, programs: readonly string[]) {
+  constructor(child: ChildProcessWithoutNullStreams, programs: GuestPrograms, user: string) {
     this.#child = child;
     this.#programs = programs;
+    this.#user = user;
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4096)));
     child.stdin.on('error', () => undefined);
@@ -95,7 +105,7 @@ class ProcessSession implements GuestSession {
   }
 
   async greet(): Promise<Greeting | null> {
-    const reply = await this.#ask([...this.#programs.map((text) => escapeBytes(Buffer.from(text))), 'hello']);
+    const reply = await this.#ask([...this.#programs.server.map((text) => escapeBytes(Buffer.from(text))), 'hello']);
     if (reply === null) return null;
     const [bootId = '', uptimeSeconds, isWatched, storedMs] = reply;
     const seenUntilMs = Number(storedMs) || Date.now() - Number(uptimeSeconds) * 1000;
@@ -127,6 +137,11 @@ class ProcessSession implements GuestSession {
 
   async stepClock(deltaMs: number): Promise<void> {
     await this.#ask([`step ${Math.round(deltaMs)}`]);
+  }
+
+  async runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean> {
+    const script = rootUpkeepScript(this.#programs.upkeep, this.#user, tasks);
+    return (await this.#ask([`run ${escapeBytes(Buffer.from(script))}`]))?.[0] === '0';
   }
 
   /** The last line must be the only one that has a reply. */

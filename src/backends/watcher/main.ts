@@ -28,6 +28,8 @@ function serve(controlSocket: string): void {
       current.watcher.start(config);
     }
     if (request === undefined || current === null) return void client.end();
+    if (request.kind === 'upkeep')
+      return void client.end(encodeMessage({ isDone: await current.watcher.runUpkeep(request.tasks) }));
     if (request.kind === 'hold') holderPid = request.pid;
     if (request.kind !== 'start') await current.watcher[request.kind]();
     client.end(encodeMessage(current.watcher.report()));

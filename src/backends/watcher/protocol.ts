@@ -2,6 +2,8 @@
 // watcher that does not understand its request.
 import * as z from 'zod';
 import { uuid } from '../../core/base/schema.ts';
+import { upkeepKinds } from '../../core/guest/share-upkeep.ts';
+import { shareSpecSchema } from '../../core/spec/spec.ts';
 
 /** The watcher's bundle, which is beside Paddock's own. */
 export const watcherScript = 'watcher.cjs';
@@ -21,6 +23,7 @@ const configSchema = z.object({
   shares: z.array(
     z.object({ host: z.string(), guest: z.string(), raisesEvents: z.boolean(), skipped: z.array(z.string()) }),
   ),
+  nodeShares: z.array(shareSpecSchema),
   keptClock: z.object({ bootId: z.string().nullable() }).optional(),
 });
 
@@ -29,9 +32,13 @@ export const requestSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('hold'), pid: z.number() }),
   z.object({ kind: z.literal('flush') }),
   z.object({ kind: z.literal('inspect') }),
+  z.object({ kind: z.literal('upkeep'), tasks: z.array(z.templateLiteral([z.enum(upkeepKinds), ':', z.string()])) }),
 ]);
 
-/** The reply to every request that the watcher accepts. */
+/** The reply to `upkeep`. */
+export const upkeepReplySchema = z.object({ isDone: z.boolean() });
+
+/** The reply to every other request that the watcher accepts. */
 export const reportSchema = z.object({
   loginProblem: z.string().nullable(),
   exhaustedLimit: z.enum(['max_user_watches', 'max_user_instances']).nullable(),

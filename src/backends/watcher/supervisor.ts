@@ -11,12 +11,13 @@ import type { ShareWatchers, WatcherConfig, WatcherReport } from '../../ports/sh
 import { poll, sendRequest } from '../control-socket.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
-import { reportSchema, watcherFlag, watcherScript } from './protocol.ts';
+import { reportSchema, upkeepReplySchema, watcherFlag, watcherScript } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const exitTimeoutMs = 5_000;
 /** Each exceeds the time for which the watcher itself waits. */
 const replyTimeoutsMs = { start: 5_000, hold: 35_000, flush: 6_000, inspect: 20_000 };
+const upkeepTimeoutMs = 6_000;
 /** The garbage of the first scan would otherwise double the memory for a large tree. */
 const nodeOptions = ['--optimize-for-size'];
 
@@ -34,6 +35,10 @@ export function createShareWatchers(host: WatcherHost): ShareWatchers {
     },
     async flush(target) {
       await request(target, 'flush');
+    },
+    async runUpkeep(target, tasks) {
+      const reply = await sendRequest(watcherSocket(target.sockets), { kind: 'upkeep', tasks }, upkeepTimeoutMs);
+      return upkeepReplySchema.safeParse(reply).data?.isDone === true;
     },
     inspect: (target) => request(target, 'inspect'),
     stop: (target) => stopWatcher(target, host),

@@ -1,6 +1,7 @@
 // The work of a watcher: it stays logged in to the guest, delivers the host's edits, and keeps the guest's clock in step.
 import { EventEmitter, once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { UpkeepTask } from '../../core/guest/share-upkeep.ts';
 import type { ForwardLogin } from '../../ports/backend.ts';
 import type { WatcherConfig, WatcherReport } from '../../ports/share-watcher.ts';
 import { type ClockMode, clockStepMs } from './clock.ts';
@@ -8,6 +9,7 @@ import { EditQueue } from './edit-queue.ts';
 import type { Greeting, GuestSession } from './guest-session.ts';
 import { observeKernelEvents } from './kernel-events.ts';
 import { timeMarginMs } from './tree.ts';
+import { UpkeepQueue } from './upkeep-queue.ts';
 
 const clockIntervalMs = 3_000;
 /** A reply that took longer says little about the clock, so the check is repeated. */
@@ -27,6 +29,7 @@ export class Watcher {
   readonly #openSession: (login: ForwardLogin) => GuestSession;
   /** `wake` and `edit` give the main loop work. It emits `progress` after each piece of it. */
   readonly #signals = new EventEmitter().setMaxListeners(0);
+  readonly #upkeep = new UpkeepQueue();
   #config: WatcherConfig;
   #problems: WatcherReport = { loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null };
   #activity: 'login' | 'work' | 'rest' | 'offline' = 'login';
@@ -94,6 +97,14 @@ export class Watcher {
     await this.#waitUntil(isOver, this.#isClockSuspect() ? flushTimeoutsMs.login : flushTimeoutsMs.edits);
   }
 
+  /** Returns false if the guest has not done every task. */
+  async runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean> {
+    if (this.#isHeld || this.#activity === 'offline' || this.#activity === 'login') return false;
+    const isDone = this.#upkeep.add(tasks);
+    this.#wake();
+    return isDone;
+  }
+
   /** Repeats a failed login, so that the report is current. */
   async inspect(): Promise<void> {
     if (this.#isHeld || this.#problems.loginProblem === null) return;
@@ -136,14 +147,20 @@ export class Watcher {
       this.#signals.emit('wake');
     });
     for (const queue of this.#queues) queue.restart(seenUntilMs);
+    this.#upkeep.restart();
     while (link.isOpen) {
       if (this.#isHeld) {
         await this.#rest('rest', clockIntervalMs, ['wake']);
         continue;
       }
       this.#activity = 'work';
-      if (this.#isClockDue()) await this.#checkClock(session, bootId);
-      else if (!(await this.#deliver(session))) await this.#awaitEdits();
+      if (this.#isClockDue()) {
+        await this.#checkClock(session, bootId);
+        await this.#upkeep.protectWorktrees(session, this.#config.nodeShares);
+      } else {
+        const hasServed = await this.#upkeep.serve(session);
+        if (!(await this.#deliver(session)) && !hasServed) await this.#awaitEdits();
+      }
       this.#signals.emit('progress');
     }
   }

@@ -2,6 +2,7 @@
 // before each command.
 import type { ShareSpec } from '../spec/spec.ts';
 import { compactScript } from './scripts.ts';
+import { remoteCommand } from './ssh.ts';
 
 /** A Git directory in a share. */
 export interface GitDirectory {
@@ -43,7 +44,8 @@ export interface ShareFacts {
  * | `place` | Creates an empty file. Git prunes a worktree only if its `.git` file is missing. |
  * | `git` | Configures Git once, so that `gc` prunes nothing and `status` accepts an index that the host has written. |
  */
-export type UpkeepTask = `${'fresh' | 'open' | 'look' | 'dir' | 'same' | 'place' | 'git'}:${string}`;
+export type UpkeepTask = `${(typeof upkeepKinds)[number]}:${string}`;
+export const upkeepKinds = ['fresh', 'open', 'look', 'dir', 'same', 'place', 'git'] as const;
 
 export const configureGit: UpkeepTask = 'git:/etc/gitconfig';
 
@@ -53,7 +55,7 @@ export function upkeepTasks(shares: readonly ShareSpec[], facts: readonly ShareF
   for (const { share, isCached, mountPoints } of facts) {
     if (isCached) tasks.push(`fresh:${share.guest}`);
     // The watcher refreshes the files that the host edits.
-    if (isCached && share.watch !== true) tasks.push(...guestPaths(share).map((path) => `open:${path}` as const));
+    if (isCached && share.watch !== true) tasks.push(...openFileTasks(share));
     for (const { path, isNew } of mountPoints) {
       if (isCached && isNew) tasks.push(`look:${share.guest}/${path}`);
       tasks.push(`dir:${share.guest}/${path}`);
@@ -69,8 +71,12 @@ export function upkeepTasks(shares: readonly ShareSpec[], facts: readonly ShareF
   return tasks;
 }
 
+export function openFileTasks(share: ShareSpec): readonly UpkeepTask[] {
+  return guestPaths(share).map((path) => `open:${path}` as const);
+}
+
 /** The paths at which the guest shows a share. */
-export function guestPaths({ guest, samePath }: ShareSpec): readonly string[] {
+function guestPaths({ guest, samePath }: ShareSpec): readonly string[] {
   return samePath === undefined ? [guest] : [guest, samePath];
 }
 
@@ -98,6 +104,11 @@ function normalizePath(path: string): string {
 /** The command for the login user. It only warns about a failure. `functions` is the script `share-upkeep`. */
 export function upkeepCommand(functions: string, tasks: readonly UpkeepTask[]): readonly string[] {
   return ['sh', '-c', 'eval "$0"; upkeep_as_user "$0" "$@"', compactScript(functions), ...tasks];
+}
+
+/** The script for root. It uses none of its streams, and fails if a task does. */
+export function rootUpkeepScript(functions: string, user: string, tasks: readonly UpkeepTask[]): string {
+  return `exec </dev/null >/dev/null 2>&1\n${compactScript(functions)}[ -z "$(upkeep ${remoteCommand([user, ...tasks])})" ]`;
 }
 
 /** Also deletes the placeholders that no task names. `functions` is the script `prune-placeholders`. */

@@ -24,7 +24,7 @@ export const diskSpecSchema = z.strictObject({
 
 /** A host directory mounted in the guest. */
 export type ShareSpec = Infer<typeof shareSpecSchema>;
-const shareSpecSchema = z.strictObject({
+export const shareSpecSchema = z.strictObject({
   host: text,
   guest: text,
   readonly: flag,

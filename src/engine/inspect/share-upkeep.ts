@@ -1,15 +1,17 @@
 // Gathers the host's facts for the upkeep of a node's shares, and runs that upkeep.
 import {
   configureGit,
+  openFileTasks,
   setupUpkeepCommand,
   upkeepCommand,
   type UpkeepTask,
   upkeepTasks,
 } from '../../core/guest/share-upkeep.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
+import { hasWatcher } from '../../core/spec/share-watch.ts';
 import { has9pShares, recordedServer } from '../../core/spec/shares.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
-import { guestTarget } from '../runtime/context.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { replacedSourceWarnings, shareServerWarnings } from './shares.ts';
 
@@ -17,11 +19,18 @@ import { replacedSourceWarnings, shareServerWarnings } from './shares.ts';
 const searchLimits = { command: 100, setup: 20_000 };
 const timeoutMs = 120_000;
 
-/** Also creates the mount points that the host has deleted. Empty if a command needs no upkeep. */
+/** Creates the mount points that the host has deleted, and lets a watcher do the rest. Returns the tasks that remain. */
 export async function tasksBeforeCommand(ports: EnginePorts, record: NodeRecord): Promise<readonly UpkeepTask[]> {
+  const watched = hasWatcher(record.spec) ? vmTarget(ports.layout, record) : null;
+  if (watched !== null) await ports.shareWatchers.flush(watched);
   const tasks = await findTasks(ports, record, searchLimits.command);
   // Guest setup has normally done this one.
-  return tasks.every((task) => task === configureGit) ? [] : tasks;
+  if (tasks.every((task) => task === configureGit)) return [];
+  if (watched === null) return tasks;
+  if (await ports.shareWatchers.runUpkeep(watched, tasks)) return [];
+  // A watcher that is not working has refreshed no open file.
+  const shares = record.spec.shares.filter(({ guest, watch }) => watch === true && tasks.includes(`fresh:${guest}`));
+  return [...tasks, ...shares.flatMap(openFileTasks)];
 }
 
 /** For work that does not start from `GuestTarget.upkeep`. A guest that does not answer is left to that work. */

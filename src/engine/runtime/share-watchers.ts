@@ -63,6 +63,7 @@ function watcherConfig({ layout, processes }: EnginePorts, record: NodeRecord): 
     vmPid: record.process.pid,
     login: { uuid, user, port, keysDirectory, ...(inheritedKey !== undefined && { inheritedKey }) },
     shares: watchedShares(record.spec, recordedShareTransport(record)),
+    nodeShares: record.spec.shares,
     keptClock: keepClock === true ? { bootId: clockBootId } : undefined,
   };
 }

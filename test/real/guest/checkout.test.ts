@@ -15,10 +15,10 @@ const identity = 'git -c user.name=Test -c user.email=test@example.invalid';
 
 withRealQemu(() => {
   describe.each([
-    { name: "QEMU 7.2's virtiofsd", qemu10: false, transport: 'virtiofs' },
-    { name: 'virtiofsd 1.13', qemu10: true, transport: 'virtiofs' },
-    { name: '9p', qemu10: false, transport: '9p' },
-  ])('a checkout on $name', { timeout: 10 * 60_000 }, ({ qemu10, transport }) => {
+    { name: "QEMU 7.2's virtiofsd", qemu10: false, transport: 'virtiofs', watch: false },
+    { name: 'virtiofsd 1.13', qemu10: true, transport: 'virtiofs', watch: true },
+    { name: '9p', qemu10: false, transport: '9p', watch: true },
+  ])('a checkout on $name', { timeout: 10 * 60_000 }, ({ qemu10, transport, watch }) => {
     let lab: Lab;
     let [shop, fix] = ['', ''];
     const savesMemory = qemu10 || transport === '9p';
@@ -77,7 +77,7 @@ withRealQemu(() => {
     });
 
     test('reload --shares adds the fields, and commands start at the host path', async () => {
-      writeManifest(fields);
+      writeManifest({ ...fields, watch });
       await from(shop).check('reload --shares meta');
       expect(await inNode(join(shop, 'web app'), 'pwd; cat main')).toBe(`${shop}/web app\nhost`);
       expect(await inNode(shop, 'stat -c %U ..; git -C .trees/inner show :staged')).toBe('dba\ninner');

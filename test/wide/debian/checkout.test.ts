@@ -31,7 +31,7 @@ test.skipIf(debianSkipReason !== null)(
     env.PADDOCK_CACHE = lab.cache;
     const output = async (line) => (await run(line)).stdout;
     installDocker(lab.folder);
-    const proxy = await startPackageProxy(lab, ['git', 'docker.io']);
+    const proxy = await startPackageProxy(lab, ['git', 'docker.io', 'apparmor']);
     onTestFinished(proxy.close);
     writeFileSync(join(lab.folder, 'prepare.sh'), prepareGuest(proxy.url));
 
@@ -82,6 +82,6 @@ function installDocker(home) {
 const prepareGuest = (proxy) => `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/test.list
 apt() { apt-get -o Dir::Etc::SourceList=test.list -o Dir::Etc::SourceParts=/dev/null -o Acquire::http::Proxy=${proxy.replace('127.0.0.1', '10.0.2.2')} "$@" </dev/null; }
 apt update
-DEBIAN_FRONTEND=noninteractive apt install -y --no-install-recommends git docker.io
+DEBIAN_FRONTEND=noninteractive apt install -y --no-install-recommends git docker.io apparmor
 usermod -aG docker "$SUDO_USER"
 `;

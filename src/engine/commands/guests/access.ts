@@ -8,7 +8,6 @@ import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import { forwardsAgent, usesLoginShell } from '../../../core/spec/sessions.ts';
-import { hasWatcher } from '../../../core/spec/share-watch.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
@@ -90,7 +89,6 @@ export async function findGuest(
 }
 
 async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeRecord): Promise<Result<GuestTarget>> {
-  if (hasWatcher(record.spec)) await ports.shareWatchers.flush(vmTarget(ports.layout, record));
   const target = sshEndpoint(record);
   const applied = lab.applied[record.name];
   if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0)) return target;

@@ -62,6 +62,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
       if (verb === 'hello') reply(`boot-1 1.0 ${guest.seenUntilMs > 0 ? 'yes' : 'no'} ${guest.seenUntilMs}`);
       if (verb === 'time') reply(String(Date.now() - guest.lagMs));
       if (verb === 'step') guest.lagMs -= Number(first);
+      if (verb === 'run') reply(line.includes('dir:/failing') ? '256' : '0');
       if (verb === 'raise') guest.onRaise(path);
       if (verb === 'step' || verb === 'finish') reply();
     });
@@ -82,6 +83,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     vmPid: process.pid,
     login: { uuid: randomUUID(), user: 'dba', port: 1, keysDirectory: folder },
     shares: [{ host: join(folder, 'src'), guest: '/src', raisesEvents: true, skipped: [], ...share }],
+    nodeShares: [{ host: join(folder, 'src'), guest: '/src', readonly: false }],
   };
   const start = (more = {}) => ask('start', { config: { ...config, ...more } });
   /** The watcher has handled all earlier edits once it has handled a later one. */
@@ -274,4 +276,19 @@ releaseTest('refuses the settings of another VM', async () => {
   const watcher = await openWatcher();
   expect(await watcher.start({ vmPid: 1 })).toBeNull();
   expect(existsSync(watcher.control)).toBe(true);
+});
+
+test('the upkeep before a command succeeds only if the guest has done it', async () => {
+  const { ask } = await openWatcher();
+  const run = (task) => ask('upkeep', { tasks: [task] });
+  expect(await Promise.all(['fresh:/src', 'dir:/failing'].map(run))).toEqual([{ isDone: true }, { isDone: false }]);
+  await ask('hold', { pid: process.pid });
+  expect(await run('fresh:/src')).toEqual({ isDone: false });
+});
+
+test('a worktree that the host adds gets its placeholder without a command', async () => {
+  const { host, write, guest, start } = await openWatcher({ files: ['.git/HEAD', '.git/objects/x', '../fix/.git'] });
+  write('.git/worktrees/fix/gitdir', `${host('../fix/.git')}\n`);
+  await start();
+  await expect.poll(() => guest.lines.join('\n'), { timeout: 60_000 }).toContain(`place:${host('../fix/.git')}`);
 });
