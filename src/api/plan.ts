@@ -131,7 +131,8 @@ async function checkHost(
   { desired, userData }: LoadedManifest | AppliedSpecs,
 ): Promise<Pick<CheckedPlan, 'plan' | 'missingImages' | 'notices'>> {
   const notices = [...(desired?.notices ?? [])];
-  const at = desired?.nodes.find(({ spec }) => hasWritableShare(spec))?.at;
+  const sharing = desired?.nodes.filter(({ spec }) => spec.shares.length > 0) ?? [];
+  const at = (sharing.find(({ spec }) => hasWritableShare(spec)) ?? sharing[0])?.at;
   // Warnings about shares concern the manifest. Those about the host's current load are left to the command.
   const emit: PlanCheckPorts['events']['emit'] = (event) => {
     if (event.kind !== 'warning' || !event.warning.reason.startsWith('share_') || at === undefined) return;

@@ -140,6 +140,13 @@ it.each([
   expect(await lab.notices()).not.toContain('share_open_file_limit');
 });
 
+it('plan warns about open files also if the cached share is read-only', async () => {
+  const lab = await sharingLab({ openFileLimit: 20_000 }, [
+    writableWith('cache: true').replace('readonly: false', 'readonly: true'),
+  ]);
+  expect(await lab.notices()).toContain('share_open_file_limit');
+});
+
 it.each(['node_admin_uid: 1000', persistent])('refuses to change the uid of a node with %s', async (variable) => {
   const lab = await sharingLab(older, [writable, variable]);
   expect((await lab.run('plan')).answer.blocked).toMatchObject([{ reason: 'share_uid_differs' }]);
