@@ -17,6 +17,8 @@ UTIME_NOW = (1 << 30) - 1
 UTIME_OMIT = (1 << 30) - 2
 SECOND_NS = 10**9
 IDLE_SECONDS = 0.08
+MAX_HELD = 100
+RELEASE_SECONDS = 30
 
 libc = ctypes.CDLL(None)
 
@@ -38,7 +40,7 @@ def main(state_directory: str) -> None:
             seconds, nanoseconds = mtime.split(b".")
             if not raise_event(path, int(seconds) * SECOND_NS + int(nanoseconds)):
                 missed.append(number)
-            former_inodes.note_edit(root, path)
+            former_inodes.note_edit(path)
         elif verb == b"replaced" and root:
             inode, name = rest.split(b" ", 1)
             former_inodes.add(root, root + b"/" + unescape(name), int(inode))
@@ -55,7 +57,7 @@ def main(state_directory: str) -> None:
         elif verb == b"run":
             reply(b"%d" % os.system(unescape(rest)))
         # The search of /proc is slow, so it waits until the host has nothing more to send.
-        if verb in (b"finish", b"time") and former_inodes.edited and not select.select([0], [], [], IDLE_SECONDS)[0]:
+        if verb in (b"finish", b"time") and former_inodes.has_work() and not select.select([0], [], [], IDLE_SECONDS)[0]:
             former_inodes.raise_events()
 
 
@@ -97,29 +99,51 @@ def set_mtime(path: bytes, mtime_ns: int, flags: int) -> bool:
 class FormerInodes:
     """Wakes the programs that watch a file which the host has since deleted or renamed another file over.
 
-    No path leads to such an inode, but /proc has a handle for each inotify watch.
+    No path leads to such an inode, but /proc has a handle for each inotify watch. Closing the inode ends its watches, and
+    `node --watch` would not watch the path again. So it stays open, and gets the later events of the path too.
     """
 
     def __init__(self) -> None:
-        self.inodes_by_path = {}
+        self.replaced = []
         self.edited = set()
+        self.held = []
+        self.release_at = 0.0
 
     def add(self, root: bytes, path: bytes, inode: int) -> None:
-        self.inodes_by_path.setdefault(path, set()).add(inode)
-        self.edited.add((root, path))
+        self.replaced.append((root, path, inode))
 
-    def note_edit(self, root: bytes, path: bytes) -> None:
-        if path in self.inodes_by_path:
-            self.edited.add((root, path))
+    def note_edit(self, path: bytes) -> None:
+        if any(held_path == path for held_path, _, _ in self.held):
+            self.edited.add(path)
+
+    def has_work(self) -> bool:
+        return bool(self.replaced or self.edited or (self.held and time.monotonic() > self.release_at))
 
     def raise_events(self) -> None:
         handles = read_watch_handles()
-        for root, path in self.edited:
-            inodes = self.inodes_by_path.pop(path, ())
-            watched = {inode for inode in inodes if raise_on_deleted(root, inode, handles)}
-            if watched:
-                self.inodes_by_path[path] = watched
+        for root, path, inode in self.replaced:
+            status = attempt(os.stat, root)
+            key = status and ("ino:%x" % inode, "sdev:%x" % os.minor(status.st_dev))
+            descriptor = open_deleted(root, handles[key]) if key in handles else None
+            if descriptor is not None:
+                self.held.append((path, key, descriptor))
+            self.edited.add(path)
+            if len(self.held) > MAX_HELD:
+                self.wake(*self.held[0])
+                os.close(self.held.pop(0)[2])
+        for entry in list(self.held):
+            self.wake(*entry)
+            if entry[1] not in handles:
+                self.held.remove(entry)
+                os.close(entry[2])
+        self.replaced.clear()
         self.edited.clear()
+        self.release_at = time.monotonic() + RELEASE_SECONDS
+
+    def wake(self, path: bytes, _key: tuple, descriptor: int) -> None:
+        status = attempt(os.fstat, descriptor) if path in self.edited else None
+        if status:
+            set_mtime(b"/proc/self/fd/%d" % descriptor, status.st_mtime_ns, 0)
 
 
 def read_watch_handles() -> dict:
@@ -135,29 +159,26 @@ def read_watch_handles() -> dict:
     return handles
 
 
-def raise_on_deleted(root: bytes, inode: int, handles: dict) -> bool:
-    """Returns false if nothing watches the inode, or if it still has a name."""
-    descriptors = []
-    try:
-        line = handles[("ino:%x" % inode, "sdev:%x" % os.minor(os.stat(root).st_dev))]
-        fields = dict(word.split(":") for word in line.split()[1:])
-        header = (ctypes.c_int * 2)(int(fields["fhandle-bytes"], 16), int(fields["fhandle-type"], 16))
-        descriptors.append(os.open(root, os.O_RDONLY))
-        descriptor = libc.open_by_handle_at(descriptors[0], bytes(header) + bytes.fromhex(fields["f_handle"]), os.O_PATH)
-        if descriptor < 0:
-            return False
-        descriptors.append(descriptor)
+def open_deleted(root: bytes, watch: str):
+    """Returns a descriptor for the inode of a line of fdinfo, or None if that fails or the inode still has a name."""
+    fields = dict(word.split(":") for word in watch.split()[1:])
+    mount = attempt(lambda path: os.open(path, os.O_RDONLY), root) if "f_handle" in fields else None
+    if mount is None:
+        return None
+    header = (ctypes.c_int * 2)(int(fields["fhandle-bytes"], 16), int(fields["fhandle-type"], 16))
+    descriptor = libc.open_by_handle_at(mount, bytes(header) + bytes.fromhex(fields["f_handle"]), os.O_PATH | os.O_CLOEXEC)
+    os.close(mount)
+    if descriptor < 0:
+        return None
+    # The guest may have cached the link count, and only statx can bypass the cache.
+    if hasattr(libc, "statx"):
         link = b"/proc/self/fd/%d" % descriptor
-        # The guest may have cached the link count, and only statx can bypass the cache.
-        if hasattr(libc, "statx"):
-            libc.statx(AT_FDCWD, link, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, ctypes.create_string_buffer(256))
-        status = os.fstat(descriptor)
-        return status.st_nlink == 0 and set_mtime(link, status.st_mtime_ns, 0)
-    except (KeyError, OSError):
-        return False
-    finally:
-        for each in descriptors:
-            os.close(each)
+        libc.statx(AT_FDCWD, link, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, ctypes.create_string_buffer(256))
+    status = attempt(os.fstat, descriptor)
+    if status and status.st_nlink == 0:
+        return descriptor
+    os.close(descriptor)
+    return None
 
 
 def read_lines(path: str) -> list:
@@ -165,10 +186,10 @@ def read_lines(path: str) -> list:
         return file.readlines()
 
 
-def attempt(action, path: str):
-    """A process can exit at any time."""
+def attempt(action, target):
+    """Returns None on failure, because a process can exit and a file can vanish at any time."""
     try:
-        return action(path)
+        return action(target)
     except OSError:
         return None
 

@@ -12,8 +12,6 @@
 #   time [SEEN_UNTIL]       Stores SEEN_UNTIL for `hello`, and replies with the time in milliseconds.
 #   step MILLISECONDS       Steps the clock, and replies.
 #   run SCRIPT              Runs a script that uses none of its streams, and replies with 0 if it succeeds.
-#
-# Nothing stays open in a share between two requests, so the share can be unmounted.
 set -u
 umask 077
 export LC_ALL=C TZ=UTC0 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin

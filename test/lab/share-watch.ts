@@ -48,7 +48,14 @@ export async function followEvents(lab: Lab, paths: string) {
   const command = lab.start(['exec', 'meta', '--', 'sh', '-c', `exec ${logEvents} ${paths}`], { timeoutMs: 3_600_000 });
   await until('the watches in the guest', () => command.stdout().includes('ready\n') || command.stderr() !== '');
   if (command.stderr() !== '') throw new Error(command.stderr());
-  const events = () => parseEvents(command.stdout());
+  const parsed: GuestEvent[] = [];
+  let parsedLength = 0;
+  const events = () => {
+    const unread = command.stdout().slice(parsedLength);
+    parsedLength += unread.lastIndexOf('\n') + 1;
+    parsed.push(...parseEvents(unread));
+    return parsed;
+  };
   return {
     command,
     events,
