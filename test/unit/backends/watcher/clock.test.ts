@@ -9,13 +9,13 @@ const sample = (leadMs: number, thereMs: number, backMs: number) => ({
 });
 
 test.each([
-  [-28_800_000, 'tolerant', 28_800_050],
-  [-20, 'tolerant', 70],
-  [-20, 'after_step', 140],
+  [-28_800_000, 'tolerant', 28_800_075],
+  [-20, 'tolerant', 95],
+  [20, 'after_step', 110],
   [0, 'tolerant', 0],
-  [0, 'exact', 50],
+  [0, 'exact', 75],
   [150, 'exact', 0],
-  [400, 'tolerant', -350],
+  [400, 'tolerant', -325],
 ] as const)('a lead of %i ms in the mode %s gives a step of %i ms', (leadMs, mode, stepMs) => {
   expect(clockStepMs(sample(leadMs, 0, 0), mode)).toBe(stepMs);
 });
@@ -26,7 +26,7 @@ test('however slow the reply, a step never takes the clock further from its lead
   fc.assert(
     fc.property(fc.integer({ min: -200_000, max: 200_000 }), delay, delay, modes, (leadMs, thereMs, backMs, mode) => {
       const stepMs = clockStepMs(sample(leadMs, thereMs, backMs), mode);
-      expect(Math.abs(leadMs + stepMs - 50)).toBeLessThanOrEqual(Math.abs(leadMs - 50));
+      expect(Math.abs(leadMs + stepMs - 75)).toBeLessThanOrEqual(Math.abs(leadMs - 75));
     }),
   );
 });
