@@ -17,8 +17,10 @@ UTIME_NOW = (1 << 30) - 1
 UTIME_OMIT = (1 << 30) - 2
 SECOND_NS = 10**9
 IDLE_SECONDS = 0.08
+FANOTIFY = "anon_inode:[fanotify]"
 MAX_HELD = 100
 RELEASE_SECONDS = 30
+TRUST_WATCH_SECONDS = 10
 
 libc = ctypes.CDLL(None)
 
@@ -28,6 +30,7 @@ def main(state_directory: str) -> None:
     root = None
     missed = []
     former_inodes = FormerInodes()
+    watches = Watches()
     for line in sys.stdin.buffer:
         verb, _, rest = line[:-1].partition(b" ")
         if verb == b"root":
@@ -38,7 +41,7 @@ def main(state_directory: str) -> None:
             number, mtime, name = rest.split(b" ", 2)
             path = root + b"/" + unescape(name)
             seconds, nanoseconds = mtime.split(b".")
-            if not raise_event(path, int(seconds) * SECOND_NS + int(nanoseconds)):
+            if watches.cover(path) and not raise_event(path, int(seconds) * SECOND_NS + int(nanoseconds)):
                 missed.append(number)
             former_inodes.note_edit(path)
         elif verb == b"replaced" and root:
@@ -47,6 +50,7 @@ def main(state_directory: str) -> None:
         elif verb == b"finish":
             reply(b" ".join(missed))
             missed = []
+            watches.end_batch()
         elif verb == b"time":
             reply(b"%d" % (time.time() * 1000))
             if rest:
@@ -84,6 +88,8 @@ def refresh(root: bytes, name: bytes) -> None:
 
 
 def raise_event(path: bytes, expected_ns: int) -> bool:
+    """The cached time is as old as the batch, and the host may have set another since."""
+    libc.link(b"/dev/null", path)
     try:
         return os.lstat(path).st_mtime_ns == expected_ns and set_mtime(path, expected_ns, AT_SYMLINK_NOFOLLOW)
     except OSError:
@@ -94,6 +100,31 @@ def set_mtime(path: bytes, mtime_ns: int, flags: int) -> bool:
     """Setting only the modification time raises MODIFY. os.utime sets both times, which raises ATTRIB."""
     times = (ctypes.c_long * 4)(0, UTIME_OMIT, *divmod(mtime_ns, SECOND_NS))
     return bool(libc.utimensat(AT_FDCWD, path, times, flags) == 0)
+
+
+class Watches:
+    """Finds out whether a program would get an event. Raising one changes the ctime, which makes a running tar fail.
+
+    The search of /proc is slow. A recent search can prove a watch, but only a new one can prove that there is none.
+    """
+
+    def __init__(self) -> None:
+        self.handles = {}
+        self.read_at = 0.0
+        self.is_current = False
+
+    def cover(self, path: bytes) -> bool:
+        statuses = [attempt(os.lstat, each) for each in (path, os.path.dirname(path) + b"/.")]
+        keys = [watch_key(status.st_ino, status.st_dev) for status in statuses if status] + [FANOTIFY]
+        is_recent = time.monotonic() < self.read_at + TRUST_WATCH_SECONDS
+        if not self.is_current and not (is_recent and any(key in self.handles for key in keys)):
+            self.handles = read_watch_handles()
+            self.read_at = time.monotonic()
+            self.is_current = True
+        return any(key in self.handles for key in keys)
+
+    def end_batch(self) -> None:
+        self.is_current = False
 
 
 class FormerInodes:
@@ -123,7 +154,7 @@ class FormerInodes:
         handles = read_watch_handles()
         for root, path, inode in self.replaced:
             status = attempt(os.stat, root)
-            key = status and ("ino:%x" % inode, "sdev:%x" % os.minor(status.st_dev))
+            key = status and watch_key(inode, status.st_dev)
             descriptor = open_deleted(root, handles[key]) if key in handles else None
             if descriptor is not None:
                 self.held.append((path, key, descriptor))
@@ -146,12 +177,20 @@ class FormerInodes:
             set_mtime(b"/proc/self/fd/%d" % descriptor, status.st_mtime_ns, 0)
 
 
+def watch_key(inode: int, device: int) -> tuple:
+    """The words of fdinfo that name an inode of a share."""
+    return ("ino:%x" % inode, "sdev:%x" % os.minor(device))
+
+
 def read_watch_handles() -> dict:
-    """Returns the line of each inotify watch in fdinfo, by the words that name its inode and device."""
+    """Returns the line of each inotify watch in fdinfo, by its key. FANOTIFY is present if a program uses that."""
     handles = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
         for descriptor in attempt(os.listdir, "/proc/%s/fd" % pid) or ():
-            if attempt(os.readlink, "/proc/%s/fd/%s" % (pid, descriptor)) != "anon_inode:inotify":
+            target = attempt(os.readlink, "/proc/%s/fd/%s" % (pid, descriptor))
+            if target == FANOTIFY:
+                handles[FANOTIFY] = ""
+            if target != "anon_inode:inotify":
                 continue
             for line in attempt(read_lines, "/proc/%s/fdinfo/%s" % (pid, descriptor)) or ():
                 if line.startswith("inotify "):

@@ -6,12 +6,13 @@
 #   hello                   Replies BOOT_ID UPTIME IS_WATCHED SEEN_UNTIL. IS_WATCHED: a program watches a share.
 #   root PATH               Selects a share. The paths below are relative to it, and are skipped unless it is mounted.
 #   refresh PATH            Drops the cached name and attributes.
-#   raise ID MTIME PATH     Raises a MODIFY event, if the file still has this modification time.
+#   raise ID MTIME PATH     Raises a MODIFY event, if a program may get it and the file still has this modification time.
 #   replaced INODE PATH     Says that PATH no longer leads to INODE, which a program may still watch. Needs Python.
 #   finish                  Replies with the IDs for which `raise` has failed.
 #   time [SEEN_UNTIL]       Stores SEEN_UNTIL for `hello`, and replies with the time in milliseconds.
 #   step MILLISECONDS       Steps the clock, and replies.
 #   run SCRIPT              Runs a script that uses none of its streams, and replies with 0 if it succeeds.
+# Global REPLY: the result of a function whose comment says so.
 set -u
 umask 077
 export LC_ALL=C TZ=UTC0 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -43,19 +44,24 @@ end_earlier_session() {
 }
 
 greet() {
-  local boot_id uptime devices is_watched=no seen_until=0
+  local boot_id uptime is_watched=no seen_until=0
   read -r boot_id </proc/sys/kernel/random/boot_id
   read -r uptime _ </proc/uptime
   [ ! -s "$STATE_DIR/seen-until" ] || read -r seen_until <"$STATE_DIR/seen-until"
-  devices=$(awk '/ - virtiofs / { split($3, number, ":"); printf "%s%x", bar, number[2]; bar = "|" }' /proc/self/mountinfo)
-  if [ -n "$devices" ] && printf '%s\n' /proc/[0-9]*/fdinfo/* | xargs grep -shE "notify .*sdev:($devices) " | grep -q .; then
-    is_watched=yes
-  fi
+  if has_watches; then is_watched=yes; fi
   reply "$boot_id $uptime $is_watched $seen_until"
 }
 
+# Succeeds if a program watches anything in a share.
+has_watches() {
+  local devices
+  devices=$(awk '/ - virtiofs / { split($3, number, ":"); printf "%s%x", bar, number[2]; bar = "|" }' /proc/self/mountinfo)
+  [ -n "$devices" ] && printf '%s\n' /proc/[0-9]*/fdinfo/* | xargs grep -shE "notify .*sdev:($devices) " | grep -q .
+}
+
+# The search for watches is slow, so a result that has found one lasts until the next check of the clock.
 serve() {
-  local line rest root='' missed=''
+  local line rest root='' missed='' is_watched=''
   while IFS= read -r line; do
     rest=${line#* }
     case $line in
@@ -65,12 +71,16 @@ serve() {
         [ "$(stat -c %d "$root/." "$root/.." 2>/dev/null | uniq | wc -l)" -eq 2 ] || root=''
         ;;
       'refresh '*) [ -z "$root" ] || refresh "$root" "$rest" ;;
-      'raise '*) [ -z "$root" ] || raise "$root" "${rest#* }" || missed="$missed ${rest%% *}" ;;
+      'raise '*)
+        [ -n "$is_watched" ] || if has_watches; then is_watched=yes; else is_watched=no; fi
+        [ -z "$root" ] || [ "$is_watched" = no ] || raise "$root" "${rest#* }" || missed="$missed ${rest%% *}"
+        ;;
       finish)
         reply "${missed# }"
-        missed=''
+        missed='' is_watched=${is_watched#no}
         ;;
       'time '*)
+        is_watched=''
         read_clock
         reply "$REPLY"
         [ -z "$rest" ] || echo "$rest" >"$STATE_DIR/seen-until"
@@ -110,6 +120,7 @@ raise() {
   local expected="${2%% *}" path found
   unescape "${2#* }"
   path=$1/$REPLY
+  link /dev/null "$path"
   found=$(stat -c '%Y %y' "$path") || return
   case $found in "${expected%.*} "*".${expected#*.} "*) touch -c -h -m -r "$path" "$path" ;; *) return 1 ;; esac
 } 2>/dev/null

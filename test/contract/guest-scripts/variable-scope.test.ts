@@ -84,6 +84,7 @@ function violations(source: string): string[] {
 
 const concatenated: readonly (readonly string[])[] = Object.values(guestScripts);
 const standalone = readdirSync(shippedScripts)
+  .filter((file) => file.endsWith('.sh'))
   .map((file) => basename(file, '.sh'))
   .filter((name) => !concatenated.flat().includes(name));
 const scripts = [...concatenated, ...standalone.map((name) => [name])].map((files) => ({ name: files.at(-1), files }));

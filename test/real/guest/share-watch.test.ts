@@ -54,6 +54,13 @@ withRealQemu(() => {
 
     test('the clock is in step after the first boot', expectClockInStep);
 
+    test('a file that no program watches keeps its ctime', async () => {
+      writeFileSync(host('file'), 'unwatched');
+      const { ctimeNs } = lstatSync(host('file'), { bigint: true });
+      expect(await lab.guest('meta', 'cat /src/file; sleep 1')).toBe('unwatched');
+      expect(lstatSync(host('file'), { bigint: true }).ctimeNs).toBe(ctimeNs);
+    });
+
     test('each kind of edit raises one event, and keeps its modification time', async () => {
       const watch = await followEvents(lab, '/src /src/sub /src/build');
       const odd = ['new\nline\n', ' -x \\0101 $(id) ', 'caf\u00e9', '\xff\xfe'];
