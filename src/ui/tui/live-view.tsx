@@ -15,24 +15,30 @@ export interface LiveView {
 
 const redrawIntervalMs = 250;
 const drawnEvents = new Set<DisplayEvent['kind']>(['operation_opened', 'download', 'provision_step', 'boot_stage']);
+/** A command that works on two labs has two views. Ink has one frame for each terminal, so they share the drawing. */
+const drawings = new WeakMap<NodeJS.WriteStream, LiveView>();
 
 /**
  * Draws progress from the first operation, download, step or boot until the view is closed. Earlier events go to `fallback`,
  * because drawing would hide the cursor of a prompt and overwrite its text.
  */
 export function openLiveView(terminal: NodeJS.WriteStream, fallback: Pick<LiveView, 'emit'>): LiveView {
-  let drawing: LiveView | undefined;
   let isReleased = false;
+  const close = (): void => {
+    drawings.get(terminal)?.close();
+    drawings.delete(terminal);
+  };
   return {
     emit(event) {
       if (event.kind === 'provision_step' && event.terminal) {
-        drawing?.close();
-        [drawing, isReleased] = [undefined, true];
+        close();
+        isReleased = true;
       }
-      if (!isReleased && drawnEvents.has(event.kind)) drawing ??= startDrawing(terminal);
-      (drawing ?? fallback).emit(event);
+      if (!isReleased && drawnEvents.has(event.kind) && !drawings.has(terminal))
+        drawings.set(terminal, startDrawing(terminal));
+      (drawings.get(terminal) ?? fallback).emit(event);
     },
-    close: () => drawing?.close(),
+    close,
   };
 }
 

@@ -1,9 +1,10 @@
+import { PassThrough } from 'node:stream';
 import { render } from 'ink-testing-library';
 import { describe, expect, it } from 'vitest';
 import type { Event } from '../../../../src/core/events.ts';
 import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { emptyLiveModel, type LiveModel, nextLiveModel } from '../../../../src/ui/progress.ts';
-import { LiveRows } from '../../../../src/ui/tui/live-view.tsx';
+import { LiveRows, openLiveView } from '../../../../src/ui/tui/live-view.tsx';
 
 const meta = 'meta' as NodeName;
 const node1 = 'node-1' as NodeName;
@@ -13,6 +14,20 @@ function after(events: readonly [number, Event][]): LiveModel {
 }
 
 const opened: Event = { kind: 'operation_opened', operationId: 'op' as Uuid, command: 'up', nodes: [meta, node1] };
+
+it('two views on one terminal print each message once', async () => {
+  const terminal = Object.assign(new PassThrough(), { isTTY: true, rows: 24, columns: 80 });
+  let screen = '';
+  terminal.on('data', (chunk) => (screen += chunk));
+  const [source, copy] = [0, 1].map(() => openLiveView(terminal, { emit: () => undefined }));
+  source.emit(opened);
+  copy.emit(opened);
+  copy.emit({ kind: 'note', text: 'boots from its disks' });
+  for (const view of [source, copy, source, copy]) view.emit(opened);
+  for (const view of [source, copy]) view.close();
+  await new Promise(setImmediate);
+  expect(screen.match(/boots from its disks/gu)).toHaveLength(1);
+});
 
 describe('LiveRows', () => {
   it('has a row for each node with stage, elapsed time and result', () => {
