@@ -40,7 +40,20 @@ function isCoveredBy([command = '', ...names]: NextCommand, [other, ...others]: 
 
 /** For example `vm_mem 4GiB → 6GiB`. An absent value is shown as `none`. */
 export function describeFieldChange({ path, from, to }: Change): string {
-  return `${path} ${formatValue(from)} → ${formatValue(to)}`;
+  const [before, after] = path.startsWith('vm_shares[')
+    ? [changedFields(from, to), changedFields(to, from)]
+    : [from, to];
+  return `${path} ${formatValue(before)} → ${formatValue(after)}`;
+}
+
+/** The fields in which a share differs from another, with the manifest's names. All fields if there is no other. */
+function changedFields(share: unknown, other: unknown): unknown {
+  if (typeof share !== 'object' || share === null) return share;
+  const own = new Map<string, unknown>(Object.entries(share));
+  const others = new Map<string, unknown>(Object.entries(other ?? {}));
+  const keys = [...new Set([...own.keys(), ...others.keys()])].sort();
+  const changed = keys.filter((key) => formatValue(own.get(key)) !== formatValue(others.get(key)));
+  return Object.fromEntries(changed.map((key) => [key.replaceAll(/[A-Z]/gu, '_$&').toLowerCase(), own.get(key)]));
 }
 
 function formatValue(value: unknown): string {

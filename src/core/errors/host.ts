@@ -247,5 +247,5 @@ function describePortUser({ node, holder, holderLab, program = null }: PortTaken
   if (holderLab === undefined)
     return `the VM of node ${holder}. Choose another port, or remove it from ${holder} first`;
   const lab = holderLab.name === null ? `the lab in ${holderLab.home}` : `lab ${holderLab.name}`;
-  return `node ${holder} of ${lab}. Change vm_ports and run ${run(['up'])}, or stop ${holder} in that lab and retry`;
+  return `node ${holder} of ${lab}. In vm_ports, write another host port or auto, and run ${run(['up'])}. Or stop ${holder} in that lab and retry`;
 }
