@@ -16,6 +16,13 @@ remove_old_binds() {
   return 0
 }
 
+# make_git_mount_point PATH USER: the main checkout belongs to root, so that Git refuses it. It has no files here, and
+# `git commit -a` would record their deletion for the host too.
+make_git_mount_point() {
+  local checkout="${1%/.git}"
+  make_directory "${checkout%/*}" "$2" /dev/null && mkdir -p "$1"
+}
+
 # prepare_guest_dir PATH USER: the host has created the mount point, unless it has a file or a link there.
 prepare_guest_dir() {
   local path="$1" user="$2"

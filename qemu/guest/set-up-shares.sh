@@ -3,7 +3,7 @@
 # Global SHARE_PATH: the mount point of the latest share, or empty if that share is not mounted.
 
 # Input lines:
-#   parents - - PATH      creates the missing parents of PATH for the login user
+#   git - - PATH          the mount point of a worktree's Git directory
 #   share TAG ro|rw PATH
 #   dir - - PATH          a directory of `guest_dirs` in the preceding share
 #   same - - PATH         the `same_path` of the preceding share
@@ -16,7 +16,7 @@ stage_shares() {
   remove_old_binds "$WORK_DIR/shares.input" </dev/null
   while read -r keyword tag mode path; do
     case $keyword in
-      parents) make_directory "${path%/*}" "$user" /dev/null 2>/dev/null ;;
+      git) make_git_mount_point "$path" "$user" 2>/dev/null ;;
       share) prepare_share "$tag" "$type" "$path" "$mode" "$user" ;;
       dir) [ -z "$SHARE_PATH" ] || prepare_guest_dir "$path" "$user" ;;
       same) [ -z "$SHARE_PATH" ] || prepare_same_path "$path" "$user" ;;

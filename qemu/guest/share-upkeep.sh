@@ -41,13 +41,22 @@ make_directory() {
   [ -d "$1/" ] || { make_directory "${1%/*}" "$2" "$3" && mkdir -p "$1" && chown "$2:" "$1" && printf '%s\n' "$1" >>"$3"; }
 }
 
+# A mount can follow a directory that the host has renamed.
+unmount_renamed() {
+  local path
+  STORE=$STORE awk '{ share[$1] = / paddock-share-/; gsub(/\\040/, " ", $4); gsub(/\\040/, " ", $5) }
+    share[$2] && (at = index($4, "/paddock/guest-dirs/")) && "/var/lib" substr($4, at) == ENVIRON["STORE"] { print $5 }' /proc/self/mountinfo |
+    while IFS= read -r path; do umount -l "$path" 2>/dev/null; done
+}
+
 # do_task KIND PATH USER
 do_task() {
   case $1 in
     fresh) mount -no remount "$2" || sleep 1 ;;
     open) look_up_open_files "$2" ;;
     look) look_up "$2" || : ;;
-    dir | same) make_directory "$STORE" "$3" /dev/null && mount --bind "$STORE" "$2" ;;
+    dir) unmount_renamed; make_directory "$STORE" "$3" /dev/null && mount --bind "$STORE" "$2" ;;
+    same) mount --bind "$STORE" "$2" ;;
     place) make_directory "${2%/*}" "$3" "$PLACEHOLDERS" && printf '%s\n' "$2" >>"$PLACEHOLDERS" && printf '' >"$2" ;;
     git) printf '\n[gc]\n\tworktreePruneExpire = never\n[core]\n\tcheckStat = minimal\n' >>/etc/gitconfig && printf '' >"$GIT_STAMP" ;;
   esac

@@ -27,7 +27,7 @@ export interface WatcherConfig {
   readonly vmPid: number;
   readonly login: ForwardLogin;
   readonly shares: readonly WatchedShare[];
-  /** All shares of the node, whose worktrees the watcher protects. */
+  /** All shares of the node, whose mount points and worktrees the watcher follows. */
   readonly nodeShares: readonly ShareSpec[];
   /** Present if the guest keeps its own time. With a boot ID, that ends at a reboot. */
   readonly keptClock?: { readonly bootId: string | null } | undefined;

@@ -156,7 +156,7 @@ export class Watcher {
       this.#activity = 'work';
       if (this.#isClockDue()) {
         await this.#checkClock(session, bootId);
-        await this.#upkeep.protectWorktrees(session, this.#config.nodeShares);
+        await this.#upkeep.followHost(session, this.#config.nodeShares);
       } else {
         const hasServed = await this.#upkeep.serve(session);
         if (!(await this.#deliver(session)) && !hasServed) await this.#awaitEdits();

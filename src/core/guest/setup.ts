@@ -91,7 +91,12 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
       .filter((disk) => !isRawDisk(disk))
       .toSorted((a, b) => compareText(a.path, b.path))
       .map(({ id, fs, options = [], path }) => `disk ${diskSerial(id, sha256)} ${[fs, ...options].join(',')} ${path}`),
-    shares: record.spec.shares.flatMap((share, index) => shareLines(share, (record.firstShareTag ?? 0) + index)),
+    shares: [
+      ...record.spec.shares.flatMap(({ guest, gitDirectoryOf }) =>
+        gitDirectoryOf === undefined ? [] : [`git - - ${guest}`],
+      ),
+      ...record.spec.shares.flatMap((share, index) => shareLines(share, (record.firstShareTag ?? 0) + index)),
+    ],
     user_data: record.spec.userDataSha256 === null ? [] : [`user-data ${record.spec.userDataSha256}`],
   };
   const hashed = { ...lines };
@@ -126,9 +131,8 @@ function sshNames(node: NodeSpec): string {
 }
 
 function shareLines(share: ShareSpec, index: number): readonly string[] {
-  const { guest, readonly, samePath, guestDirs = [], gitDirectoryOf } = share;
+  const { guest, readonly, samePath, guestDirs = [] } = share;
   return [
-    ...(gitDirectoryOf === undefined ? [] : [`parents - - ${guest}`]),
     `share ${shareTag(index)} ${readonly ? 'ro' : 'rw'} ${guest}`,
     ...guestDirs.map((path) => `dir - - ${guest}/${path}`),
     ...(samePath === undefined ? [] : [`same - - ${samePath}`]),

@@ -89,7 +89,7 @@ withRealQemu(() => {
     await from('moved').check('attach blog');
     const { next } = await from('moved').json('exec -- pwd', { exit: 255 });
     await pasteNext(lab, `next: cd moved && ${next[0]}`);
-    expect(await from('moved').output('exec -- pwd')).toBe('/src\n');
+    expect(await from('moved').output('exec -- pwd')).toBe(`${lab.folder}/moved\n`);
   });
 
   test('up offers to install a missing QEMU, and then continues', { tags: ['root'] }, async () => {

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { mountTable } from '../../lab/9p-scenario.ts';
 import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
@@ -101,6 +102,26 @@ withRealQemu(() => {
       },
     );
 
+    if (watch && transport !== '9p')
+      test('the mount also returns for a program that is already running', async () => {
+        const wait =
+          'touch started; while test -e node_modules/guest; do sleep 0.1; done; until cat node_modules/guest; do sleep 0.2; done';
+        const running = inNode(shop, `${wait}; rm started`);
+        await expect.poll(() => existsSync(join(shop, 'started')), { timeout: 60_000 }).toBe(true);
+        onHost(shop, 'rm -r node_modules');
+        expect(await running).toBe('guest');
+        onHost(shop, 'echo host >node_modules/host');
+      });
+
+    test("a renamed mount point shows the host's files", async () => {
+      // The mount follows only if the guest looks up the new name first.
+      await inNode(shop, `setsid sh -c 'until test -e renamed; do sleep 0.05; done' >/dev/null 2>&1 </dev/null &`);
+      onHost(shop, 'mv node_modules renamed');
+      await sleep(1000);
+      expect(await inNode(shop, 'ls renamed; ls node_modules')).toBe('host\nguest');
+      onHost(shop, 'rmdir node_modules; mv renamed node_modules');
+    });
+
     test('a command reads the edit that preceded it, also of a file that a program polls and holds open', async () => {
       onHost(shop, 'echo 0 >polled; echo 0 >held');
       const poll = 'exec 3<held; while sleep 0.05; do test -s polled; test -s held; done';
@@ -127,6 +148,7 @@ withRealQemu(() => {
         expect(onHost(cwd, 'git log -1 --format=%s; git fsck --no-dangling')).toBe(name);
       }
       expect(['../fix', '../third', '.trees/inner'].map(staged)).toEqual(['fix', 'third', 'inner']);
+      expect(await inNode(fix, 'git -C ../shop status 2>&1 || :')).toContain('dubious ownership');
       await from(fix).check('purge --yes');
     });
 
