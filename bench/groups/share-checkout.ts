@@ -14,6 +14,7 @@ import { targets } from '../targets.mjs';
 const [packageCount, filesPerPackage, loadedPackages, trackedFiles] = [350, 20, 20, 3000];
 /** The guest's copy of the checkout, and the archive of all packages. */
 const [onDisk, dependencies] = ['/var/tmp/project', '/var/tmp/dependencies.tar'];
+const execsPerRound = 5;
 const common = { groups: ['share', 'checkout'], skipReason: rootSkipReason };
 
 interface Project {
@@ -55,6 +56,7 @@ function reading({ suffix, open }: Server, rounds: number): Measurement {
       row('Starting a Node.js program that loads 400 files of dependencies', 'start', 'startOnDisk', targets.nodeStart),
       row('git status of 3,000 files', 'status', 'statusOnDisk', targets.gitStatus),
       row('git status after the host ran it', 'statusAfterHost', 'statusOnDisk', targets.gitStatus),
+      { name: `Repeated exec in the generated checkout${suffix}`, series: `exec${suffix}` },
     ],
     async open(subject) {
       const { lab, directory } = await subject.once(open);
@@ -69,6 +71,9 @@ function reading({ suffix, open }: Server, rounds: number): Measurement {
         await record('statusAfterHost', '.', status);
         await record('status', '.', status);
         await record('statusOnDisk', onDisk, status);
+        const startedMs = performance.now();
+        for (let count = 0; count < execsPerRound; count += 1) await run(lab, ['exec', '--', 'true']);
+        subject.record(`exec${suffix}`, (performance.now() - startedMs) / execsPerRound);
       };
     },
   };
