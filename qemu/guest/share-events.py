@@ -61,7 +61,8 @@ def main(state_directory: str) -> None:
         elif verb == b"run":
             reply(b"%d" % os.system(unescape(rest)))
         # The search of /proc is slow, so it waits until the host has nothing more to send.
-        if verb in (b"finish", b"time") and former_inodes.has_work() and not select.select([0], [], [], IDLE_SECONDS)[0]:
+        has_replied = verb in (b"finish", b"time", b"step", b"run")
+        if has_replied and former_inodes.has_work() and not select.select([0], [], [], IDLE_SECONDS)[0]:
             former_inodes.raise_events()
 
 
