@@ -17,6 +17,7 @@ const mapping: ShareServer = {
   supportsMigration: false,
   supportsReadonly: true,
   asRoot: true,
+  user: { uid: 0, gid: 0 },
   mapping: { kind: 'translate' },
 };
 const failures = [failure('share_needs_root', { server: 'virtiofsd', problem: 'restricted' })];
