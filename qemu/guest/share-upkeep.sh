@@ -75,8 +75,9 @@ upkeep() {
 
 # Usage: upkeep_as_user TEXT KIND:PATH...
 # Starts sudo only if a task is due. TEXT is that of this file. Without a terminal, sudo takes none of the user's input.
+# A share whose server is stuck must not block the command, so the work has a time limit and none of the session's streams.
 upkeep_as_user() {
-  local text="$1" task failed='' launcher=
+  local text="$1" task launcher=
   shift
   for task; do
     is_done "${task%%:*}" "${task#*:}" || break
@@ -84,11 +85,13 @@ upkeep_as_user() {
   done
   [ -n "$task" ] || return 0
   command -v setsid >/dev/null && launcher=setsid
+  # The cache expires by itself.
   # shellcheck disable=SC2016  # for the inner shell
-  if ! failed=$($launcher sudo -n sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null 2>/dev/null); then
-    # The cache expires by itself.
+  $launcher sudo -n timeout 15 sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null >/dev/null 2>&1 ||
     case " $*" in *' fresh:'*) sleep 1 ;; esac
-    failed=$(for task; do case $task in dir:* | place:*) is_done "${task%%:*}" "${task#*:}" || echo "${task#*:}" ;; esac; done)
-  fi
-  [ -z "$failed" ] || printf 'paddock: warning: these guest_dirs or Git worktrees are not protected, which needs sudo and a writable root disk:\n%s\n' "$failed" >&2
+  for task; do
+    case $task in dir:* | place:*) ;; *) continue ;; esac
+    is_done "${task%%:*}" "${task#*:}" ||
+      printf 'paddock: warning: %s is not protected. guest_dirs and Git worktrees need sudo and a writable root disk\n' "${task#*:}" >&2
+  done
 }
