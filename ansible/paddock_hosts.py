@@ -23,8 +23,9 @@ class HostRecord:
     has_connection: bool = False
     # Whether its node has the server's addresses or full name, so that the project's values stay.
     keeps_addresses: bool = False
-    # For a host without a node.
+    # Both are set only for a host without a node: its facts, and the directories of the inventories and playbooks.
     facts: Variables = field(default_factory=dict)
+    vars_paths: list[str] = field(default_factory=list)
     # Both are empty unless the manifest and another inventory list the host.
     manifest_groups: set[str] = field(default_factory=set)
     project_groups: set[str | None] = field(default_factory=set)

@@ -69,9 +69,15 @@ def stand_in(loader: DataLoader, path: Any) -> Any:
     name = files.get(absolute) or files.get(os.path.realpath(absolute))
     if name is None:
         return path
+    override = os.path.join(lab['overrides'], name)
+    record_use(override)
+    return override
+
+
+def record_use(override: str) -> None:
+    name = os.path.relpath(override, lab['overrides'])
     append('used-overrides', name + '\n')
     report('override', file=name)
-    return os.path.join(lab['overrides'], name)
 
 
 def stand_in_directory(loader: DataLoader, path: str) -> str:

@@ -18,6 +18,7 @@ from ansible.utils.display import Display
 
 import paddock_plays as plays
 from paddock_hosts import is_this_computer, node_address
+from paddock_missing_facts import explain_missing_fact
 from paddock_names import names_of, report_skipped_play, warn_about_misspellings
 from paddock_patches import Original
 from paddock_resume import report_resume
@@ -37,6 +38,7 @@ class Callback:
         self.gathers_for_peers = False
         self.failures: dict[str, dict[str, str]] = {}
         self.failed_tasks: dict[str, str] = {}
+        self.item_failures: dict[tuple[str, str], str] = {}
         self.played: list[Play] = []
         self.names: set[str] = set()
 
@@ -76,11 +78,18 @@ class Callback:
         if is_prompt and task.action.split('.')[-1] == 'pause' and not os.isatty(0):
             warn('skipped the prompt of the task "%s", because Ansible has no terminal' % task.get_name())
 
+    def v2_runner_item_on_failed(self, queue: TaskQueueManager, result: Any) -> None:
+        """In version 2.22, the result of the whole loop does not mark its failed items."""
+        host, task, values = unpack(result)
+        self.item_failures.setdefault((host.name, task._uuid), describe(values))
+
     def v2_runner_on_failed(self, queue: TaskQueueManager, result: Any, ignore_errors: bool = False) -> None:
         host, task, values = unpack(result)
+        message = self.item_failures.pop((host.name, task._uuid), None) or describe(values)
         if not ignore_errors:
             self.failed_tasks[host.name] = task._uuid
-            self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(describe(values))[:MAX_MESSAGE_LENGTH]}
+            self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(message)[:MAX_MESSAGE_LENGTH]}
+            explain_missing_fact(queue._inventory, task, message)
 
     v2_runner_on_unreachable = v2_runner_on_failed
 
@@ -118,9 +127,7 @@ def unpack(result: Any) -> tuple[Host, Task, Variables]:
 
 
 def describe(values: Variables) -> str:
-    items = [item for item in values.get('results') or () if isinstance(item, dict) and item.get('failed')]
-    source = items[0] if items else values
-    texts = [str(source[key]).strip() for key in ('censored', 'msg', 'stderr') if source.get(key)]
+    texts = [str(values[key]).strip() for key in ('censored', 'msg', 'stderr') if values.get(key)]
     return ': '.join(text for text in texts if text and not text.startswith('Shared connection to'))
 
 

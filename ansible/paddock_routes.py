@@ -12,12 +12,12 @@ from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
 
-from paddock_facts import stated_facts
+from paddock_facts import give_facts
 from paddock_hosts import is_local, node_address, records
 from paddock_run import Node, Variables, append, lab, warn
-from paddock_servers import (ADDRESS_VARIABLES, new_addresses, node_endpoints, read_vars_files, record_servers, refuse_names,
-                             renumber)
+from paddock_servers import ADDRESS_VARIABLES, new_addresses, node_endpoints, record_servers, refuse_names, renumber
 from paddock_templates import is_literal
+from paddock_vars_files import read_vars_files
 
 # A play writes these to a firewall or to sshd_config. ssh.sh needs neither to reach a node.
 PORT_VARIABLES = ('ansible_port', 'ansible_ssh_port')
@@ -55,8 +55,8 @@ def route_hosts(inventory: InventoryManager) -> None:
         if records[host].is_controller:
             continue
         set_route(host, nodes.get(host), endpoints[host][0])
-        if host not in nodes and lab['keepsInventory']:
-            records[host].facts = stated_facts(host.name, endpoints[host][0])
+        if host not in nodes:
+            give_facts(inventory._loader, paths, host, endpoints[host][0])
     refuse_names(address for node in lab['nodes'] for address in node['serverAddresses'])
     for path in paths or [os.getcwd()]:
         record_servers(inventory._loader, path, list(variables))

@@ -1,20 +1,17 @@
 """Collects the real addresses and accounts of the inventory's servers."""
 from __future__ import annotations
 
-import functools
-import os
 from typing import Any, Callable, Collection, Iterable
 
 from ansible import constants
 from ansible.errors import AnsibleError
-from ansible.inventory.group import Group
 from ansible.inventory.host import Host
 from ansible.parsing.dataloader import DataLoader
-from ansible.plugins.vars.host_group_vars import VarsModule as VarsFiles
 
 from paddock_hosts import records
 from paddock_run import Variables, append
 from paddock_templates import evaluate, has_lookup, is_literal
+from paddock_vars_files import read_vars_files
 
 ADDRESS_VARIABLES = ('ansible_host', 'ansible_ssh_host')
 
@@ -78,14 +75,3 @@ def refuse_names(names: Iterable[str]) -> None:
     names = set(names).difference(constants.LOCALHOST, [''])
     if names:
         append('inventory-names', ''.join(name + '\n' for name in names))
-
-
-@functools.lru_cache(maxsize=None)
-def read_vars_files(loader: DataLoader, path: str, entity: Host | Group) -> Variables:
-    if not os.path.isdir(os.path.join(path, 'host_vars' if isinstance(entity, Host) else 'group_vars')):
-        return {}
-    try:
-        return dict(VarsFiles().get_vars(loader, path, [entity]))
-    except AnsibleError:
-        # A host outside the limit may have a vault that the run cannot open.
-        return {}

@@ -9,15 +9,18 @@ from ansible.inventory.host import Host
 from ansible.parsing.dataloader import DataLoader
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
+from ansible.utils.vars import combine_vars
 from ansible.vars.manager import VariableManager
 
 from paddock_accounts import choose_account, replace_project_user, warn_about_account
 from paddock_facts import add_facts
 from paddock_hosts import is_local, is_this_computer, node_address, records
+from paddock_missing_facts import record_reader
 from paddock_patches import Original
 from paddock_run import Variables, is_main_process, lab, warn
 from paddock_servers import ADDRESS_VARIABLES, record_pending_addresses, record_servers, refuse_names, renumber
 from paddock_templates import evaluate, is_literal
+from paddock_vars_files import read_added_directory
 
 # As extra variables, these would also apply to local tasks and to hosts without a node.
 NODE_VARIABLES = ('ansible_user', 'ansible_connection', 'ansible_control_path')
@@ -29,7 +32,10 @@ connection_keywords: dict[str, object] = {}
 
 def get_vars_from_path(original: Original, loader: DataLoader, path: str, entities: list[Host | Group], stage: str) -> Variables:
     """Follows the vars plugins, and so outranks host_vars files but not a play."""
-    variables = renumber(original(loader, path, entities, stage))
+    added: Variables = {}
+    for entity in entities if stage == 'task' and lab['overrides'] else ():
+        added = combine_vars(added, read_added_directory(loader, path, entity))
+    variables = renumber(combine_vars(added, original(loader, path, entities, stage)))
     for entity in entities if stage == 'task' else ():
         if not isinstance(entity, Host):
             if entity.name == 'all':
@@ -57,6 +63,8 @@ def get_variables(original: Original, manager: VariableManager, play: Play | Non
     record_pending_addresses(manager._loader, lambda server: dict(original(manager, host=server)))
     if host and records[host].facts:
         add_facts(variables, records[host].facts)
+    if host and not task and records[host].vars_paths:
+        record_reader(host)
     if host and task:
         choose_connection(manager._loader, play, host, task, variables)
     if host and node_address(variables):

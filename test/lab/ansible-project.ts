@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { checkout } from './checkout.ts';
 import { prepareCondaPackage } from './conda-package.ts';
@@ -16,6 +16,14 @@ export function writeProject(directory: string, files: object): void {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), text, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
   }
+}
+
+/** Adds the lines that the warning about a missing fact prints to the file that it names. Returns the file's name. */
+export function pasteFacts(project: string, output: string): string {
+  const [, name, lines] = /add th.*? (\S+)\. The values .*\n((?:ansible_facts:\n)? {2}.*)/u.exec(output);
+  mkdirSync(dirname(join(project, name)), { recursive: true });
+  appendFileSync(join(project, name), `${lines}\n`);
+  return name;
 }
 
 export const ansibleVersions = ['installed', 'current'] as const;
