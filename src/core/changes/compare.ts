@@ -3,7 +3,8 @@ import { compareText } from '../base/text.ts';
 import { parseFailedUnits } from '../guest/failed-units.ts';
 import { accountFiles, compareAccounts } from './accounts.ts';
 import { compareFiles, type FileDifference } from './files.ts';
-import { foldDirectory, foldGroups } from './fold.ts';
+import { foldFiles } from './fold-files.ts';
+import { foldGroups } from './fold.ts';
 import { compareFirewall, compareKernel, compareMounts, comparePorts, findUnreadMounts } from './kernel.ts';
 import { noiseFilter } from './noise.ts';
 import { comparePackages } from './packages.ts';
@@ -49,7 +50,7 @@ export function compareRecords(
     const differences =
       section === 'files' ? findFiles(old, current, found) : [...comparisons[section](old, current, isNewBoot)];
     found.set(section, differences);
-    const { lines, noiseCount } = selectLines(section, differences, options);
+    const { lines, noiseCount } = selectLines(section, differences, [before, after], options);
     hidden += noiseCount;
     for (const { kind, name, details, folded, noise, hasNewContents } of lines) {
       const change = { section, kind, name, details, ...(folded !== undefined && { folded }), ...(noise && { noise }) };
@@ -104,6 +105,7 @@ function findFiles(
 function selectLines(
   section: Section,
   differences: FileDifference[],
+  records: readonly [SystemRecord, SystemRecord],
   { all = false, ignore = [] }: CompareOptions,
 ): { readonly lines: readonly Line[]; readonly noiseCount: number } {
   const isNoise = noiseFilter(section, ignore);
@@ -116,5 +118,5 @@ function selectLines(
     } else if (all || difference.isImplied !== true) lines.push(difference);
   }
   if (all) return { lines, noiseCount };
-  return { lines: section === 'files' ? foldDirectory(lines) : foldGroups(section, lines), noiseCount };
+  return { lines: section === 'files' ? foldFiles(lines, records) : foldGroups(section, lines), noiseCount };
 }

@@ -15,6 +15,9 @@ export interface FileDifference extends Difference {
   readonly hasNewContents?: boolean;
   /** Its type, link target, mode or owner differs, or is unusual for a new file. */
   readonly hasNewAttributes?: boolean;
+  readonly isRegularFile?: boolean;
+  /** A package lists it, whether or not it was edited. */
+  readonly isPackaged?: boolean;
 }
 
 interface AttributeChange {
@@ -68,6 +71,8 @@ export function* compareFiles(
       details,
       hasNewContents,
       hasNewAttributes,
+      isRegularFile: [old, current].some((each) => each?.mode.startsWith('-')),
+      isPackaged: file.packaged !== undefined,
       hasNotablePermissions: attributes.some((change) => isNotable(change, file)),
       isImplied,
       condition: before.instance !== after.instance && !hasNewAttributes ? 'recreated' : undefined,
@@ -124,7 +129,7 @@ function* findDeletedOnArrival(
   )) {
     const name = path.startsWith('/etc/') ? path : [path, `/usr${path}`].find(isInDirectory);
     if (name !== undefined && file.digest !== undefined && !after.files.has(name) && !before.files.has(name))
-      yield { kind: 'removed', name, details: [`from package ${file.package}`] };
+      yield { kind: 'removed', name, details: [`from package ${file.package}`], isPackaged: true };
   }
 }
 
