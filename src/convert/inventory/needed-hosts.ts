@@ -4,6 +4,7 @@ import type { Location } from '../files.ts';
 import { Findings, type Reporter } from '../findings.ts';
 import { selectByPattern } from './patterns.ts';
 import { findServers, keysOf, literalAddressesOf, type RealHost } from './servers.ts';
+import { type FactSources, findSuppliedFacts } from './supplied-facts.ts';
 import type { ProjectSurvey } from './survey.ts';
 import { keywordOf, scalarsOf } from './tasks.ts';
 
@@ -17,37 +18,41 @@ const loopDistance = 5;
 const nameFacts = /\bansible_(?:facts\W+)?(?:hostname|fqdn)\b/gu;
 const addressFacts = /\bansible_(?:facts\W+)?(?:default_ipv[46]\W+address|all_ipv[46]_addresses)\b/gu;
 
-const delegation = { text: 'a task is delegated to', alternative: 'skip the task' };
-const factReading = {
-  text: 'a play reads the facts of',
-  alternative: 'supply them as variables in vm_ansible.overrides',
-};
+interface Need {
+  readonly text: string;
+  /** The remedy for these hosts, other than a node. */
+  readonly alternative: (hosts: readonly string[]) => string;
+}
 
-/** Gives one finding for each host or group, at its first use. */
-export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean, report: Reporter): void {
+const delegation: Need = { text: 'a task is delegated to', alternative: () => 'skip the task' };
+
+/** Gives one finding for each reason to need a host or group, at its first use. */
+export function checkNeededHosts(project: ProjectSurvey, lab: FactSources, report: Reporter): void {
   const [{ inventory }, { lines, tasks }] = [project, project.searched];
   const absent = findAbsentHosts(project);
-  const [seen, matches] = [new Set<string>(), new Map<string, readonly RealHost[]>()];
+  const supplied = findSuppliedFacts(project, lab);
+  const factReading: Need = { text: 'a play reads the facts of', alternative: supplied.advise };
+  const [reported, matches] = [new Set<string>(), new Map<string, readonly RealHost[]>()];
   const check = (
     patterns: readonly string[],
     at: Location,
-    use: typeof delegation,
+    need: Need,
     needsNode: (host: RealHost) => boolean,
   ): void => {
     for (const pattern of patterns) {
-      if (seen.has(pattern)) continue;
       const matched =
         matches.get(pattern) ?? selectByPattern(inventory, pattern).flatMap((key) => absent.get(key) ?? []);
       matches.set(pattern, matched);
-      const [first, ...others] = matched.filter(needsNode).map(({ key }) => key);
-      if (first === undefined) continue;
-      seen.add(pattern);
-      const [name, hosts] =
-        others.length === 0
-          ? [first, 'this host, which has']
-          : [pattern, `${others.length + 1} hosts of this group, which have`];
-      const message = `${use.text} ${hosts} no node. Add ${name} to --limit, or ${use.alternative}`;
-      report.behavior('inventory', name, at, { message, topic: use.text });
+      const keys = matched.filter(needsNode).map(({ key }) => key);
+      const reasons = keys.map((key) => JSON.stringify([need.text, pattern, key]));
+      if (reasons.every((reason) => reported.has(reason))) continue;
+      for (const reason of reasons) reported.add(reason);
+      const [name = pattern, hosts] =
+        keys.length === 1
+          ? [keys[0], 'this host, which has']
+          : [pattern, `${keys.length} hosts of this group, which have`];
+      const message = `${need.text} ${hosts} no node. Add ${name} to --limit, or ${need.alternative(keys)}`;
+      report.behavior('inventory', name, at, { message, topic: need.text });
     }
   };
   for (const task of tasks) {
@@ -64,7 +69,7 @@ export function checkNeededHosts(project: ProjectSurvey, hasStatedFacts: boolean
       .filter((line) => line.at.file === at.file && /\bfor \w+ in\b|\b(?:loop|with_items):/u.test(line.text));
     const named = patternsIn(text);
     const lacksFact = (host: RealHost): boolean =>
-      !hasStatedFacts || factOfOtherHost.test(withoutStatedFacts(text, host));
+      (!lab.hasStatedFacts || factOfOtherHost.test(withoutStatedFacts(text, host))) && !supplied.has(host.key);
     check(named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)), at, factReading, lacksFact);
   }
 }

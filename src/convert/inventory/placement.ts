@@ -53,6 +53,7 @@ export interface InventoryConversion {
 interface Site extends Pick<ResolvedLab, 'nodes' | 'skipped'> {
   /** Absent for a new manifest. */
   readonly runtime?: ResolvedLab['runtime'];
+  readonly ansible?: ResolvedLab['ansible'];
   readonly network: string;
   readonly present: readonly NamedServer[];
   /** The values of `vm_internet` that apply besides the requested value. */
@@ -91,7 +92,8 @@ export function placeServers(
     const lacking = variables.get(node);
     if (lacking !== undefined) amended.set(server.key, lacking);
   }
-  checkNeededHosts(project, project.isRehearsal || serverAddresses.size > 0, report);
+  const hasStatedFacts = project.isRehearsal || serverAddresses.size > 0;
+  checkNeededHosts(project, { hasStatedFacts, manifest: request.manifest, overrides: site.ansible?.overrides }, report);
   checkRealAddresses(
     project.searched.lines,
     { hosts: project.hosts, ...lab, serverAddresses, isInventoryFile, isReachable },
