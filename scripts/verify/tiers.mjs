@@ -72,6 +72,8 @@ const furtherCases = [
   'contract/host/provision/hidden-hosts',
   'contract/host/provision/playbook',
   'contract/host/provision/tree',
+  // contract/host/provision: local-tasks, overrides and task-names
+  'contract/host/provision/remedies',
   // contract/host/ssh: guest and session
   'contract/host/ssh/banner',
   'contract/host/ssh/reuse',
@@ -147,6 +149,7 @@ const guestTests = [
   'real/commands/non-destructive',
   'real/commands/offers',
   'real/commands/playbook-routes',
+  'real/commands/project-remedies',
   'real/commands/provision',
   'real/commands/reload-disks',
   'real/commands/resize',

@@ -30,6 +30,7 @@ export const weights = {
   'test/wide/debian/like-host.': { debianGuests: 1, seconds: 1800 },
   'test/wide/debian/patroni.': { cores: 3, debianGuests: 3 },
   'test/wide/debian/postgres.': { cores: 2 },
+  'test/wide/debian/remedies.': { debianGuests: 1 },
   'test/wide/debian/routers.': { cores: 3, debianGuests: 3 },
   'test/stock/': { needsOwnCores: true, debianGuests: 2, seconds: 1200 },
   'test/stock/ansible.': { cores: 2 },
