@@ -59,6 +59,16 @@ def names_of(task: Task, variables: Variables) -> Iterator[str]:
         name = getattr(part, 'name', '')
 
 
+def dynamic_includes(task: Task) -> list[Task]:
+    """The include tasks that have loaded the task, from the inside out."""
+    includes, part = [], task._parent
+    while part is not None:
+        if isinstance(part, Task) and not getattr(part, 'statically_loaded', True):
+            includes.append(part)
+        part = part._parent
+    return includes
+
+
 def narrowest_entry(task: Task, variables: Variables) -> str:
     """The manifest is an inventory, so an entry must not look like a template."""
     if not task.name:

@@ -17,6 +17,7 @@ from ansible.playbook.task import Task
 from ansible.utils.display import Display
 
 import paddock_plays as plays
+from paddock_handlers import Handlers
 from paddock_hosts import is_this_computer, node_address
 from paddock_missing_facts import explain_missing_fact
 from paddock_names import names_of, report_skipped_play, warn_about_misspellings
@@ -37,12 +38,14 @@ class Callback:
         self.has_unknown_pattern = self.has_skipped_play = self.has_reached_node = False
         self.gathers_for_peers = False
         self.failures: dict[str, dict[str, str]] = {}
-        self.failed_tasks: dict[str, str] = {}
+        self.failed_tasks: dict[str, Task] = {}
         self.item_failures: dict[tuple[str, str], str] = {}
+        self.handlers = Handlers()
         self.played: list[Play] = []
         self.names: set[str] = set()
 
     def v2_playbook_on_play_start(self, queue: TaskQueueManager, play: Play) -> None:
+        self.handlers.begin_play(queue, play)
         self.gathers_for_peers = 'paddock_gathers_for_peers' in play.vars
         if self.gathers_for_peers:
             # --start-at-task would skip this play.
@@ -72,8 +75,20 @@ class Callback:
         if not os.isatty(0):
             warn('skipped the prompt for %s, because Ansible has no terminal' % name)
 
+    def v2_playbook_on_notify(self, queue: TaskQueueManager, handler: Task, host: Host) -> None:
+        self.handlers.expect(host, handler)
+
+    def v2_runner_on_start(self, queue: TaskQueueManager, host: Host, task: Task) -> None:
+        self.handlers.expect(host, task)
+
+    def v2_runner_on_skipped(self, queue: TaskQueueManager, result: Any) -> None:
+        host, task, _ = unpack(result)
+        self.handlers.finish(host, task, 'dropped')
+
     def v2_runner_on_ok(self, queue: TaskQueueManager, result: Any) -> None:
-        _, task, values = unpack(result)
+        host, task, values = unpack(result)
+        self.handlers.finish(host, task, 'ran')
+        self.handlers.read_notifications(host, result)
         is_prompt = 'user_input' in values and not {'seconds', 'minutes'}.intersection(task.args)
         if is_prompt and task.action.split('.')[-1] == 'pause' and not os.isatty(0):
             warn('skipped the prompt of the task "%s", because Ansible has no terminal' % task.get_name())
@@ -86,8 +101,11 @@ class Callback:
     def v2_runner_on_failed(self, queue: TaskQueueManager, result: Any, ignore_errors: bool = False) -> None:
         host, task, values = unpack(result)
         message = self.item_failures.pop((host.name, task._uuid), None) or describe(values)
-        if not ignore_errors:
-            self.failed_tasks[host.name] = task._uuid
+        if ignore_errors:
+            self.handlers.finish(host, task, 'ran')
+        else:
+            self.handlers.fail(host, task)
+            self.failed_tasks[host.name] = task
             self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(message)[:MAX_MESSAGE_LENGTH]}
             explain_missing_fact(queue._inventory, task, message)
 
@@ -95,23 +113,26 @@ class Callback:
 
     def v2_playbook_on_stats(self, queue: TaskQueueManager, stats: AggregateStats) -> None:
         """Follows each playbook, with the totals so far."""
+        self.handlers.end_play(queue)
         if self.gathers_for_peers:
             queue._start_at_done = False
             return
         warn_about_misspellings(self.names)
-        failed_ids = set()
+        failed = []
         for name in sorted(stats.processed):
             host = dict(stats.summarize(name), name=name)
             host['failed'] = host.pop('failures')
             if (host['failed'] or host['unreachable']) and name in self.failures:
                 host['failure'] = self.failures[name]
-                failed_ids.add(self.failed_tasks[name])
+                failed.append(self.failed_tasks[name])
             known = queue._inventory.hosts.get(name)
             report('host', host=host, address=node_address(known.vars) if known else None)
+        is_playbook = 'start_at_task' in context.CLIARGS
         report('end', reachedNode=self.has_reached_node and bool(stats.processed),
-               matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.played)
-        if failed_ids and 'start_at_task' in context.CLIARGS:
-            report_resume(self.played, failed_ids)
+               matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.played,
+               appliedPlaybook=is_playbook and not context.CLIARGS.get('check'))
+        if failed and is_playbook:
+            report_resume(self.played, failed)
 
 
 def unpack(result: Any) -> tuple[Host, Task, Variables]:

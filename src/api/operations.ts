@@ -124,6 +124,7 @@ const table = {
   'ansible hosts': connections.listAnsibleHosts,
   'ansible targets': ansible.findTargets,
   'check guests': ansible.checkGuests,
+  'track handlers': ansible.trackHandlers,
   'open forwards': port.listOpenForwards,
   'remove if empty': removeIfEmpty,
 } satisfies Partial<Record<CallName, unknown>>;

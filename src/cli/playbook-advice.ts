@@ -1,13 +1,25 @@
 // Suggests the commands that run a converted project's playbook, and the command that resumes a failed run.
 import type { PlaybookRun } from '../convert/inventory/playbooks.ts';
 import { hiddenValues, resumeArguments } from '../core/ansible/playbook-arguments.ts';
+import type { NoResumeReason } from '../core/ansible/playbook-report.ts';
 import { shellQuote } from '../core/base/text.ts';
 import type { CommandFormatter, NextCommand } from '../core/errors/classes.ts';
 import { formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
 
 const resumeRemark =
-  'After a fix, you can resume at the failed task. Registered values and pending handlers of earlier tasks are then lost.';
+  'After a fix, you can resume at the failed task. Registered values of earlier tasks are then lost.';
+
+const obstacles: Readonly<Record<NoResumeReason, string>> = {
+  handler: 'Ansible cannot start at a handler',
+  rescue: 'Ansible cannot start at a task in rescue or always',
+  dynamic_include: 'Ansible cannot start at a task inside include_tasks or include_role',
+  implicit_task: 'Ansible cannot start at a task that it adds itself, such as the gathering of facts',
+  repeated_name: "the failed task's name also matches an earlier task, at which Ansible would start",
+  unprintable_name: "the failed task's name contains a secret or a control character",
+  changed_inventory: 'the run would lack the hosts and groups of an earlier add_host or group_by',
+  ansible_bug: '--start-at-task silently skips tasks in this release of ansible-core 2.20',
+};
 
 /** Before `up`, the Ansible commands find the manifest only under a usual name. */
 export function firstCommands(
@@ -37,6 +49,10 @@ export function adviseOnResuming(
     remark: resumeRemark + (resumed.includes(hiddenValues) ? hidden : ''),
     line: assignments(env) + formatCommand([...command, ...resumed], commandOptions),
   };
+}
+
+export function explainNoResume(reason: NoResumeReason): string {
+  return `There is no resume command, because ${obstacles[reason]}.`;
 }
 
 /** The variables that select the lab and the project's files. The user may have set them for one command only. */

@@ -164,6 +164,7 @@ export const traits = {
   'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' },
   'ansible targets': query,
   'check guests': query,
+  'track handlers': { ...query, changes: 'guest', reportedAs: 'ansible-playbook' },
   hosts: { ...query, manifest: 'definitions' },
 
   doctor: { ...hostQuery, runsOn: 'both' },

@@ -434,6 +434,21 @@ export interface PlaybookReport {
   readonly overrides: readonly string[];
   /** After a failure: the value of `--start-at-task` that resumes the run. Absent if Ansible cannot start there. */
   readonly resumeAt?: string | undefined;
+  /** Why a failed run has no `resumeAt`. */
+  readonly noResumeReason?:
+    | 'handler'
+    | 'rescue'
+    | 'dynamic_include'
+    | 'implicit_task'
+    | 'repeated_name'
+    | 'unprintable_name'
+    | 'changed_inventory'
+    | 'ansible_bug'
+    | undefined;
+  /** The handlers that this run or an earlier one notified, and that have not run. Absent if there are none. */
+  readonly lostHandlers?:
+    | readonly { readonly host: string; readonly node: string | null; readonly handler: string }[]
+    | undefined;
 }
 
 export interface PlaybookTask {

@@ -30,8 +30,8 @@ export interface StepHost extends PasswordStore {
   requireAnsible(): Result<void>;
   /** Runs ansible-playbook with the user's environment. If this process dies, only the current task finishes. */
   runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
-  /** Runs the user's own command with the protection of a step. */
-  runAnsible(command: AnsibleCommand): Promise<Result<{ readonly exitCode: number; readonly report: string }>>;
+  /** Runs the user's own command with the protection of a step. An abort can leave it without an exit code. */
+  runAnsible(command: AnsibleCommand): Promise<Result<{ readonly exitCode: number | null; readonly report: string }>>;
   /** The files of ansible/ by name, for the control node. */
   readAnsibleScripts(): Promise<Variables>;
   /** Does nothing if the log cannot be written. */

@@ -1,15 +1,18 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
+import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
+import type { HandlerOnHost, HandlerOutcomes, HandlerRun } from '../../core/ansible/lost-handlers.ts';
 import type { PlaybookReport } from '../../core/ansible/playbook-report.ts';
 import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type * as Engine from '../../engine/commands/guests/ansible.ts';
+import type * as Tracker from '../../engine/provision/lost-handlers.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
 import { findSubject, type LabQueries } from '../ansible/subject.ts';
 import { userHome } from '../compose.ts';
@@ -44,9 +47,11 @@ interface LabAccess extends LabQueries, Pick<LabPorts, 'stepHost' | 'events'> {
   /** Absent if `findTargets` leaves no work running. */
   guestsReady?(): Promise<unknown>;
   checkGuests(nodes: Engine.PlayedNodes): ReturnType<typeof Engine.checkGuests>;
+  trackHandlers(run: HandlerRun): Promise<Result<readonly HandlerOnHost[]>>;
   readNetworkLog(): Promise<Result<NetworkLog>>;
 }
 
+const loadTracker = (): Promise<typeof Tracker> => import('../../engine/provision/lost-handlers.ts');
 const loadEngine = (): Promise<typeof Engine> => import('../../engine/commands/guests/ansible.ts');
 
 export function findTargets(
@@ -63,6 +68,10 @@ export function checkGuests(
   return withPorts(context, async (ports) => (await loadEngine()).checkGuests(ports, nodes, context.signal));
 }
 
+export function trackHandlers(run: HandlerRun, context: OperationContext): Promise<Result<readonly HandlerOnHost[]>> {
+  return withPorts(context, async (ports) => ok(await (await loadTracker()).trackHandlers(ports, run)));
+}
+
 export function runLocally(request: AnsibleRequest, context: OperationContext): Promise<Result<AnsibleResult>> {
   return withPorts(context, async (ports) => {
     const engine = await loadEngine();
@@ -75,6 +84,7 @@ export function runLocally(request: AnsibleRequest, context: OperationContext): 
       readMarker: () => readMarker({}, context),
       findTargets: (query) => engine.findTargets(ports, query, context.signal, (correction) => clocks.push(correction)),
       checkGuests: (nodes) => engine.checkGuests(ports, nodes, context.signal),
+      trackHandlers: async (run) => ok(await (await loadTracker()).trackHandlers(ports, run)),
       readNetworkLog: () => readNetworkLog({}, context),
     });
   });
@@ -109,9 +119,15 @@ export async function runAnsible(
   });
   await guestsReady;
   if (!ended.ok) return ended;
-  const report = await readReport(ended.value.report, targets.hosts, lab);
-  const failedUnits = signal.aborted ? [] : await checkPlayedNodes(lab, report);
   const { exitCode } = ended.value;
+  const { report, handlers } = await readReport(ended.value.report, targets.hosts, lab);
+  const lostHandlers = await findLostHandlers(lab, {
+    ...handlers,
+    vms: targets.vms ?? [],
+    hasSucceeded: exitCode === 0,
+  });
+  if (exitCode === null) return fail(failure('interrupted', { command: program }));
+  const failedUnits = signal.aborted ? [] : await checkPlayedNodes(lab, report);
   const refused = await readRefused(lab, targets.filteredAt);
   const hasFailed = exitCode !== 0;
   if (refused.length > 0)
@@ -121,6 +137,7 @@ export async function runAnsible(
   return ok({
     exitCode,
     ...report,
+    ...(lostHandlers.length > 0 && { lostHandlers }),
     ...(refused.length > 0 && { refused }),
     ...(failedUnits.length > 0 && { failedUnits }),
     ...tail.finish(),
@@ -135,6 +152,18 @@ async function withForwardedAgent(
   const node = desired.nodes.find(({ hostKey }) => hostKey === host.hostKey);
   if (host.connection === null || node === undefined || !forwardsAgent(node)) return host;
   return { ...host, connection: { ...host.connection, agent: (await findAgent(node.spec.name, context)).agent } };
+}
+
+async function findLostHandlers(lab: LabAccess, run: HandlerRun): Promise<readonly HandlerOnHost[]> {
+  if (run.hosts.length === 0) return [];
+  const tracked = await lab.trackHandlers(run);
+  if (tracked.ok) return tracked.value;
+  const { lost, hasSucceeded } = run;
+  const text = `paddock: cannot update the record of lost handlers: ${describeFailures(tracked.failures)}`;
+  lab.events.emit({ kind: 'note', text });
+  if (lost.length > 0)
+    lab.events.emit({ kind: 'warning', node: null, warning: warning('handlers_lost', { lost, hasSucceeded }) });
+  return lost;
 }
 
 async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Promise<readonly FailedUnitOnNode[]> {
@@ -159,14 +188,14 @@ async function readReport(
   text: string,
   hosts: AnsibleCommand['hosts'],
   { events }: LabAccess,
-): Promise<PlaybookReport> {
+): Promise<{ readonly report: PlaybookReport; readonly handlers: HandlerOutcomes }> {
   const { noNodeReached, ReportReader } = await import('../../core/ansible/playbook-report.ts');
   const reader = new ReportReader();
   for (const line of text.split('\n'))
     if (line !== '' && reader.read(line) === null) events.emit({ kind: 'note', text: line });
   const report = reader.finish(hosts);
   if (report.warnings.includes(noNodeReached)) events.emit({ kind: 'note', text: `paddock: ${noNodeReached}` });
-  return report;
+  return { report, handlers: reader.handlers(hosts) };
 }
 
 function convertedInventories({ desired, inventory }: LoadedManifest, { env }: OperationContext): readonly string[] {

@@ -13,6 +13,8 @@ import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
 import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
 
+const trackingTimeoutMs = 60_000;
+
 /** Runs a local operation whose sessions reach the guests through the server. */
 export async function withRemoteGuests<T>(
   lab: RemoteLab,
@@ -142,6 +144,9 @@ export async function runAnsibleHere(
       return keys.ok ? ok({ ...targets.value, hosts: routeHosts(lab, targets.value.hosts) }) : keys;
     },
     checkGuests: (nodes) => callServer(lab, 'check guests', nodes, context),
+    // It also follows an interrupted run.
+    trackHandlers: (run) =>
+      callServer(lab, 'track handlers', run, { ...context, signal: AbortSignal.timeout(trackingTimeoutMs) }),
     readNetworkLog: () => callServer(lab, 'network log', {}, context),
   });
 }

@@ -2,7 +2,7 @@
 import { operations } from '../../api/operations.ts';
 import type { AnsibleRequest } from '../../api/operations/ansible.ts';
 import type { Command, CommandResult, Invocation } from '../command.ts';
-import { adviseOnResuming } from '../playbook-advice.ts';
+import { adviseOnResuming, explainNoResume } from '../playbook-advice.ts';
 
 const ansibleUsageExit = 2;
 
@@ -55,5 +55,7 @@ async function run(program: AnsibleRequest['program'], invocation: Invocation): 
     const { remark, line } = adviseOnResuming(invocation, [program], args, result.value.resumeAt);
     invocation.environment.streams.stderr.write(`${remark}\nnext: ${line}\n`);
   }
+  if (result.value.noResumeReason !== undefined)
+    invocation.environment.streams.stderr.write(`${explainNoResume(result.value.noResumeReason)}\n`);
   return { kind: 'passed_through', exit };
 }

@@ -26,7 +26,7 @@ import {
   textOption,
   timeoutOption,
 } from '../options.ts';
-import { adviseOnResuming } from '../playbook-advice.ts';
+import { adviseOnResuming, explainNoResume } from '../playbook-advice.ts';
 
 const defaultTimeoutHours = 1;
 
@@ -87,14 +87,15 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   const args = invocation.global.format === 'text' ? hideExtraVariables(request.args) : request.args;
   const outcome = await changeOutcome('provision', { ...request, args }, applied.value, suggestionContext(invocation));
   const step = applied.value.report.provisioning?.steps.find(({ name }) => name === request.step);
-  if (step?.playbook?.resumeAt === undefined || outcome.kind !== 'failed' || outcome.report === null) return outcome;
+  if (step?.playbook === undefined || outcome.kind !== 'failed' || outcome.report === null) return outcome;
+  const { report } = outcome;
+  const withRemark = (remark: string): typeof report => ({ ...report, text: `${report.text}\n${remark}` });
+  const { resumeAt, noResumeReason } = step.playbook;
+  if (noResumeReason !== undefined) return { ...outcome, report: withRemark(explainNoResume(noResumeReason)) };
+  if (resumeAt === undefined) return outcome;
   const command = ['provision', '--step', step.name, ...words.slice(0, nodeCount), '--'];
-  const { remark, line } = adviseOnResuming(invocation, command, request.args, step.playbook.resumeAt);
-  return {
-    ...outcome,
-    firstSuggestion: line,
-    report: { ...outcome.report, text: `${outcome.report.text}\n${remark}` },
-  };
+  const { remark, line } = adviseOnResuming(invocation, command, request.args, resumeAt);
+  return { ...outcome, firstSuggestion: line, report: withRemark(remark) };
 }
 
 async function runScript(invocation: Invocation, file: string, parallel: number | undefined): Promise<CommandResult> {

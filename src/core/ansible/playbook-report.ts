@@ -1,5 +1,6 @@
 // Reads the lines in which the plugin in ansible/ reports what Ansible did.
 import * as z from 'zod';
+import type { HandlerOnHost, HandlerOutcomes } from './lost-handlers.ts';
 
 export const reportPrefix = 'paddock-report: ';
 const maxMessageLength = 2000;
@@ -27,10 +28,34 @@ const skippedSchema = taskSchema.extend({
   allow: z.string().nullable(),
 });
 
+const noResumeReasonSchema = z.enum([
+  'handler',
+  'rescue',
+  'dynamic_include',
+  'implicit_task',
+  'repeated_name',
+  'unprintable_name',
+  'changed_inventory',
+  'ansible_bug',
+]);
+
 const lineSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('host'), host: hostSchema, address: z.string().nullable() }),
-  z.object({ kind: z.literal('end'), reachedNode: z.boolean(), matchedNoHost: z.boolean() }),
+  z.object({
+    kind: z.literal('end'),
+    reachedNode: z.boolean(),
+    matchedNoHost: z.boolean(),
+    appliedPlaybook: z.boolean().default(false),
+  }),
   z.object({ kind: z.literal('resume'), task: z.string() }),
+  z.object({ kind: z.literal('no_resume'), reason: noResumeReasonSchema }),
+  z.object({
+    kind: z.literal('handler'),
+    host: z.string(),
+    address: z.string().nullable(),
+    handler: z.string(),
+    state: z.enum(['pending', 'ran', 'dropped']),
+  }),
   z.object({ kind: z.enum(['warning', 'output']), text: z.string() }),
   skippedSchema.extend({ kind: z.literal('skipped'), host: z.string() }),
   taskSchema.extend({ kind: z.literal('local') }),
@@ -38,6 +63,9 @@ const lineSchema = z.discriminatedUnion('kind', [
 ]);
 
 type Line = z.infer<typeof lineSchema>;
+type HandlerLine = Extract<Line, { kind: 'handler' }>;
+type Nodes = readonly { readonly name?: string; readonly address: string }[];
+export type NoResumeReason = z.infer<typeof noResumeReasonSchema>;
 type LocalTask = Readonly<z.infer<typeof taskSchema>>;
 export type SkippedTask = Readonly<z.infer<typeof skippedSchema>> & { readonly hosts: readonly string[] };
 
@@ -55,6 +83,10 @@ export interface PlaybookReport {
   readonly overrides: readonly string[];
   /** After a failure: the value of `--start-at-task` that resumes the run. Absent if Ansible cannot start there. */
   readonly resumeAt?: string | undefined;
+  /** Why a failed run has no `resumeAt`. */
+  readonly noResumeReason?: NoResumeReason | undefined;
+  /** The handlers that this run or an earlier one notified, and that have not run. Absent if there are none. */
+  readonly lostHandlers?: readonly HandlerOnHost[] | undefined;
 }
 
 export const noNodeReached = 'no play ran a task on a node';
@@ -68,7 +100,11 @@ export class ReportReader {
   readonly #local: LocalTask[] = [];
   readonly #overrides = new Set<string>();
   #resumeAt: string | undefined;
-  #end = { reachedNode: true, matchedNoHost: false };
+  #noResumeReason: NoResumeReason | undefined;
+  /** The last line about each handler of each host. */
+  readonly #handlers = new Map<string, HandlerLine>();
+  readonly #ranHandlers: HandlerLine[] = [];
+  #end = { reachedNode: true, matchedNoHost: false, appliedPlaybook: false };
 
   /** `hide` masks the secrets in a text. */
   constructor(hide = (text: string): string => text) {
@@ -90,6 +126,13 @@ export class ReportReader {
         break;
       case 'resume':
         this.#resumeAt = entry.task;
+        break;
+      case 'no_resume':
+        this.#noResumeReason = entry.reason;
+        break;
+      case 'handler':
+        this.#handlers.set(JSON.stringify([entry.host, entry.handler]), entry);
+        if (entry.state === 'ran') this.#ranHandlers.push(entry);
         break;
       case 'warning':
         this.#warnings.add(entry.text);
@@ -113,17 +156,50 @@ export class ReportReader {
     return this.#end.matchedNoHost;
   }
 
-  finish(nodes: readonly { readonly name?: string; readonly address: string }[]): PlaybookReport {
+  /** A handler that is still pending when the report ends is lost. */
+  handlers(nodes: Nodes): HandlerOutcomes {
+    const locate = ({ host, address, handler }: HandlerLine): HandlerOnHost => ({
+      host,
+      node: nodeAt(nodes, address),
+      handler,
+    });
+    const lines = [...this.#handlers.values()];
+    // An interrupted run has no recap.
+    const recap = this.#end.appliedPlaybook ? [...this.#hosts.values()] : [];
+    const addresses = new Map([
+      ...recap.map(({ host, address }) => [host.name, address] as const),
+      ...lines.map(({ host, address }) => [host, address] as const),
+    ]);
+    return {
+      hosts: [...addresses].map(([host, address]) => ({ host, node: nodeAt(nodes, address) })),
+      ran: this.#ranHandlers.map(locate),
+      lost: lines.filter(({ state }) => state === 'pending').map(locate),
+    };
+  }
+
+  finish(nodes: Nodes): PlaybookReport {
     const hosts = [...this.#hosts.values()].map(({ host, address }) => ({
       ...host,
-      node: nodes.find((node) => node.address === address)?.name ?? null,
+      node: nodeAt(nodes, address),
     }));
     const warnings = [...this.#warnings, ...(this.#end.reachedNode ? [] : [noNodeReached])];
     const overrides = [...this.#overrides];
     return mergeReports([
-      { hosts, warnings, notRehearsed: this.#skipped, localTasks: this.#local, overrides, resumeAt: this.#resumeAt },
+      {
+        hosts,
+        warnings,
+        notRehearsed: this.#skipped,
+        localTasks: this.#local,
+        overrides,
+        resumeAt: this.#resumeAt,
+        noResumeReason: this.#noResumeReason,
+      },
     ]);
   }
+}
+
+function nodeAt(nodes: Nodes, address: string | null): string | null {
+  return nodes.find((node) => node.address === address)?.name ?? null;
 }
 
 /** Lists a task once, however many runs, hosts and loop items have reported it. */
@@ -137,6 +213,8 @@ export function mergeReports(reports: readonly Omit<PlaybookReport, 'localTaskCo
   }
   const local = new Map(reports.flatMap((report) => report.localTasks).map((task) => [JSON.stringify(task), task]));
   const resumeAt = reports.find((report) => report.resumeAt !== undefined)?.resumeAt;
+  const noResumeReason = reports.find((report) => report.noResumeReason !== undefined)?.noResumeReason;
+  const lostHandlers = reports.flatMap((report) => report.lostHandlers ?? []);
   return {
     hosts: reports.flatMap((report) => report.hosts),
     warnings: [...new Set(reports.flatMap((report) => report.warnings))],
@@ -145,11 +223,13 @@ export function mergeReports(reports: readonly Omit<PlaybookReport, 'localTaskCo
     localTaskCount: local.size,
     overrides: [...new Set(reports.flatMap((report) => report.overrides))].sort(),
     ...(resumeAt !== undefined && { resumeAt }),
+    ...(resumeAt === undefined && noResumeReason !== undefined && { noResumeReason }),
+    ...(lostHandlers.length > 0 && { lostHandlers }),
   };
 }
 
 /** Hiding a very short secret would damage these values, which are never the user's text. */
-const fixedKeys: ReadonlySet<string> = new Set(['kind', 'reason', 'address']);
+const fixedKeys: ReadonlySet<string> = new Set(['kind', 'reason', 'state', 'address']);
 
 /** A message is cut after masking, because the cut could split a secret. */
 function parseLine(text: string, hide: (text: string) => string): Line {

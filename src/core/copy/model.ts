@@ -8,6 +8,7 @@ import { appliedNodeSchema, labRecordSchema, machineRecordSchema } from '../stat
 import { inheritanceSchema } from '../state/origin.ts';
 import { diskMarksSchema } from '../state/outputs.ts';
 import { labPaths } from '../state/paths.ts';
+import { withLostHandlers } from '../state/provisioning.ts';
 import { nodeProvisioningSchema } from '../state/step-records.ts';
 
 export type FrozenNode = Infer<typeof frozenNodeSchema>;
@@ -61,6 +62,11 @@ export function frozenFiles({ nodes }: Pick<FrozenLab, 'nodes'>): readonly strin
 
 export function baseImageName(digest: string): string {
   return labPaths.baseImage(digest).replace(/^.*\//u, '');
+}
+
+/** The formats of archives and templates have no key for them. */
+export function withoutLostHandlers(lab: FrozenLab): FrozenLab {
+  return { ...lab, nodes: lab.nodes.map((node) => withLostHandlers(node, [])) };
 }
 
 export function hasServerAddresses({ serverAddresses, nodes }: FrozenLab): boolean {

@@ -8,6 +8,7 @@ import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
 import { listTurns } from './blocks.ts';
 import type { Provisioning, ProvisionStep } from './model.ts';
+import type { HandlerOutcomes } from '../ansible/lost-handlers.ts';
 import type { PlaybookReport } from '../ansible/playbook-report.ts';
 import { planStep } from './status.ts';
 import { runsOnControl } from './trees.ts';
@@ -44,6 +45,7 @@ export interface JobOutcome {
   readonly status: StepResult['status'] | 'absent' | 'open' | 'rebooted';
   readonly failures: readonly Failure[];
   readonly playbook?: PlaybookReport;
+  readonly handlers?: HandlerOutcomes;
 }
 
 /** The outcomes of the attempts that count for this command. */

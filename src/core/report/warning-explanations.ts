@@ -212,6 +212,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   units_failed:
     'A systemd unit has failed, or was restarted after a failure within the last minute. Read its log with journalctl -u UNIT in the guest.',
   units_unchecked: 'The guest did not answer the query for failed units. Run systemctl --failed in the guest.',
+  handlers_lost:
+    'A failed run of Ansible notified handlers that did not run, so the node may differ from a fresh one. Restore an earlier snapshot and run the playbook again, or start on a fresh node with --force-handlers.',
   file_system_full:
     'A root or data disk has less than 1 MiB free, or no free inode. Delete files, or enlarge the disk in the manifest and run paddock resize NODE.',
   file_system_unwritable:

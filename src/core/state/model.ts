@@ -46,10 +46,10 @@ export const stateSchemaVersion = 6;
 
 /**
  * A file has the oldest of these schemas that can describe it, so that earlier releases still read most labs. Schema 7
- * adds server addresses, schema 8 session options and forwards to a guest's loopback interface, and schema 9
- * `vm_login_shell` and the share fields `same_path`, `watch` and `guest_dirs`.
+ * adds server addresses, schema 8 session options and forwards to a guest's loopback interface, schema 9
+ * `vm_login_shell` and the share fields `same_path`, `watch` and `guest_dirs`, and schema 10 lost handlers.
  */
-export const writtenStateSchemas = [stateSchemaVersion, 7, 8, 9] as const;
+export const writtenStateSchemas = [stateSchemaVersion, 7, 8, 9, 10] as const;
 export const newestStateSchema = Math.max(...writtenStateSchemas);
 
 /** Number of most recent events that the state keeps. */

@@ -18,6 +18,15 @@ export function withProject(record: NodeRecord): NodeRecord {
   return { ...record, provisioning: { results: [], ...record.provisioning, hasProject: true } };
 }
 
+export function withLostHandlers<Node extends Pick<NodeRecord, 'provisioning'>>(
+  node: Node,
+  lostHandlers: readonly string[],
+): Node {
+  if (node.provisioning === undefined && lostHandlers.length === 0) return node;
+  const { lostHandlers: _, ...rest } = node.provisioning ?? { results: [] };
+  return { ...node, provisioning: lostHandlers.length === 0 ? rest : { ...rest, lostHandlers } };
+}
+
 export function withProvisioning(
   { provisioning: _, ...record }: NodeRecord,
   provisioning: NodeProvisioning | undefined,

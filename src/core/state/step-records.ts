@@ -42,5 +42,7 @@ export const nodeProvisioningSchema = z.lazy(() =>
     isIncomplete: flag.exactOptional(),
     /** A step with `run_on: control` has sent the manifest's directory here. Paddock 0.3 omits this. */
     hasProject: flag.exactOptional(),
+    /** The handlers that failed runs of Ansible notified and did not run. Never empty. */
+    lostHandlers: z.array(text).exactOptional(),
   }),
 );

@@ -142,6 +142,7 @@ export function toStored(state: LabState): StoredState {
     ...(holdsServerAddresses(state) && { schema: 7 }),
     ...(applied.some(hasSessionsOrLoopback) && { schema: 8 }),
     ...((applied.some(usesLoginShell) || holdsCheckoutFields(state)) && { schema: 9 }),
+    ...(holdsLostHandlers(state) && { schema: 10 }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
@@ -171,6 +172,11 @@ function holdsCheckoutFields(state: LabState): boolean {
     ...memories.map((memory) => ({ shares: memory?.shares?.specs ?? [] })),
     ...(state.operation?.steps ?? []).flatMap(({ action }) => (action.kind === 'set_shares' ? action : [])),
   ].some(hasCheckoutFields);
+}
+
+function holdsLostHandlers(state: LabState): boolean {
+  const saved = (state.lab?.snapshots ?? []).flatMap(({ nodes }) => nodes);
+  return [...allInstances(state), ...saved].some(({ provisioning }) => provisioning?.lostHandlers !== undefined);
 }
 
 // An unchanged record keeps its stored object, so that a commit validates and encodes only what it changes.

@@ -3,6 +3,7 @@ import type { CommandFormatter } from '../errors/classes.ts';
 import { archiveWarningTexts } from './archive.ts';
 import { diskWarningTexts } from './disks.ts';
 import { guestWarningTexts } from './guest.ts';
+import { handlerWarningTexts } from './handlers.ts';
 import { internetWarningTexts } from './internet.ts';
 import { labWarningTexts } from './lab.ts';
 import { shareWarningTexts } from './shares.ts';
@@ -20,6 +21,7 @@ const warningTexts = {
   ...archiveWarningTexts,
   ...shareWarningTexts,
   ...guestWarningTexts,
+  ...handlerWarningTexts,
   ...internetWarningTexts,
 };
 

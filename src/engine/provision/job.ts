@@ -30,8 +30,8 @@ export async function executeJob(context: JobContext, job: Job): Promise<JobOutc
   const outcome =
     job.attempt.reboot === 'due' ? await reboot(context, job, output) : await runAttempt(context, job, output);
   output.end(outcome.status);
-  const playbook = output.playbook();
-  return { ...outcome, ...(playbook && { playbook }) };
+  const [playbook, handlers] = [output.playbook(), output.handlers()];
+  return { ...outcome, ...(playbook && { playbook }), ...(handlers && { handlers }) };
 }
 
 async function runAttempt(context: JobContext, job: Job, output: StepOutput): Promise<JobOutcome> {

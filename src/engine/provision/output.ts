@@ -1,4 +1,5 @@
 // Shows and logs the output of one attempt, with secrets hidden.
+import type { HandlerOutcomes } from '../../core/ansible/lost-handlers.ts';
 import type { StepPhase } from '../../core/events.ts';
 import { MaskedLines } from '../../core/provision/masking.ts';
 import { type PlaybookReport, reportPrefix, ReportReader } from '../../core/ansible/playbook-report.ts';
@@ -74,8 +75,13 @@ export class StepOutput {
   /** Undefined if Ansible has reported nothing. */
   playbook(): PlaybookReport | undefined {
     const report = this.#report.finish(this.#job.records);
-    const { localTaskCount: _, resumeAt: _task, ...lists } = report;
-    return Object.values(lists).every(({ length }) => length === 0) ? undefined : report;
+    return Object.values(report).some((value) => Array.isArray(value) && value.length > 0) ? report : undefined;
+  }
+
+  /** Undefined if no playbook has run on a host. A play can reach other nodes than those of its step. */
+  handlers(): HandlerOutcomes | undefined {
+    const handlers = this.#report.handlers(Object.values(this.#context.state.nodes));
+    return handlers.hosts.length === 0 ? undefined : handlers;
   }
 
   end(status: JobOutcome['status']): void {

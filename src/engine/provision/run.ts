@@ -1,6 +1,8 @@
 // Runs provisioning steps in order. A step can take hours, so the lock is held only between steps: one commit records
 // how the last attempts ended and which attempts begin.
 import pLimit from 'p-limit';
+import { playedVm } from '../../core/ansible/lost-handlers.ts';
+import { mergeReports } from '../../core/ansible/playbook-report.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
@@ -28,6 +30,7 @@ import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts'
 import { StepClocks } from './clocks.ts';
 import { type BootedGuests, waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
+import { trackHandlers } from './lost-handlers.ts';
 import { RoundPayloads } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
 import { findUnmountedShares } from './shares.ts';
@@ -103,11 +106,31 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     const limit = pLimit(run.parallel ?? parallelJobs(ports, round.jobs));
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
     await context.payloads.close();
+    outcomes = await addLostHandlers(ports, state, outcomes);
     // The failure of an earlier command's attempt is history: this command runs the step again.
     for (const outcome of outcomes) if (outcome.job.step !== null || outcome.status === 'done') tally.add(outcome);
     const rebooted = outcomes.flatMap(({ job, status }) => (status === 'rebooted' ? job.records : []));
     for (const { uuid } of rebooted) booted.delete(uuid);
   }
+}
+
+/** `state` is from the start of the round. An open attempt is tracked by the command that learns its end. */
+async function addLostHandlers(
+  ports: EnginePorts,
+  state: LabState,
+  outcomes: readonly JobOutcome[],
+): Promise<readonly JobOutcome[]> {
+  const vms = Object.values(state.nodes).map(playedVm);
+  const tracked: JobOutcome[] = [];
+  for (const outcome of outcomes) {
+    const { handlers, status, playbook = mergeReports([]) } = outcome;
+    const hasEnded = handlers !== undefined && status !== 'open';
+    const lostHandlers = hasEnded
+      ? await trackHandlers(ports, { ...handlers, vms, hasSucceeded: status === 'done' })
+      : [];
+    tracked.push(lostHandlers.length === 0 ? outcome : { ...outcome, playbook: { ...playbook, lostHandlers } });
+  }
+  return tracked;
 }
 
 /** Emulated guests that reboot have the same limit as those that start. */

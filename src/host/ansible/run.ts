@@ -78,7 +78,7 @@ export async function runAnsible(deps: Dependencies, command: AnsibleCommand): R
     ]);
     return status;
   });
-  if (!exit.ok && signal.aborted) return fail(failure('interrupted', { command: program }));
+  if (!exit.ok && signal.aborted) return ok({ exitCode: null, report });
   return exit.ok ? ok({ exitCode: exit.value, report }) : exit;
 }
 

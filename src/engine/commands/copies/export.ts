@@ -3,7 +3,7 @@ import { archiveFormat, archiveVersionFor } from '../../../core/archive/descript
 import { findLabProblem } from '../../../core/archive/lab-checks.ts';
 import { withoutHost } from '../../../core/archive/portable.ts';
 import type { NodeName } from '../../../core/base/primitives.ts';
-import type { FrozenLab } from '../../../core/copy/model.ts';
+import { type FrozenLab, withoutLostHandlers } from '../../../core/copy/model.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { whenDeletable } from '../../../core/plan/disks.ts';
 import { pendingGuestUpdates } from '../../../core/guest/pending.ts';
@@ -53,7 +53,7 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     await warnAboutContents(ports);
     warnAboutProject(ports, frozen.value, request);
     const replaced = await replaceControlKey(ports, request);
-    return replaced.ok ? writeArchive(ports, frozen.value, { ...request, directory }) : replaced;
+    return replaced.ok ? writeArchive(ports, withoutLostHandlers(frozen.value), { ...request, directory }) : replaced;
   });
 }
 

@@ -28,6 +28,7 @@ import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
 import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
+import { withoutLostHandlers } from '../../../core/copy/model.ts';
 import { freezeLab } from './freeze.ts';
 import { copyProvisionLogs } from './template-logs.ts';
 
@@ -255,7 +256,7 @@ export class TemplateSaver {
       const published = await templates.publish(directory, id, {
         createdAt: clock.now(),
         key,
-        frozen: frozen.value,
+        frozen: withoutLostHandlers(frozen.value),
         ...(refused.value.length > 0 && { refused: refused.value }),
         ...(passwords.value !== null && { passwords: passwords.value }),
         saveMs: Math.round(clock.monotonicMs() - startMs),

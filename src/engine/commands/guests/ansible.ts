@@ -5,6 +5,7 @@ import { appliedHostFields } from '../../../core/ansible/connections.ts';
 import type { FailedUnitOnNode } from '../../../core/guest/failed-units.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import { commandFacts } from '../../../core/ansible/facts.ts';
+import { type PlayedVm, playedVm } from '../../../core/ansible/lost-handlers.ts';
 import type { ProvisionedHost } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { NodeRecord } from '../../../core/state/model.ts';
@@ -29,6 +30,8 @@ export interface TargetQuery {
 export interface FoundTargets extends Pick<AnsibleTargets, 'hosts' | 'facts' | 'isWithoutLab'> {
   /** The time on the lab's host. Present if a node has a `vm_internet` list. */
   readonly filteredAt?: string;
+  /** Absent without a lab. */
+  readonly vms?: readonly PlayedVm[];
 }
 
 /**
@@ -79,6 +82,7 @@ export async function findTargets(
   return ok({
     hosts,
     facts: commandFacts(created, ports.identifiers.sha256),
+    vms: created.map(({ record }) => playedVm(record)),
     ...(nodesWithList(state).length > 0 && { filteredAt: ports.clock.now() }),
   });
 }

@@ -100,7 +100,7 @@ export function openComputer(version = 'installed') {
     const { exitCode, report } = valueOf(ended);
     const lines = (report.match(/(?<=^paddock-report: ).*/gmu) ?? []).map((line) => JSON.parse(line));
     const said = output.match(/(?<="said )[^"]*/gu) ?? [];
-    return { exitCode, output, said, reported: (kind) => lines.filter((line) => line.kind === kind) };
+    return { exitCode, output, said, report, reported: (kind) => lines.filter((line) => line.kind === kind) };
   }
 
   const write = (tasks, files = {}, play = {}) =>

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { adviseOnResuming } from '../../../../src/cli/playbook-advice.ts';
 import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
 import { isDefaultTier } from '../../../setup/sampling.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const check = (name) => ({ name, assert: { that: "lookup('env', 'FIXED') == 'yes'" } });
@@ -14,12 +15,14 @@ const resumable = [
   ['a task after a rescue', [{ block: [check('First')], rescue: [say('rescued')] }, check('Second')], 'Second'],
 ];
 const unreachable = [
-  ['a dynamic include', [{ include_role: { name: 'r' } }]],
-  ['a repeated name', [say('before', { name: 'Check' }), check('Check')]],
-  ['a pattern that matches an earlier name', [say('before', { name: 'Check a' }), check('Check *')]],
-  ['a rescue', [{ block: [check('First')], rescue: [check('Second')] }]],
-  ['a handler', [say('before', { changed_when: true, notify: 'Handle' })]],
-  ['a task after group_by', [{ group_by: { key: 'debian' } }, check('Check')]],
+  ['a dynamic include', [{ include_role: { name: 'r' } }], 'dynamic_include'],
+  ['a repeated name', [say('before', { name: 'Check' }), check('Check')], 'repeated_name'],
+  ['a pattern that matches an earlier name', [say('before', { name: 'Check a' }), check('Check *')], 'repeated_name'],
+  ['a rescue', [{ block: [check('First')], rescue: [check('Second')] }], 'rescue'],
+  ['always', [{ block: [say('before')], always: [check('Check')] }], 'rescue'],
+  ['a control character', [check('A\tB')], 'unprintable_name'],
+  ['a handler', [say('before', { changed_when: true, notify: 'Handle' })], 'handler'],
+  ['a task after group_by', [{ group_by: { key: 'debian' } }, check('Check')], 'changed_inventory'],
 ];
 
 describe.each(versions)('%s', (version) => {
@@ -30,7 +33,8 @@ describe.each(versions)('%s', (version) => {
     write([say('before'), ...tasks, say('after')], role, { handlers: [check('Handle')] });
     const { exitCode, reported } = await run({ localTasks: [] });
     expect([exitCode, reported('warning')]).toEqual([2, []]);
-    return { run, suggested: reported('resume').map(({ task }) => task) };
+    const reasons = reported('no_resume').map(({ reason }) => reason);
+    return { run, suggested: reported('resume').map(({ task }) => task), reasons };
   }
 
   /** The first releases of ansible-core 2.20 skip that task. */
@@ -43,15 +47,21 @@ describe.each(versions)('%s', (version) => {
   }
 
   test.each(cases(resumable))('resumes at %s, unless Ansible would skip that task', async (_, tasks, name) => {
-    const { run, suggested } = await fail(tasks);
-    if (suggested.length === 0) return expect(await canStartAtTask()).toBe(false);
-    expect(suggested).toEqual([name]);
+    const { run, suggested, reasons } = await fail(tasks);
+    if (suggested.length === 0) return expect([await canStartAtTask(), reasons]).toEqual([false, ['ansible_bug']]);
+    expect([suggested, reasons]).toEqual([[name], []]);
     const resumed = await run({ localTasks: [] }, { args: resumeArguments([], name), variables: { FIXED: 'yes' } });
     expect([resumed.exitCode, resumed.said, resumed.reported('resume')]).toEqual([0, ['after'], []]);
   });
 
-  test.each(cases(unreachable))('suggests nothing for %s', async (_, tasks) => {
-    expect((await fail(tasks)).suggested).toEqual([]);
+  test.each(cases(unreachable))('suggests nothing for %s, and says why', async (_, tasks, reason) => {
+    expect(await fail(tasks)).toMatchObject({ suggested: [], reasons: [reason] });
+  });
+
+  releaseTest('says why it cannot resume at the gathering of facts', async () => {
+    const { write, run } = openComputer(version);
+    write([say('after')], {}, { gather_facts: true, gather_subset: ['unknown'] });
+    expect((await run({ localTasks: [] })).reported('no_resume')).toMatchObject([{ reason: 'implicit_task' }]);
   });
 
   test('a command that still lacks its values of -e runs nothing', async () => {
