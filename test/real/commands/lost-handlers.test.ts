@@ -5,7 +5,6 @@ import { ansibleEnvironment, ansibleVersions, writeProject } from '../../lab/ans
 import { program } from '../../lab/checkout.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
-import { until } from '../../lab/until.ts';
 
 const lab = openLab({ manifest: '', isolateNetwork: true }).with({ timeoutMs: 400_000 });
 const lost = [{ host: 'web', node: 'web', handler: 'Reload' }];
@@ -66,10 +65,9 @@ describe.each(ansibleVersions)('with the %s Ansible', (version) => {
       write({ raw: 'touch waiting; sleep 600' });
       const words = [...lab.enterNetwork, process.execPath, program, ...line.split(' ')];
       const command = spawnCommand(words, { cwd: lab.folder, env: { ...lab.env, ...env }, timeoutMs: 400_000 });
-      const closed = new Promise((resolve) => command.child.once('close', resolve));
-      await until('the second task', async () => (await lab.output('exec web -- ls')).includes('waiting'));
+      await expect.poll(() => lab.output('exec web -- ls'), { timeout: 180_000, interval: 500 }).toContain('waiting');
       command.child.kill('SIGINT');
-      await closed;
+      expect((await command.finished).exit).not.toBe(0);
       write(check(true));
       const { provisioning } = await lab.json('provision --step site', { env });
       expect(provisioning.steps[0].playbook.lostHandlers).toEqual(lost);

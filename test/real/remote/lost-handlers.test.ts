@@ -1,6 +1,5 @@
 /** @module-tag root */
 // In a remote lab, Ansible runs on the client, and the server remembers the handlers that it loses.
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
@@ -14,8 +13,8 @@ beforeAll(async () => {
 afterAll(() => hosts.close());
 
 test('a step warns about the handler that a command has lost', async () => {
-  const options = { cwd: join(hosts.folder, 'project'), timeoutMs: 400_000 };
-  const write = (name, value) => hosts.write(join(options.cwd, name), JSON.stringify(value));
+  const options = { timeoutMs: 400_000 };
+  const write = (name, value) => hosts.write(name, JSON.stringify(value));
   const play = (...tasks) => [{ hosts: 'a', gather_facts: false, tasks, handlers: [{ name: 'Reload', debug: {} }] }];
   const a = { vm_address: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
   const vars = { vm_provision: [{ name: 'site', playbook: 'site.yml', manual: true }] };

@@ -4,7 +4,7 @@ import type { BootStage } from '../../guest/boot-console.ts';
 import type { ChangeRule } from '../../plan/changes.ts';
 import type { PlanAction, PlanSource } from '../../plan/model.ts';
 import type { StepDescription, StepStatus } from '../../provision/model.ts';
-import type { SkippedTask } from '../../ansible/playbook-report.ts';
+import type { NoResumeReason, SkippedTask } from '../../ansible/playbook-report.ts';
 import type { GuestStage } from '../../state/model.ts';
 import type { LabStatus, NodeReport, NodeStatus } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';
@@ -214,11 +214,27 @@ const skipReasons: LabelSet<SkippedTask['reason']> = {
   },
 };
 
+const noResumeReasons: LabelSet<NoResumeReason> = {
+  title: 'reason for no resume command',
+  shownIn: 'the JSON key noResumeReason of an Ansible run',
+  labels: {
+    handler: 'The failed task is a handler.',
+    rescue: 'The failed task is in rescue or always.',
+    dynamic_include: 'The failed task is inside include_tasks or include_role.',
+    implicit_task: 'Ansible has added the failed task, as it does to gather facts.',
+    repeated_name: 'The name of the failed task also matches an earlier task.',
+    unprintable_name: 'The name of the failed task contains a secret or a control character.',
+    changed_inventory: 'The failed task follows add_host or group_by.',
+    ansible_bug: 'In the first releases of ansible-core 2.20, --start-at-task silently skips tasks.',
+  },
+};
+
 export const nodeLabels: readonly LabelSet[] = [
   planActions,
   changeNeeds,
   manifestSources,
   skipReasons,
+  noResumeReasons,
   nodeStates,
   labStates,
   vmExits,

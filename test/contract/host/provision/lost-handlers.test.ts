@@ -3,7 +3,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ReportReader } from '../../../../src/core/ansible/playbook-report.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
 import { isDefaultTier } from '../../../setup/sampling.ts';
+import { runPlaybookStep } from './playbook-step.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const notify = (topic, keywords = {}) => ({ debug: {}, changed_when: true, notify: topic, ...keywords });
@@ -101,6 +104,21 @@ describe.each(versions)('%s', (version) => {
     expect(await play(computer, ['--check'])).toMatchObject({ exitCode: 2, lost: [], hosts: [] });
     expect(await play(computer, ['--force-handlers'])).toMatchObject({ exitCode: 2, lost: [] });
     expect(computer.hasRun()).toBe(true);
+  });
+
+  test('a step on the control node reports its lost handlers', async () => {
+    const root = temporaryDirectory('paddock-handlers-');
+    const vars = { vm_provision: [{ name: 'site', playbook: 'site.yml', run_on: 'control' }] };
+    writeProject(join(root, 'project'), {
+      'paddock.yml': { all: { vars, hosts: { a: { vm_address: '10.10.10.10' } } } },
+      'site.yml': [{ hosts: 'a', gather_facts: false, tasks: [notify('A'), stop], handlers }],
+    });
+    const { output } = await runPlaybookStep(root, { path: ansibleEnvironment(version).PATH });
+    const reader = new ReportReader();
+    for (const line of output.split('\n')) reader.read(line);
+    expect(reader.handlers([{ name: 'a', address: '10.10.10.10' }]).lost).toEqual([
+      { host: 'a', node: 'a', handler: 'A' },
+    ]);
   });
 
   test.for(cases)('%s', async ([, tasks, expected, keywords]) => {
