@@ -41,10 +41,12 @@ export function findSuppliedFacts(
       }),
     advise(hosts) {
       const setup = overrides === undefined ? `set vm_ansible.overrides: ${suggestedOverrides} and ` : '';
-      const file = `${portablePath(files, root, mirror)}/${hosts.length === 1 ? hosts.join('') : '<host>'}.yml`;
-      const replacesFile = hosts.some((host) => files.inspect(posix.join(original, `${host}.yml`)) !== null);
-      const caution = replacesFile ? ". That file replaces the project's own, so start from a copy" : '';
-      return `${setup}put ansible_facts: {...} in ${file}${caution}`;
+      const stem = `${portablePath(files, root, mirror)}/${hosts.length === 1 ? hosts.join('') : '<host>'}`;
+      const hasFiles = (place: string): boolean => hosts.some((host) => findVarsFiles(files, place, host).length > 0);
+      const [existing] = hosts.length === 1 ? findVarsFiles(files, mirror, hosts.join('')) : [];
+      // A new override must not replace a file of the project, which may have other variables.
+      const created = hasFiles(original) ? `${stem}/facts.yml` : `${stem}.yml`;
+      return `${setup}put ansible_facts: {...} in ${existing === undefined ? created : portablePath(files, root, existing.file)}`;
     },
   };
 }

@@ -47,7 +47,12 @@ test.each([
   ['an inventory directory', 'inv', {}, / lab\/inv\/host_vars\/gate\.yml$/u],
   ['an inventory beside the manifest', 'hosts', { hosts }, / lab\/host_vars\/gate\.yml$/u],
   ['several hosts', 'inv/hosts', { 'inv/hosts': `${hosts}\nedge` }, / lab\/inv\/host_vars\/<host>\.yml$/u],
-  ['a host with variables', 'inv/hosts', { 'inv/host_vars/gate.yml': 'a: 1' }, /gate\.yml\. .* copy$/u],
+  [
+    'a host with variables',
+    'inv/hosts',
+    { 'inv/host_vars/gate.yml': 'a: 1' },
+    / lab\/inv\/host_vars\/gate\/facts\.yml$/u,
+  ],
 ])('the finding about facts names the override for %s', async (_, from, files, advice) => {
   expect(await findingsOf(openCommandLine(project([render], files)), from)).toMatchObject([
     { message: expect.stringMatching(advice) },
