@@ -119,6 +119,7 @@ export function adviseOnRefusals(refused: readonly Refusal[], command: string): 
       `If a name only has to resolve, give it to a node, which keeps the real host closed: vm_alias: [${name.destination}]`,
     );
   advice.push(
+    'To leave out an Ansible task that needs the real service, such as a backup, add its name to vm_ansible.skip',
     'To allow a destination that is not one of your real servers, add NAME (for ports 80 and 443) or NAME:PORT to vm_internet',
     `Then run ${command}`,
   );
