@@ -1,3 +1,6 @@
+- name: Gather the facts of the monitoring server
+  hosts: monitoring
+
 - name: Configure the servers
   hosts: all
   become: true

@@ -1,9 +1,10 @@
 // Follows docs/projects.md in a copy of examples/existing-inventory, with the Debian image published as d12.
 /** @module-tag root */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { pasteFacts } from '../../lab/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { prepareDebianImage } from '../../lab/debian-image.ts';
 import { codeBlocks, openReader } from '../../lab/manual-reader.ts';
@@ -63,7 +64,12 @@ test('the commands of the page rehearse the playbook and print the quoted output
   );
   expect.soft(unowned.stdout.split('\n').filter((path) => !/\*|test-source/u.test(path))).toEqual([]);
 
-  await follow(blocks.slice(save + 1, resume));
+  await follow(blocks.slice(save + 1, resume - 1));
+  const [, overrides] = /add "(.*?)" to vm_ansible/u.exec(transcript.at(-1));
+  editManifest(({ vars }) => Object.assign(vars.vm_ansible, parse(overrides)));
+  expect(readFileSync(join(checkout, page), 'utf8')).toContain(pasteFacts(cwd, transcript.at(-1)));
+  await follow([blocks[resume - 1]]);
+  expect(transcript.at(-1)).toContain('vm_ansible.skip');
   const [, alias, apply] = /(vm_alias: \[.*?\]).*Then run (.*)/u.exec(transcript.at(-1));
   expect(codeBlocks(page, ['yml'])[0].text).toContain(alias);
   editManifest(({ hosts }) => Object.assign(hosts['web1.example.com'], parse(alias)));
@@ -77,6 +83,7 @@ test('the commands of the page rehearse the playbook and print the quoted output
     expect.soft((await run(`paddock exec ${node} -- sudo fail2ban-client status`)).stdout).toContain('sshd');
   }
   await run('paddock exec web1 -- test -f /usr/share/doc/fail2ban/changelog.Debian.gz');
+  await run("paddock exec web1 -- grep 'allow 198.51.100.10;' /etc/nginx/nginx.conf");
   const runs = [...output].filter(([command]) => command.includes('ansible-playbook'));
   expect.soft(runs.map(([, stdout]) => stdout.match(/(?<=^(?:TASK|RUNNING HANDLER) \[).*(?=\])/gmu))).toEqual([
     ['proxy : Configure nginx', 'proxy : Restart nginx', 'Announce the change'],
@@ -93,6 +100,7 @@ test('the commands of the page rehearse the playbook and print the quoted output
 
   await follow(blocks.slice(purge));
   expect.soft(lab.vms()).toEqual([]);
+  rmSync(join(cwd, 'lab'), { recursive: true });
   // The new manifest also changes the times of the directory itself.
   expect.soft(snapshotTree(cwd)).toEqual({ ...files, '': expect.any(String), 'paddock.yml': expect.any(String) });
 });
