@@ -20,7 +20,8 @@ interface Entry {
   readonly members: readonly FileDifference[];
 }
 
-const configurationPath = /^(?:\/usr\/local)?\/etc\/|\.(?:conf|cfg|cnf|ini|env)$/u;
+const configurationPath =
+  /^(?:\/usr\/local)?\/etc\/|^(?!.*\/(?:node_modules|(?:site|dist)-packages|vendor|gems)\/).*\.(?:conf|cfg|cnf|ini|env|ya?ml|toml)$/u;
 const maxDataLines = 12;
 /** Reviewers care most about the configuration. */
 const maxConfigurationLines = 40;

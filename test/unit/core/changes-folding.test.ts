@@ -91,8 +91,13 @@ test.each([
   [
     'the files of an application',
     {},
-    { ...many('/opt/app/#.js', 13), '/opt/app/conf/app.ini': '' },
-    ['added /opt/app/: 13 added', 'added /opt/app/conf/app.ini'],
+    {
+      ...many('/opt/app/#.js', 13),
+      '/opt/app/conf/app.ini': '',
+      '/opt/app/config.yml': '',
+      '/opt/app/node_modules/a/ci.yml': '',
+    },
+    ['added /opt/app/: 16 added', 'added /opt/app/conf/app.ini', 'added /opt/app/config.yml'],
   ],
 ])('a crowd of %s folds without the file beside it', (_, before, after, lines) => {
   expect(changeLines(compare({ files: before }, { files: after }))).toEqual(lines.map((line) => `files ${line}`));
