@@ -1,4 +1,4 @@
-"""Names the override that would supply the fact which a failed task lacked. Ansible's error names neither host nor file."""
+"""Names the override that would supply the fact or variable which a failed task lacked. Ansible names no host."""
 from __future__ import annotations
 
 import json
@@ -11,6 +11,7 @@ from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.playbook.task import Task
 from ansible.utils.vars import merge_hash
+from ansible.vars.manager import VariableManager
 
 from paddock_facts import fact_name, supplied_facts
 from paddock_hosts import records
@@ -49,17 +50,20 @@ def hosts_file(task: Task) -> str:
     return f'read-by-{task._uuid}'
 
 
-def explain_missing_fact(inventory: InventoryManager, task: Task, message: str) -> None:
+def explain_missing_fact(inventory: InventoryManager, manager: VariableManager, task: Task, message: str) -> None:
     """A template stops at its first error, so the last host that it has read is the likely cause."""
     missing, read = MISSING_ATTRIBUTE.search(message), Path(WORK, hosts_file(task))
     if not missing or not read.exists():
         return
     for name in dict.fromkeys(reversed(read.read_text('utf-8').splitlines())):
         host = inventory.hosts.get(name)
-        example = host and example_for(records[host].facts, missing[1])
+        if host is None:
+            continue
+        example = example_for(records[host].facts, missing[1])
         if example:
-            advise(inventory, host, example)
-            return
+            return advise_on_fact(inventory, host, example)
+        if 'HostVarsVars' in message and missing[1] not in manager.get_vars(host=host, include_hostvars=False):
+            return advise_on_variable(inventory, host, missing[1])
 
 
 def example_for(facts: Variables, attribute: str) -> Variables:
@@ -75,7 +79,7 @@ def example_for(facts: Variables, attribute: str) -> Variables:
     return {}
 
 
-def advise(inventory: InventoryManager, host: Host, example: Variables) -> None:
+def advise_on_fact(inventory: InventoryManager, host: Host, example: Variables) -> None:
     file, name = file_for(inventory, host), next(iter(example))
     present = supplied_facts(inventory._loader, file) if os.path.exists(file) else {}
     lines = f'  {name}: {json.dumps(merge_hash(present, example)[name], default=str)}'
@@ -85,10 +89,31 @@ def advise(inventory: InventoryManager, host: Host, example: Variables) -> None:
         action = f'add this line below ansible_facts in {project_path(file)}'
     else:
         action, lines = f'add these lines to {project_path(file)}', f'ansible_facts:\n{lines}'
+    advise(f'{host.name} has no node, so it lacks the fact {name}', action, lines)
+
+
+def advise_on_variable(inventory: InventoryManager, host: Host, name: str) -> None:
+    """Ansible reads a host's single file or its directory, but never both."""
+    path = vars_path(host)
+    stem = os.path.join(path, 'host_vars', host.name)
+    own = [os.fsdecode(file) for file in inventory._loader.find_vars_files(os.path.dirname(stem), host.name)]
+    file, action = file_for(inventory, host), 'add this line to'
+    if own and not inventory._loader.is_directory(stem):
+        file = os.path.join(mirrored_directory(path, host), os.path.basename(own[0]))
+        action = action if os.path.exists(file) else f'copy {project_path(own[0])} and add this line to the copy,'
+    problem = f'{host.name} has no node, so no task has set its variable {name}'
+    advise(problem, f'{action} {project_path(file)}', f'{name}: example')
+
+
+def advise(problem: str, action: str, lines: str) -> None:
     if not lab['overrides']:
         action = f'add "overrides: lab/" to vm_ansible in the manifest, and {action}'
-    warn(f'{host.name} has no node, so it lacks the fact {name}. To supply it, {action}. '
-         f'The values are examples; use those of the server where they matter:\n{lines}')
+    warn(f'{problem}. To supply it, {action}. The values are examples; use those of the server where they matter:\n{lines}')
+
+
+def vars_path(host: Host) -> str:
+    paths = records[host].vars_paths
+    return next((each for each in paths if each == host.vars.get('inventory_dir')), paths[0])
 
 
 def file_for(inventory: InventoryManager, host: Host) -> str:
@@ -98,6 +123,6 @@ def file_for(inventory: InventoryManager, host: Host) -> str:
     supplying = [file for file in existing if supplied_facts(loader, file)]
     if existing:
         return (supplying or existing)[-1]
-    path = next((each for each in paths if each == host.vars.get('inventory_dir')), paths[0])
+    path = vars_path(host)
     has_files = loader.find_vars_files(os.path.join(path, 'host_vars'), host.name)
     return os.path.join(mirrored_directory(path, host), host.name + ('/facts.yml' if has_files else '.yml'))

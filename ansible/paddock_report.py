@@ -107,7 +107,7 @@ class Callback:
             self.handlers.fail(host, task)
             self.failed_tasks[host.name] = task
             self.failures[host.name] = {'task': mask(task.get_name()), 'message': mask(message)[:MAX_MESSAGE_LENGTH]}
-            explain_missing_fact(queue._inventory, task, message)
+            explain_missing_fact(queue._inventory, queue._variable_manager, task, message)
 
     v2_runner_on_unreachable = v2_runner_on_failed
 
@@ -130,9 +130,10 @@ class Callback:
         is_playbook = 'start_at_task' in context.CLIARGS
         report('end', reachedNode=self.has_reached_node and bool(stats.processed),
                matchedNoHost=self.has_unknown_pattern and self.has_skipped_play and not self.played,
-               appliedPlaybook=is_playbook and not context.CLIARGS.get('check'))
+               appliedPlaybook=is_playbook and not context.CLIARGS.get('check'),
+               isWholeRun=not context.CLIARGS.get('start_at_task') and any(play.handlers for play in self.played))
         if failed and is_playbook:
-            report_resume(self.played, failed)
+            report_resume(self.played, failed, [failure['message'] for failure in self.failures.values()])
 
 
 def unpack(result: Any) -> tuple[Host, Task, Variables]:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from fnmatch import fnmatch
 
+from ansible import context
 from ansible.executor import play_iterator
 from ansible.playbook.handler import Handler
 from ansible.playbook.play import Play
@@ -13,8 +14,10 @@ from paddock_plays import tasks_of
 from paddock_run import mask, report
 
 
-def report_resume(plays: list[Play], failed: list[Task]) -> None:
+def report_resume(plays: list[Play], failed: list[Task], messages: list[str]) -> None:
     """Ansible starts at the first matching name, and sees no handler, rescue task or task of a dynamic include."""
+    if context.CLIARGS['start_at_task'] and any(' is undefined' in message for message in messages):
+        return report('no_resume', reason='undefined_after_resume')
     blocks = [block for play in plays for block in play.compile()]
     tasks = list(tasks_of(blocks))
     visible = {task._uuid for task in tasks_of(blocks, ('block',))}

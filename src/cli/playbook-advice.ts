@@ -1,7 +1,7 @@
 // Suggests the commands that run a converted project's playbook, and the command that resumes a failed run.
 import type { PlaybookRun } from '../convert/inventory/playbooks.ts';
 import { hiddenValues, resumeArguments } from '../core/ansible/playbook-arguments.ts';
-import type { NoResumeReason } from '../core/ansible/playbook-report.ts';
+import type { NoResumeReason, PlaybookReport } from '../core/ansible/playbook-report.ts';
 import { shellQuote } from '../core/base/text.ts';
 import type { CommandFormatter, NextCommand } from '../core/errors/classes.ts';
 import { formatCommand } from '../ui/errors.ts';
@@ -9,6 +9,8 @@ import type { Invocation } from './command.ts';
 
 const resumeRemark =
   'After a fix, you can resume at the failed task. Registered values of earlier tasks are then lost.';
+const resumeRemarkAfterLoss =
+  'To look for further failures, you can resume at the failed task. That recovers neither the lost handlers nor registered values.';
 
 const obstacles: Readonly<Record<NoResumeReason, string>> = {
   handler: 'Ansible cannot start at a handler',
@@ -19,6 +21,8 @@ const obstacles: Readonly<Record<NoResumeReason, string>> = {
   unprintable_name: "the failed task's name contains a secret or a control character",
   changed_inventory: 'the run would lack the hosts and groups of an earlier add_host or group_by',
   ansible_bug: '--start-at-task silently skips tasks in this release of ansible-core 2.20',
+  undefined_after_resume:
+    'a task before the starting point may set the undefined variable. Run without --start-at-task',
 };
 
 /** Before `up`, the Ansible commands find the manifest only under a usual name. */
@@ -41,12 +45,14 @@ export function adviseOnResuming(
   { env, commandOptions }: Pick<Invocation, 'env' | 'commandOptions'>,
   command: NextCommand,
   args: readonly string[],
-  task: string,
+  { resumeAt, lostHandlers }: { readonly resumeAt: string; readonly lostHandlers?: PlaybookReport['lostHandlers'] },
 ): Readonly<Record<'remark' | 'line', string>> {
-  const resumed = resumeArguments(args, task);
+  const resumed = resumeArguments(args, resumeAt);
   const hidden = ` Values of -e may be secret, so put them in place of "${hiddenValues}".`;
   return {
-    remark: resumeRemark + (resumed.includes(hiddenValues) ? hidden : ''),
+    remark:
+      (lostHandlers === undefined ? resumeRemark : resumeRemarkAfterLoss) +
+      (resumed.includes(hiddenValues) ? hidden : ''),
     line: assignments(env) + formatCommand([...command, ...resumed], commandOptions),
   };
 }

@@ -444,6 +444,7 @@ export interface PlaybookReport {
     | 'unprintable_name'
     | 'changed_inventory'
     | 'ansible_bug'
+    | 'undefined_after_resume'
     | undefined;
   /** The handlers that this run or an earlier one notified, and that have not run. Absent if there are none. */
   readonly lostHandlers?:

@@ -18,9 +18,9 @@ export function writeProject(directory: string, files: object): void {
   }
 }
 
-/** Adds the lines that the warning about a missing fact prints to the file that it names. Returns the file's name. */
+/** Adds the lines that the warning about a missing fact or variable prints to the file that it names. Returns the file's name. */
 export function pasteFacts(project: string, output: string): string {
-  const [, name, lines] = /add th.*? (\S+)\. The values .*\n((?:ansible_facts:\n)? {2}.*)/u.exec(output);
+  const [, name, lines] = /add th.*? (\S+)\. The values .*\n((?:ansible_facts:\n)?.*)/u.exec(output);
   mkdirSync(dirname(join(project, name)), { recursive: true });
   appendFileSync(join(project, name), `${lines}\n`);
   return name;

@@ -53,6 +53,15 @@ test('a green run reports a lost handler once', async () => {
   expect(await play([{ debug: {} }])).toEqual([]);
 });
 
+releaseTest('a resumed run and a playbook without handlers leave the warning to the whole run', async () => {
+  await play([notify('A'), stop]);
+  expect(await play([{ debug: {} }], { after: ['--start-at-task', 'debug'] })).toEqual(['web A']);
+  writeProject(world.paths.project, { 'look.yml': [{ hosts: 'all', gather_facts: false, tasks: [{ debug: {} }] }] });
+  expect((await world.run(['--json', 'ansible-playbook', 'look.yml'])).exit).toBe(0);
+  expect(await play([{ debug: {} }])).toEqual(['web A']);
+  expect(await play([{ debug: {} }])).toEqual([]);
+});
+
 releaseTest('commands and steps accumulate lost handlers, until they run', async () => {
   await play([notify('A'), stop]);
   write([notify('B'), { include_tasks: 'stop.yml' }]);

@@ -52,7 +52,8 @@ async function run(program: AnsibleRequest['program'], invocation: Invocation): 
   if (exit === ansibleUsageExit && misplaced !== undefined)
     invocation.environment.streams.stderr.write(`paddock: put ${misplaced} before ${program}\n`);
   if (result.value.resumeAt !== undefined) {
-    const { remark, line } = adviseOnResuming(invocation, [program], args, result.value.resumeAt);
+    const { resumeAt, lostHandlers } = result.value;
+    const { remark, line } = adviseOnResuming(invocation, [program], args, { resumeAt, lostHandlers });
     invocation.environment.streams.stderr.write(`${remark}\nnext: ${line}\n`);
   }
   if (result.value.noResumeReason !== undefined)

@@ -90,11 +90,11 @@ async function runSteps(invocation: Invocation, parallel: number | undefined): P
   if (step?.playbook === undefined || outcome.kind !== 'failed' || outcome.report === null) return outcome;
   const { report } = outcome;
   const withRemark = (remark: string): typeof report => ({ ...report, text: `${report.text}\n${remark}` });
-  const { resumeAt, noResumeReason } = step.playbook;
+  const { resumeAt, noResumeReason, lostHandlers } = step.playbook;
   if (noResumeReason !== undefined) return { ...outcome, report: withRemark(explainNoResume(noResumeReason)) };
   if (resumeAt === undefined) return outcome;
   const command = ['provision', '--step', step.name, ...words.slice(0, nodeCount), '--'];
-  const { remark, line } = adviseOnResuming(invocation, command, request.args, resumeAt);
+  const { remark, line } = adviseOnResuming(invocation, command, request.args, { resumeAt, lostHandlers });
   return { ...outcome, firstSuggestion: line, report: withRemark(remark) };
 }
 

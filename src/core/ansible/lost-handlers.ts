@@ -15,6 +15,8 @@ export interface HandlerOnHost {
 export interface HandlerOutcomes {
   /** The hosts that took part. Empty for a check or an ad hoc command. */
   readonly hosts: readonly Omit<HandlerOnHost, 'handler'>[];
+  /** False for a resumed run, and for a playbook without handlers, such as one that only inspects the node. */
+  readonly isWholeRun: boolean;
   readonly ran: readonly HandlerOnHost[];
   readonly lost: readonly HandlerOnHost[];
 }
@@ -48,9 +50,9 @@ export function listLostHandlers(state: LabState | null, run: HandlerRun): reado
   return [...remaining, ...run.lost];
 }
 
-/** A successful run warns for the last time, so its nodes forget. Returns `state` itself if nothing changes. */
+/** A whole, successful run warns for the last time, so its nodes forget. Returns `state` itself if nothing changes. */
 export function recordLostHandlers(state: LabState, run: HandlerRun): LabState {
-  const lost = run.hasSucceeded ? [] : listLostHandlers(state, run);
+  const lost = run.hasSucceeded && run.isWholeRun ? [] : listLostHandlers(state, run);
   let next = state;
   for (const { record } of playedNodes(state, run)) {
     const { name, uuid, provisioning } = record;

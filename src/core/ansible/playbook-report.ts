@@ -37,6 +37,7 @@ const noResumeReasonSchema = z.enum([
   'unprintable_name',
   'changed_inventory',
   'ansible_bug',
+  'undefined_after_resume',
 ]);
 
 const lineSchema = z.discriminatedUnion('kind', [
@@ -46,6 +47,7 @@ const lineSchema = z.discriminatedUnion('kind', [
     reachedNode: z.boolean(),
     matchedNoHost: z.boolean(),
     appliedPlaybook: z.boolean().default(false),
+    isWholeRun: z.boolean().default(false),
   }),
   z.object({ kind: z.literal('resume'), task: z.string() }),
   z.object({ kind: z.literal('no_resume'), reason: noResumeReasonSchema }),
@@ -104,7 +106,7 @@ export class ReportReader {
   /** The last line about each handler of each host. */
   readonly #handlers = new Map<string, HandlerLine>();
   readonly #ranHandlers: HandlerLine[] = [];
-  #end = { reachedNode: true, matchedNoHost: false, appliedPlaybook: false };
+  #end = { reachedNode: true, matchedNoHost: false, appliedPlaybook: false, isWholeRun: false };
 
   /** `hide` masks the secrets in a text. */
   constructor(hide = (text: string): string => text) {
@@ -172,6 +174,7 @@ export class ReportReader {
     ]);
     return {
       hosts: [...addresses].map(([host, address]) => ({ host, node: nodeAt(nodes, address) })),
+      isWholeRun: this.#end.isWholeRun,
       ran: this.#ranHandlers.map(locate),
       lost: lines.filter(({ state }) => state === 'pending').map(locate),
     };

@@ -226,6 +226,7 @@ const noResumeReasons: LabelSet<NoResumeReason> = {
     unprintable_name: 'The name of the failed task contains a secret or a control character.',
     changed_inventory: 'The failed task follows add_host or group_by.',
     ansible_bug: 'In the first releases of ansible-core 2.20, --start-at-task silently skips tasks.',
+    undefined_after_resume: 'A resumed run has failed at an undefined variable, which a skipped task may set.',
   },
 };
 

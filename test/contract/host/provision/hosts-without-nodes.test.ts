@@ -124,6 +124,25 @@ describe.each(versions)('with the %s Ansible', (version) => {
       expect(warningsOf(ended), ended.output).toEqual([expect.stringContaining('lacks the fact eth1.')]);
     });
 
+  for (const [own, file] of [
+    [null, 'lab/inv/host_vars/gate.yml'],
+    ['inv/host_vars/gate.yaml', 'lab/inv/host_vars/gate.yaml'],
+    ['inv/host_vars/gate/main.yml', 'lab/inv/host_vars/gate/facts.yml'],
+  ])
+    releaseTest(`the pasted example supplies a registered variable, beside ${own}`, async () => {
+      const { project, run, write } = openComputer(version);
+      write([say('{{ hostvars.gate.key }} {{ hostvars.gate.kept | default(0) }}')], {
+        ...inventory,
+        ...(own && { [own]: 'kept: 1\n' }),
+      });
+      const [warning] = warningsOf(await run({ localTasks: [] }, { args }));
+      const copied = /copy (\S+) and/u.exec(warning)?.[1];
+      if (copied) writeProject(project, { [file]: readFileSync(join(project, copied), 'utf8') });
+      expect(pasteFacts(project, warning)).toBe(file);
+      const ended = await run({ localTasks: [], overrides: join(project, 'lab') }, { args });
+      expect([ended.said, warningsOf(ended)], ended.output).toEqual([[`example ${own ? 1 : 0}`], []]);
+    });
+
   releaseTest('another failure gets no advice about facts, and facts that are no mapping get a warning', async () => {
     const { project, run, write } = openComputer(version);
     const tasks = [

@@ -64,6 +64,14 @@ describe.each(versions)('%s', (version) => {
     expect((await run({ localTasks: [] })).reported('no_resume')).toMatchObject([{ reason: 'implicit_task' }]);
   });
 
+  releaseTest('a resumed run that lacks a registered value is not resumed again', async () => {
+    const { write, run } = openComputer(version);
+    write([say('first', { register: 'first' }), say('{{ first.msg }}', { name: 'Use' })]);
+    const { reported } = await run({ localTasks: [] }, { args: resumeArguments([], 'Use') });
+    const expected = (await canStartAtTask()) ? [{ reason: 'undefined_after_resume' }] : [];
+    expect([reported('resume'), reported('no_resume')]).toMatchObject([[], expected]);
+  });
+
   test('a command that still lacks its values of -e runs nothing', async () => {
     const { write, run } = openComputer(version);
     write([say('after')]);
@@ -84,7 +92,7 @@ test.each([
 test('the command repeats the variables that select the lab and the inventory, but no password', () => {
   const env = { PADDOCK_HOME: '/my clone', ANSIBLE_INVENTORY: 'hosts', ANSIBLE_BECOME_PASS: 'secret' };
   const invocation = { env, commandOptions: { file: null, home: null } };
-  expect(adviseOnResuming(invocation, ['ansible-playbook'], ['site.yml'], 'T').line).toBe(
+  expect(adviseOnResuming(invocation, ['ansible-playbook'], ['site.yml'], { resumeAt: 'T' }).line).toBe(
     "PADDOCK_HOME='/my clone' ANSIBLE_INVENTORY=hosts paddock ansible-playbook site.yml --start-at-task T",
   );
 });
