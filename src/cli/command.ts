@@ -9,7 +9,7 @@ import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
 import type { FinalOutcome, SuggestionContext } from '../ui/outcomes.ts';
 
-/** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
+/** A command definition. The parser, the help, shell completion and docs/reference/commands.md are derived from it. */
 export interface Command {
   readonly name: CallName;
   /** One line, for `--help`. */

@@ -37,7 +37,7 @@ export interface FailureText<Fields> {
   readonly next?: (fields: Fields) => readonly NextCommand[];
   /** From this index on, each suggested command is an alternative to the earlier commands. */
   readonly alternativesFrom?: number;
-  /** One or two sentences for `paddock explain` and docs/codes.md. */
+  /** One or two sentences for `paddock explain` and docs/reference/codes.md. */
   readonly explanation: string;
   /** Rules that a user meets only through this error, one sentence or two each. `paddock explain` lists them. */
   readonly details?: readonly string[];

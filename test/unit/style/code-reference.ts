@@ -1,4 +1,4 @@
-// Generates docs/codes.md from the tables of `paddock explain`.
+// Generates docs/reference/codes.md from the tables of `paddock explain`.
 import { labelSets, listTopics, type Meaning, meaningsOf } from '../../../src/core/report/explain.ts';
 
 export function codeReference(): string {
@@ -13,7 +13,7 @@ export function codeReference(): string {
     '',
     '## Errors',
     '',
-    'The code is the `reason` of an [error document](scripting.md#errors). `ssh` and `exec` exit with 255 for failures of their own.',
+    'The code is the `reason` of an [error document](../scripting.md#errors). `ssh` and `exec` exit with 255 for failures of their own.',
     '',
     '| Code | Class | Exit | Meaning |',
     '| --- | --- | ---: | --- |',
@@ -54,7 +54,7 @@ export function codeReference(): string {
     ...errors.flatMap(rules),
     '## Rules for variables',
     '',
-    'The [manifest reference](manifest.md) lists all variables.',
+    'The [manifest reference](../manifest.md) lists all variables.',
     '',
     ...meanings('variable', topics.variables).flatMap(rules),
   ].join('\n');

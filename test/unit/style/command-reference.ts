@@ -3,7 +3,7 @@ import type { Command } from '../../../src/cli/command.ts';
 import { argumentSyntax } from '../../../src/cli/help.ts';
 import { globalOptions, helpOption } from '../../../src/cli/options.ts';
 
-/** Renders docs/commands.md from the command table. */
+/** Renders docs/reference/commands.md from the command table. */
 export function commandReference(): string {
   const groups = [...new Set(commands.map(({ group }) => group))];
   const members = (group?: string) => commands.filter((command) => command.group === group);

@@ -10,8 +10,8 @@ export function generatedFiles(): ReadonlyMap<string, string> {
   return new Map([
     ...Object.entries(publishedSchemas).map(([file, make]) => [`schemas/${file}`, json(make())] as const),
     ['schemas/reasons.md', reasons()],
-    ['docs/commands.md', commandReference()],
-    ['docs/codes.md', codeReference()],
+    ['docs/reference/commands.md', commandReference()],
+    ['docs/reference/codes.md', codeReference()],
     ['src/library/generated-types.ts', libraryTypes()],
   ]);
 }
