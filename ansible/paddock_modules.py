@@ -1,4 +1,7 @@
-"""The built-in modules that run on this computer without an entry in local_tasks. docs/ansible.md lists them."""
+"""The built-in modules that run on this computer without an entry in local_tasks.
+
+docs/reference/ansible.md lists them.
+"""
 from __future__ import annotations
 
 import os

@@ -11,7 +11,7 @@ from ansible.release import __version__ as ansible_version
 
 from paddock_run import WORK, set_argument, warn
 
-# docs/ansible.md lists the tested versions.
+# docs/reference/ansible.md lists the tested versions.
 NEWEST_TESTED_VERSION = (2, 22)
 
 
