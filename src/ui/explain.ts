@@ -27,7 +27,9 @@ function meaningLines(meaning: Meaning): readonly string[] {
       return [`${name}: plan outcome`, meaning.says, ...nextLines(meaning.next)];
     case 'reason':
       return [
-        `${name}: ${meaning.class} error, exit ${meaning.exit}; ${failureEffects[meaning.left]}`,
+        meaning.isWarning === true
+          ? `${name}: warning of doctor; no command fails with it`
+          : `${name}: ${meaning.class} error, exit ${meaning.exit}; ${failureEffects[meaning.left]}`,
         meaning.says,
         ...detailLines(meaning.details),
         ...nextLines(meaning.next),

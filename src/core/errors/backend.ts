@@ -162,6 +162,7 @@ export const qemuTexts = {
   /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
   name_server_unusable: defineError<{ server: string | null; working: string }>({
     class: 'capability',
+    isWarning: true,
     message: (f) =>
       `guests cannot resolve names: they use only the first IPv4 name server in /etc/resolv.conf, and ${
         f.server === null ? 'there is none' : `${f.server} does not answer`

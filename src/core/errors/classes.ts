@@ -26,6 +26,8 @@ export type CommandFormatter = (command: NextCommand) => string;
 /** How one reason code is classified and reported. */
 export interface FailureText<Fields> {
   readonly class: FailureClass;
+  /** The code describes a limitation that `doctor` reports, and no command fails with it. */
+  readonly isWarning?: true;
   /** The changes that the failed command leaves behind by default. */
   readonly left: RemainingChanges;
   /**

@@ -139,6 +139,7 @@ export const hostTexts = {
   }),
   kvm_unusable: defineError<{ problem: KvmProblem; detail: string }>({
     class: 'capability',
+    isWarning: true,
     message: (f) => describeEmulation(f.problem, f.detail),
     explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
     details: [
@@ -189,6 +190,7 @@ export const hostTexts = {
   }),
   ping_denied: defineError({
     class: 'capability',
+    isWarning: true,
     message: () =>
       'guests cannot ping outside addresses, although TCP and UDP work. To allow it, run sudo sysctl net.ipv4.ping_group_range="0 2147483647"',
     explanation:

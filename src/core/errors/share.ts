@@ -28,6 +28,7 @@ export const shareTexts = {
   /** `lacksHelper` means that newuidmap is missing. */
   share_no_sandbox: defineError<{ server: string; appArmor: boolean; lacksHelper?: boolean }>({
     class: 'capability',
+    isWarning: true,
     message({ server, appArmor, lacksHelper = false }, run) {
       const risk = 'It has all of your rights, so share directories only with guests that you trust';
       return lacksHelper
@@ -35,7 +36,7 @@ export const shareTexts = {
         : `${server} runs without its sandbox, because this host denies it a user namespace. ${risk}${appArmor ? appArmorRemedy : ''}`;
     },
     explanation:
-      'This is only a warning: user namespaces are denied or newuidmap is missing, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
+      'User namespaces are denied or newuidmap is missing, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
     commands: ['doctor'],
   }),
   /** `guest` is the mount point of a read-only share. */

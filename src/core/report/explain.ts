@@ -26,6 +26,8 @@ export type Meaning =
       readonly class: FailureClass;
       readonly exit: number;
       readonly left: RemainingChanges;
+      /** Present if no command fails with this reason, so that `exit` and `left` do not apply. */
+      readonly isWarning?: true;
       /** What the reason means and what to do about it. */
       readonly says: string;
       /** Arguments of the commands that usually help, with placeholders such as `<node>`. */
@@ -121,6 +123,7 @@ function errorMeaning(name: string, text: FailureText<never>): Meaning {
     class: text.class,
     exit: exitCodes[text.class],
     left: text.left,
+    ...(text.isWarning && { isWarning: true }),
     says: text.explanation,
     next: (text.commands ?? []).map((command) => command.split(' ')),
     ...(text.details && { details: text.details }),

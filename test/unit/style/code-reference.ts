@@ -3,7 +3,9 @@ import { labelSets, listTopics, type Meaning, meaningsOf } from '../../../src/co
 
 export function codeReference(): string {
   const topics = listTopics();
-  const errors = meanings('reason', topics.reasons);
+  const reasons = meanings('reason', topics.reasons);
+  const errors = reasons.filter(({ isWarning }) => isWarning !== true);
+  const doctorWarnings = reasons.filter(({ isWarning }) => isWarning === true);
   return [
     '# Codes and labels',
     '',
@@ -27,6 +29,12 @@ export function codeReference(): string {
     'A warning does not fail the command. The code is the `reason` of an entry in `warningDetails`.',
     '',
     ...table('Code', meanings('warning', topics.warnings)),
+    '### Warnings of doctor',
+    '',
+    '`doctor` reports these codes for a check whose state is `limited`. No command fails with them.',
+    '',
+    ...table('Code', doctorWarnings),
+    ...doctorWarnings.flatMap(rules),
     '## Notices',
     '',
     'A notice is a warning or a note about a line of the manifest. The code is the `reason` of an entry in `notices`.',

@@ -25,7 +25,7 @@ function reasons(): string {
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(
       ([reason, text]) =>
-        `| \`${reason}\` | ${text.class} | ${exitCodes[text.class]} | ${text.left} | ${text.explanation} |`,
+        `| \`${reason}\` | ${text.class} | ${exitCodes[text.class]} | ${text.left} | ${text.isWarning === true ? 'Only a warning. ' : ''}${text.explanation} |`,
     );
   return [
     '# Reasons',

@@ -56,6 +56,15 @@ describe('explain', () => {
     expect(explainText(found).split('\n\n')).toEqual(meanings.map(({ says }) => expect.stringContaining(says)));
   });
 
+  it.each(['share_no_sandbox', 'kvm_unusable', 'ping_denied', 'name_server_unusable'])(
+    'calls %s a warning, and keeps the keys of its JSON',
+    (name) => {
+      expect(explain(name)).toMatchObject({ kind: 'reason', class: 'capability', exit: 3, isWarning: true });
+      expect(explainText(explain(name))).toMatch(new RegExp(`^${name}: warning`));
+      expect(explainText(explain(name))).not.toContain('error, exit');
+    },
+  );
+
   it('shows the details of errors', () => {
     const detailed = Object.entries<FailureText<never>>(failureTexts).filter(
       ([, { details }]) => details !== undefined,
