@@ -1,4 +1,4 @@
-// The entry point of `npm run bench`, which docs/performance.md describes. Node.js 20 needs TypeScript to be bundled.
+// The entry point of `npm run bench`, which bench/README.md describes. Node.js 20 needs TypeScript to be bundled.
 import { pathToFileURL } from 'node:url';
 import { bundleProgram } from './bundle.mjs';
 

@@ -6,7 +6,7 @@ import { checkout } from '../../lab/checkout.ts';
 const read = (file) => readFileSync(join(checkout, file), 'utf8');
 const { files: shipped, scripts } = JSON.parse(read('package.json'));
 const topics = ['docs', 'docs/reference', 'docs/dev'].flatMap(pagesIn);
-const guides = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'test/README.md'];
+const guides = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'test/README.md', 'bench/README.md'];
 const pages = [...guides, ...topics, ...pagesIn('schemas')];
 
 test.each(pages)('the links in %s work in the installed package', (page) => {
