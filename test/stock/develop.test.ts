@@ -1,11 +1,12 @@
 /** @module-tag root */
 // Follows docs/develop.md as an ordinary user with an empty home, with the Ubuntu stand-in as u24.
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { writeProject } from '../lab/ansible-project.ts';
 import { prepareCondaPackage } from '../lab/conda-package.ts';
 import { prepareDebianImage } from '../lab/debian-image.ts';
 import { openTerminal } from '../lab/in-terminal.ts';
@@ -17,14 +18,15 @@ import { stockImage } from '../lab/stock-image.ts';
 import { publishImage } from './publish.ts';
 
 const page = 'docs/develop.md';
-const timeoutMs = 90 * 60_000;
+const timeoutMs = 120 * 60_000;
+const packages = ['git', 'make', 'nodejs', 'npm', 'docker.io', 'docker-cli'];
 
 /** The WebSocket is silent for ten minutes between its two messages. */
 const webClient = `
 const paths = Array.from({ length: 100 }, (_, index) => '/' + index);
-const replies = await Promise.all(paths.map(async (path) => (await fetch('http://127.0.0.1:3000' + path)).text()));
+const replies = await Promise.all(paths.map(async (path) => (await fetch('http://127.0.0.1:3001' + path)).text()));
 console.log(replies.join() === paths.join());
-const socket = new WebSocket('ws://127.0.0.1:3000');
+const socket = new WebSocket('ws://127.0.0.1:3001');
 socket.onopen = () => { socket.send('first'); setTimeout(() => socket.send('last'), 600_000); };
 socket.onmessage = ({ data }) => { console.log(data); if (data === 'last') process.exit(0); };
 socket.onclose = () => process.exit(1);`;
@@ -43,11 +45,11 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   });
   await startGitServer(reader);
 
-  const PADDOCK_MIRROR = await publishImage(lab, 'u24', stockImage('ubuntu'));
+  env.PADDOCK_MIRROR = await publishImage(lab, 'u24', stockImage('ubuntu'));
   const terminal = openTerminal('stty cols 200; paddock up', {
     enter,
     cwd,
-    env: { ...env, PADDOCK_MIRROR, TERM: 'xterm' },
+    env: { ...env, TERM: 'xterm' },
   });
   await terminal.shows(/\[Y\/n\]/u);
   expect(terminal.screen()).toContain(codeBlocks(page, ['shell'])[0].text.split('\n')[1]);
@@ -55,40 +57,105 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   expect(await terminal.ended, terminal.screen()).toBe(0);
   expect((await run('cd api && paddock exec -- cat note')).stdout).toBe('from the host');
   expect((await run('paddock exec -- id -un')).stdout).toBe('tester');
-  await prepareGuest(reader);
 
-  const [commands, forward, openPort, tools, install, ...rest] = codeBlocks(page);
-  const followAll = async (blocks) => {
-    const output = [];
-    for (const block of blocks) {
-      if (block.language === 'yaml') addVariables(join(cwd, 'paddock.yml'), block.text);
-      else output.push(...(await follow([block])).values());
+  const proxy = await startPackageProxy(lab, packages, 'trixie');
+  onTestFinished(proxy.close);
+  const blocks = codeBlocks(page);
+  /** Follows the page up to the block with this text, and returns the output of the last command. */
+  const followUntil = async (text, directory = cwd) => {
+    const end = text === null ? blocks.length : blocks.findIndex((block) => block.text.includes(text));
+    expect(end, text).toBeGreaterThan(0);
+    let output;
+    for (const block of blocks.splice(0, end)) {
+      if (block.language === 'yaml') editVariables(directory, (vars) => addBlock(vars, parse(block.text)));
+      else output = [...(await follow([block])).values()].at(-1);
     }
     return output;
   };
-  await followAll([commands, forward, openPort]);
-  const node = [process.execPath, '--experimental-websocket', '--input-type=module', '-e', webClient];
-  const client = spawnCommand([...lab.enterNetwork, ...node], { cwd, env, timeoutMs });
-  onTestFinished(() => void client.child.kill());
+  const spawn = (words) => {
+    const command = spawnCommand(words, { cwd, env, timeoutMs });
+    onTestFinished(() => void command.child.kill());
+    return command;
+  };
+
+  await useRepository(reader, '.', proxy);
+  await followUntil('make test');
+  expect(readdirSync(join(cwd, 'node_modules'))).toEqual([]);
+
+  editVariables(cwd, (vars) => vars.vm_ports.push('3001:localhost:3001'));
+  await run('paddock up && paddock exec -- sudo systemd-run python3 /src/server.py');
+  await run("paddock exec -- sh -c 'until ss -Hltn | grep -q :3001; do sleep 1; done'");
+  const client = spawn([
+    ...lab.enterNetwork,
+    process.execPath,
+    '--experimental-websocket',
+    '--input-type=module',
+    '-e',
+    webClient,
+  ]);
   await expect.poll(() => client.stdout() || client.stderr(), { timeout: 300_000 }).toBe('true\nfirst\n');
 
-  await followAll([tools, install]);
+  const server = spawn([...enter, 'sh', '-c', `exec ${codeBlocks(page, ['shell'])[1].text}`]);
+  const readPage = async () => (await run('curl -s http://localhost:3000 || true')).stdout;
+  await expect.poll(readPage, { timeout: 300_000, interval: 2_000 }).toBe('Hello, shop');
+  await run('sed -i s/Hello/Welcome/ web.js');
+  await expect.poll(readPage, { timeout: 300_000, interval: 2_000 }).toBe('Welcome, shop');
+
+  await followUntil('vm_forward_agent');
+  expect((await run('git status --short; git log -1 --format="%an: %s"')).stdout).toBe('Tester: Develop in a node');
   expect((await run('! paddock exec -- git push')).stderr).toContain('Permission denied (publickey');
-  expect((await followAll(rest)).at(-1)).toBe('from the host');
-  expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('First');
-  expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
+  await followUntil('auto:localhost');
+  expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('Develop in a node\nFirst');
+
+  const worktree = join(lab.folder, 'fix');
+  await followUntil('cd ../fix', worktree);
+  await useRepository(reader, '../fix', proxy);
+  await followUntil('purge --lab fix');
+  expect((await run('cd ../fix && paddock exec -- git branch --show-current')).stdout).toBe('fix');
+  expect(await readPage()).toBe('Welcome, shop');
   expect(await client.finished).toMatchObject({ exit: 0, stdout: 'true\nfirst\nlast\n' });
+  server.child.kill('SIGINT');
+  await server.finished;
+  expect(await readPage()).toBe('');
+
+  await followUntil('cd ~/sandbox');
+  expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
+  await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
+  editVariables(join(lab.folder, 'sandbox'), (vars) => {
+    for (const name of ['vm_shares', 'vm_ports', 'vm_forward_agent']) delete vars[name];
+  });
+  await useRepository(reader, '~/sandbox', proxy, '--lab sandbox');
+  await followUntil('git fetch');
+  await run('paddock exec dev.sandbox -- git -C shop commit --allow-empty -m Result');
+  await followUntil('name: docker');
+  expect((await run('git log -1 --format=%s result')).stdout).toBe('Result');
+  expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Develop in a node');
+  await run('paddock purge --lab sandbox --yes');
+  expect(await followUntil(null)).toBe('from the host');
 
   // The test has no systemd user instance, so it runs the unit's command itself.
-  const [, directory, command] = /^WorkingDirectory=%h(.*)\nExecStart=(.*)$/mu.exec(codeBlocks(page, ['ini'])[0].text);
+  const [, directory, command] = /^WorkingDirectory=%h(.*)\nExecStart=(.*)$/mu.exec(
+    codeBlocks('docs/reference/develop.md', ['ini'])[0].text,
+  );
   await run(`paddock stop && cd ~${directory} && ${command}`);
   expect((await run('paddock exec -- systemctl is-system-running --wait')).stdout).toBe('running');
 });
 
 function createProject() {
   const project = temporaryDirectory('paddock-shop-');
-  mkdirSync(join(project, 'api'));
-  writeFileSync(join(project, 'api/note'), 'from the host\n');
+  writeProject(project, {
+    '.gitignore': 'node_modules\nroot\n',
+    'api/note': 'from the host\n',
+    Makefile: 'dev:\n\tnode --watch web.js\n.PHONY: test\ntest:\n\tnode --test name.test.js\n',
+    'package.json': { name: 'shop', dependencies: { 'shop-name': 'file:shop-name' } },
+    'shop-name/package.json': { name: 'shop-name', version: '1.0.0' },
+    'shop-name/index.js': "module.exports = 'shop';",
+    'name.test.js': "require('node:assert').equal(require('shop-name'), 'shop');",
+    'web.js':
+      "require('node:http').createServer((_, reply) => reply.end('Hello, ' + require('shop-name'))).listen(3000, 'localhost');",
+    '.npmrc': 'audit=false\nfund=false\nupdate-notifier=false\n',
+  });
+  execFileSync('npm', ['install', '--package-lock-only', '--offline'], { cwd: project });
   cpSync(join(import.meta.dirname, 'echo-server.py'), join(project, 'server.py'));
   const libraries = execFileSync('ldd', ['/bin/cat'], { encoding: 'utf8' }).match(/\/\S+/gu);
   for (const file of ['/bin/cat', ...libraries]) cpSync(file, join(project, 'root', file), { dereference: true });
@@ -98,7 +165,8 @@ function createProject() {
 
 /** Makes the project a checkout whose origin accepts only the key in the reader's agent. */
 async function startGitServer({ lab, cwd, env, run }) {
-  await run(`git init -q -b main && git add api && git -c user.name=t -c user.email=t@example.test commit -qm First
+  await run(`git config --global user.name Tester && git config --global user.email tester@example.test
+git init -q -b main && git add . && git commit -qm First
 git init -q --bare ~/origin && git remote add origin "ssh://10.0.2.2:2222$HOME/origin"
 git config push.default current && git config core.sshCommand 'ssh -o StrictHostKeyChecking=accept-new'
 for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`);
@@ -121,20 +189,23 @@ for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`
   await expect.poll(() => run('ssh-add ~/user-key && ssh-keyscan -p 2222 127.0.0.1')).toBeDefined();
 }
 
-/** Starts the development server, and replaces the apt sources. Debian only recommends the client with its daemon. */
-async function prepareGuest({ lab, cwd, run }) {
-  const proxy = await startPackageProxy(lab, ['git', 'docker.io', 'docker-cli'], 'trixie');
-  onTestFinished(proxy.close);
+/** Starts the node without its steps, and replaces its apt sources. Debian only recommends the Docker client with its daemon. */
+async function useRepository({ lab, run }, directory, proxy, options = '') {
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
-echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}"; APT::Install-Recommends "true";' >/etc/apt/apt.conf.d/99zz-test
-systemd-run python3 /src/server.py
-until ss -Hltn | grep -q :3000; do sleep 1; done`;
-  writeFileSync(join(cwd, 'prepare.sh'), script);
-  await run('paddock exec -- sudo sh -e prepare.sh');
+echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}"; APT::Install-Recommends "true";' >/etc/apt/apt.conf.d/99zz-test`;
+  writeFileSync(join(lab.folder, 'prepare.sh'), script);
+  await run(`cd ${directory} && paddock up --no-provision ${options} && paddock exec -- sudo sh -e <~/prepare.sh`);
 }
 
-function addVariables(file, text) {
+/** A block has either variables or further steps. */
+function addBlock(vars, block) {
+  if (Array.isArray(block)) vars.vm_provision.push(...block);
+  else Object.assign(vars, block);
+}
+
+function editVariables(directory, edit) {
+  const file = join(directory, 'paddock.yml');
   const manifest = parse(readFileSync(file, 'utf8'));
-  Object.assign(manifest.all.vars, parse(text));
+  edit(manifest.all.vars);
   writeFileSync(file, stringify(manifest));
 }

@@ -1,4 +1,4 @@
-"""Serves HTTP on [::1]:3000, and echoes the short messages of a WebSocket."""
+"""Serves HTTP on [::1]:3001, and echoes the short messages of a WebSocket."""
 import base64
 import hashlib
 import socket
@@ -28,4 +28,4 @@ class Server(ThreadingHTTPServer):
     request_queue_size = 128
 
 
-Server(('::1', 3000), Handler).serve_forever()
+Server(('::1', 3001), Handler).serve_forever()

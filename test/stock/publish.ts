@@ -4,7 +4,7 @@ import { expect, onTestFinished } from 'vitest';
 import type { Lab } from '../lab/open-lab.ts';
 import { spawnCommand } from '../lab/run-command.ts';
 
-const timeoutMs = 60 * 60_000;
+const timeoutMs = 120 * 60_000;
 
 /** Publishes the image on a mirror in the lab's network namespace, and returns the mirror's URL. */
 export async function publishImage(lab: Lab, family: string, image: string): Promise<string> {
