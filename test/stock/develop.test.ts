@@ -122,7 +122,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
   await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
   editVariables(join(lab.folder, 'sandbox'), (vars) => {
-    for (const name of ['vm_shares', 'vm_ports', 'vm_forward_agent']) delete vars[name];
+    Object.assign(vars, { vm_shares: undefined, vm_ports: undefined, vm_forward_agent: undefined });
   });
   await useRepository(reader, '~/sandbox', proxy, '--lab sandbox');
   await followUntil('git fetch');

@@ -15,7 +15,7 @@ export function codeReference(): string {
     '',
     '## Errors',
     '',
-    'The code is the `reason` of an [error document](../scripting.md#errors). `ssh` and `exec` exit with 255 for failures of their own.',
+    'The code is the `reason` of an [error document](scripting.md#errors). `ssh` and `exec` exit with 255 for failures of their own.',
     '',
     '| Code | Class | Exit | Meaning |',
     '| --- | --- | ---: | --- |',

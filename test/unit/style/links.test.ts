@@ -19,10 +19,11 @@ test.each(pages)('the links in %s work in the installed package', (page) => {
   }
 });
 
-test('the index links to every page', () => {
-  expect(['README.md', ...relativeLinks('docs/README.md')].map((link) => join('docs', link))).toEqual(
-    expect.arrayContaining(topics),
+test('the indexes link to every page', () => {
+  const linked = ['docs', 'docs/reference'].flatMap((directory) =>
+    relativeLinks(join(directory, 'README.md')).map((link) => join(directory, link)),
   );
+  expect(topics.filter((page) => !linked.includes(page))).toEqual([]);
 });
 
 test('the manual names only npm scripts and source paths that exist', () => {
