@@ -7,55 +7,65 @@ import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
 import { type Lab, type LabOptions, openLab } from '../lab/open-lab.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
-import { releases, type Version } from './releases.ts';
+import { addedLines, type Fixture, fixturePath, missingLines, readFixtures, toText } from './golden.ts';
+import { releases } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */
 const recordWith = process.env['PADDOCK_TEST_RECORD'];
+export const isRecording = recordWith !== undefined;
 
 export const packageRoot = recordWith === undefined ? checkout : dirname(dirname(recordWith));
 
 export const manifestPath = (name: string) => join(import.meta.dirname, 'manifests', `${name}.yml`);
 
-const fixturePath = (version: string, name: string) =>
-  join(import.meta.dirname, 'golden', releases[version as Version].fixtures, name);
-
 /**
  * Reads the fixture of this name from every release that has one. Only a recording run calls `record`, to add the
- * fixture of the release that it runs. It never overwrites a fixture, and reads none of another release.
+ * fixture of the release that it runs. It never overwrites a fixture, and gets none of another release.
  */
-export async function fixtures(name: string, record: () => Promise<string> | string) {
-  if (recordWith !== undefined) await recordFixture(recordingVersion(), name, record);
-  const versions = recordWith === undefined ? Object.keys(releases) : [recordingVersion()];
-  const found = versions.filter((version) => existsSync(fixturePath(version, name)));
-  expect(found, `releases with ${name}`).not.toEqual([]);
-  return found.map((version) => ({ version, text: readFileSync(fixturePath(version, name), 'utf8') }));
+export async function fixtures(name: string, record: () => Promise<string> | string): Promise<Fixture[]> {
+  if (isRecording) await recordFixture(name, record);
+  const found = checkedFixtures(name);
+  expect(found.length, `releases with ${name}`).toBeGreaterThan(0);
+  return found;
 }
 
-/** Requires every line of each release's fixture among `actual`: additions pass, removals and changes fail. */
+/**
+ * Requires every line that any release has added to this list among `actual`: additions pass, removals and changes
+ * fail. A recording run stores the lines that its release adds, if there are any.
+ */
 export async function expectReleased(name: string, actual: readonly string[]): Promise<void> {
-  for (const { version, text } of await fixtures(name, () => toText(actual))) expectLines(version, name, text, actual);
+  if (isRecording) {
+    const added = addedLines(readFixtures(name, recordingVersion()), actual);
+    if (added.length > 0) await recordFixture(name, () => toText(added));
+  }
+  expect(readFixtures(name).length, `releases with ${name}`).toBeGreaterThan(0);
+  for (const fixture of checkedFixtures(name)) expectLines(name, fixture, actual);
 }
 
-/** Like `expectReleased`, for the result of opening a fixture of one release. */
+/**
+ * Like `expectReleased`, for the result of opening a fixture of one release. A release without this list had the same
+ * result as the release before it.
+ */
 export async function expectReleasedBy(version: string, name: string, actual: readonly string[]): Promise<void> {
-  if (recordWith !== undefined && version === recordingVersion())
-    await recordFixture(version, name, () => toText(actual));
-  expectLines(version, name, readFileSync(fixturePath(version, name), 'utf8'), actual);
+  const latest = () => readFixtures(name, version).at(-1);
+  if (isRecording && version === recordingVersion() && latest()?.text !== toText(actual))
+    await recordFixture(name, () => toText(actual));
+  const fixture = latest();
+  if (fixture === undefined) throw new Error(`no release up to ${version} has ${name}`);
+  expectLines(name, { ...fixture, version }, actual);
 }
 
-function expectLines(version: string, name: string, released: string, actual: readonly string[]): void {
-  // A key that was null is recorded without a type, and may have any type now.
-  const untyped = actual.map((line) => line.replace(/ (string|number|boolean|array|object)$/u, ''));
-  const lines = new Set([...actual, ...untyped]);
-  const missing = released
-    .trimEnd()
-    .split('\n')
-    .filter((line) => !lines.has(line));
-  expect.soft(missing, `lines of ${name} from ${version} that no longer hold`).toEqual([]);
+function checkedFixtures(name: string): Fixture[] {
+  return readFixtures(name).filter(({ version }) => !isRecording || version === recordingVersion());
 }
 
-async function recordFixture(version: string, name: string, record: () => Promise<string> | string): Promise<void> {
-  const file = fixturePath(version, name);
+function expectLines(name: string, fixture: Fixture, actual: readonly string[]): void {
+  const subject = `lines of ${name} from ${fixture.version} that no longer hold`;
+  expect.soft(missingLines(fixture, actual), subject).toEqual([]);
+}
+
+async function recordFixture(name: string, record: () => Promise<string> | string): Promise<void> {
+  const file = fixturePath(recordingVersion(), name);
   if (existsSync(file)) return;
   const text = await record();
   expectPortable(name, text);
@@ -73,8 +83,6 @@ function recordingVersion(): string {
   if (!(version in releases)) throw new Error(`add ${version} to releases.ts before recording it`);
   return version;
 }
-
-const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
 
 /** Runs the CLI under test. A process for each command is slow, and is needed only to record a release. */
 export function runCompat(lab: Lab, args: readonly string[], { cwd = lab.folder, env = {} } = {}) {

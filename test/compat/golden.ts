@@ -1,0 +1,39 @@
+// The files below `golden/`. A release has a list of lines only if it differs from the earlier releases.
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { releases, type Version } from './releases.ts';
+
+export interface Fixture {
+  readonly version: string;
+  readonly text: string;
+}
+
+export const fixturePath = (version: string, name: string) =>
+  join(import.meta.dirname, 'golden', releases[version as Version].fixtures, name);
+
+/** The fixtures of this name, oldest first, from every release or from those up to and including `last`. */
+export function readFixtures(name: string, last?: string): Fixture[] {
+  const all = Object.keys(releases);
+  const versions = last === undefined ? all : all.slice(0, all.indexOf(last) + 1);
+  return versions
+    .filter((version) => existsSync(fixturePath(version, name)))
+    .map((version) => ({ version, text: readFileSync(fixturePath(version, name), 'utf8') }));
+}
+
+export const linesOf = ({ text }: Fixture) => text.trimEnd().split('\n');
+
+export const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
+
+/** The lines that none of the earlier fixtures has. */
+export function addedLines(earlier: readonly Fixture[], actual: readonly string[]): string[] {
+  const known = new Set(earlier.flatMap(linesOf));
+  return actual.filter((line) => !known.has(line));
+}
+
+/** The lines of a fixture that no longer hold. */
+export function missingLines(fixture: Fixture, actual: readonly string[]): string[] {
+  // A key that was null is recorded without a type, and may have any type now.
+  const untyped = actual.map((line) => line.replace(/ (string|number|boolean|array|object)$/u, ''));
+  const lines = new Set([...actual, ...untyped]);
+  return linesOf(fixture).filter((line) => !lines.has(line));
+}
