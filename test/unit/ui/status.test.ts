@@ -56,6 +56,11 @@ describe('status text', () => {
     );
   });
 
+  it('lists the shares of a node', () => {
+    const nodes = [node({ shares: [{ host: '/work/src', guest: '/src', readonly: true }] })];
+    expect(statusText(report({ nodes }), carried)).toContain('meta: shares /work/src at /src, read-only');
+  });
+
   it('orders nodes by address', () => {
     const nodes = [node(), node({ name: 'web' as NodeName, address: '10.10.10.9' })];
     expect(statusText(report({ nodes }), carried)).toMatch(/^web .*\nmeta /m);

@@ -4,6 +4,7 @@ import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { historyText, operationHistoryText } from '../../../../src/ui/history.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { savedLab, succeed } from '../../cli/snapshot-lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
 
 const carried = { file: null, home: null };
@@ -18,6 +19,23 @@ test('history lists saved operations, newest first, and the open operation', asy
     ['up', 'complete'],
   ]);
   expect(historyText(listed)).toContain('meta, node-1');
+});
+
+test('history names the snapshot of each snapshot command', async () => {
+  const cli = await savedLab();
+  await succeed(cli, 'snapshot restore base --yes');
+  await succeed(cli, 'snapshot delete base --yes');
+  const listed = await succeed(cli, 'history');
+  expect(listed.operations.map(({ command, snapshot }) => [command, snapshot])).toEqual([
+    ['snapshot delete', 'base'],
+    ['snapshot restore', 'base'],
+    ['snapshot save', 'base'],
+    ['up', undefined],
+  ]);
+  expect(historyText(listed)).toContain('snapshot restore base');
+  const details = await succeed(cli, `history show ${listed.operations[0].id}`);
+  expect(details).toMatchObject({ command: 'snapshot delete', snapshot: 'base', status: 'complete' });
+  expect(operationHistoryText({ ...details, again: null }, carried)).toContain('snapshot delete base');
 });
 
 test('an empty history is reported as such, since the lab may be adopted or its files damaged', () => {

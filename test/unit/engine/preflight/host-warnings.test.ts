@@ -40,6 +40,22 @@ test.each([
   expect(warnings()).toEqual([{ reason: 'guests_without_dns', server }]);
 });
 
+test('only a command that starts a VM warns about KVM', async () => {
+  const { ports, warnings } = labOn({
+    probeAccelerator: async () => ok({ accelerator: 'tcg', reason: 'EACCES', kvmProblem: 'denied' }),
+  });
+  const reasonsAfter = async (pending) => {
+    valueOf(await pending);
+    return warnings().map(({ reason }) => reason);
+  };
+  expect(await reasonsAfter(converge(ports, upRequest(oneNode)))).toEqual(['kvm_denied']);
+  expect(await reasonsAfter(converge(ports, upRequest(oneNode)))).toEqual([]);
+  const larger = oneNode.replace('vm_disk: 1GiB', 'vm_disk: 2GiB');
+  expect(await reasonsAfter(converge(ports, upRequest(larger, { command: 'resize' })))).toEqual([]);
+  expect(await reasonsAfter(stop(ports, stateRequest()))).toEqual([]);
+  expect(await reasonsAfter(start(ports, stateRequest()))).toEqual(['kvm_denied']);
+});
+
 test('nodes with vm_dns need no name server of the host', async () => {
   const { ports, warnings } = labOn({ checkNameServer: async () => ok(null) });
   valueOf(await converge(ports, upRequest(oneNode.replace('vm_cpu: 1', 'vm_cpu: 1, vm_dns: [192.0.2.53]'))));

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { operationDetails } from '../../../../src/engine/commands/state/history.ts';
+import { status as labStatus } from '../../../../src/engine/commands/state/status.ts';
 import { operationHistoryText } from '../../../../src/ui/history.ts';
 import { plainNodes, valueOf } from '../lab.ts';
 import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
@@ -18,6 +19,23 @@ async function pastStop(cli: ModelCli): Promise<unknown> {
   const { operations } = (await cli.run('history')).answer as { readonly operations?: readonly { command: string }[] };
   return operations?.find(({ command }) => command === 'stop');
 }
+
+// The note has no code or field, so only its words tell the two cases apart.
+test.each([
+  ['alive', true],
+  ['gone', false],
+  ['unverifiable', false],
+])('status names an open operation whose owner is %s, and calls it running: %s', async (liveness, isRunning) => {
+  const cli = modelCli();
+  cli.manifests.set('paddock.yml', plainNodes(1));
+  expect(await cli.killedAt('up', 'before hypervisor.launch')).not.toBeNull();
+  const { id, steps } = cli.state().operation;
+  const processes = { ...cli.ports.processes, checkLiveness: () => liveness };
+  const { note } = valueOf(await labStatus({ ...cli.ports, processes }, { scope: null }));
+  expect(note).toContain(id);
+  expect(note).toContain(steps.find(({ state }) => state === 'running').id);
+  expect(note).toContain(isRunning ? 'is running' : 'has not finished');
+});
 
 test.each(['recover', 'start'])('%s treats an operation as completed if all its steps are complete', async (next) => {
   const cli = await labOf();
