@@ -1,64 +1,130 @@
-// Finds the names of network interfaces in a project's files, and chooses `vm_interface` from them.
-import type { Location } from '../files.ts';
+// Finds the network interfaces that a server needs, and chooses `vm_interface` from them. A server needs a name from:
+// 1. The values of its variables, after Ansible's precedence.
+// 2. The files of its plays, except for the defaults that its variables override and the facts of other hosts.
+// 3. The plays that read its facts through `hostvars`.
+import { isVariableFile, type Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
+import { factSourcesAt } from './needed-hosts.ts';
+import { selectByPattern } from './patterns.ts';
 import { appliesTo, isInventory } from './reading.ts';
-import type { RealHost } from './servers.ts';
+import { keysOf, type RealHost } from './servers.ts';
 import type { ProjectSurvey } from './survey.ts';
+import { YamlSource } from './yaml.ts';
 
 /** Also matches a fact such as ansible_eth0. */
 const interfaceWord = /(?<=^|\W|\bansible_)(?:eth\d{1,2}|en[opsX]\d[a-z\d]{0,11})(?!\w)/gu;
+/** From `hostvars` to the end of its Jinja expression, unless it selects the play's own host. */
+const hostvarsExpression = /\bhostvars\b(?!\[\s*inventory_hostname\s*\])[^}]*/gu;
 const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
-const assignmentOrWord = /(\w+)["']?\s*[=:]\s*(?:"[^"]*"|'[^']*'|[^\s,[\]{}]+)|\w+/gu;
+/** A line has already lost its `#` comment. */
 const comment = /^\s*(?:;|\/\/)/u;
-const variablesFile = /\/(?:group_vars|host_vars|defaults)\//u;
 
 /** An interface name in a file. */
 interface Mention {
   readonly name: string;
   readonly at: Location;
-  /** Set if the name is in the value of a variable that the inventory can override. */
-  readonly variable?: string | undefined;
-  readonly isInTemplate?: boolean;
+}
+
+/** A line with an interface name. */
+interface NamingLine extends Line {
+  /** The hosts whose facts the line reads through `hostvars`. Empty if there are none, or they are unknown. */
+  readonly factHosts: readonly string[];
+}
+
+interface ServerInterfaces {
+  readonly needed: readonly Mention[];
+  /** Also has the names that the search has ruled out, such as an overridden default. */
+  readonly seen: readonly string[];
+}
+
+export function searchInterfaces(project: ProjectSurvey): (server: RealHost) => ServerInterfaces {
+  // Each server can need a reading of its own, which most projects are spared.
+  const hasNames = project.main.source.lines(() => false).some(({ text }) => interfacesIn(text).length > 0);
+  const linesOfAll = hasNames ? namingLines(project, project.servers) : [];
+  const variableAt = createVariableFinder(project);
+  // A host or a group can be named like an interface.
+  const hostNames = new Set(project.hosts.flatMap(({ key }) => interfacesIn(key)));
+  return (server) => {
+    const lines = hasNames ? namingLines(project, [server]) : [];
+    // The server's own value takes the place of every definition of its variable.
+    const isReplaced = ({ at }: Line): boolean =>
+      isInventory(project, at.file) || server.variables.has(variableAt(at) ?? '');
+    const mentions = [
+      ...inVariables(project, server, lines),
+      ...inPlays(lines.filter((line) => !isReplaced(line))),
+      ...inFactsOf(server, linesOfAll),
+    ];
+    return {
+      needed: mentions.filter(({ name }) => !hostNames.has(name) && !project.inventory.hasGroup(name)),
+      seen: [...mentions.map(({ name }) => name), ...lines.flatMap(({ text }) => interfacesIn(text))],
+    };
+  };
+}
+
+/** The values have no locations, so a mention gets the first line of variables that has its name. */
+function inVariables(project: ProjectSurvey, server: RealHost, lines: readonly Line[]): readonly Mention[] {
+  const definitions = lines.filter(({ at }) => isVariableFile(at.file) || isInventory(project, at.file));
+  const mentions: Mention[] = [];
+  for (const value of server.variables.values()) {
+    for (const name of interfacesIn(String(value))) {
+      const line = definitions.find(({ text }) => interfacesIn(text).includes(name));
+      if (line !== undefined) mentions.push({ name, at: line.at });
+      // A value without a line is from a listing, where a plugin may describe all of a server's hardware.
+      else if (value === name) mentions.push({ name, at: server.at });
+    }
+  }
+  return mentions;
+}
+
+function inPlays(lines: readonly NamingLine[]): readonly Mention[] {
+  return lines.flatMap(({ text, at, factHosts }) =>
+    mentionsIn(factHosts.length === 0 ? text : text.replaceAll(hostvarsExpression, ''), at),
+  );
+}
+
+function inFactsOf(server: RealHost, lines: readonly NamingLine[]): readonly Mention[] {
+  return lines
+    .filter(({ factHosts }) => keysOf(server).some((key) => factHosts.includes(key)))
+    .flatMap(({ text, at }) => mentionsIn(text.match(hostvarsExpression)?.join(' ') ?? '', at));
+}
+
+/** From the servers' plays and variable files, without the defaults that a play overrides. */
+function namingLines(project: ProjectSurvey, servers: readonly RealHost[]): readonly NamingLine[] {
+  const { source } = project.readPlays(project.mainPlaybooks, servers);
+  const isInPlay = ({ at }: Line): boolean => !hasOverridableVariables(at.file) && !isInventory(project, at.file);
+  const lines = source.lines(isInPlay).filter(appliesTo(project, servers));
+  const found: NamingLine[] = [];
+  for (const [index, line] of lines.entries()) {
+    if (interfacesIn(line.text).length === 0) continue;
+    const factHosts = factSourcesAt(lines, index).flatMap((pattern) => selectByPattern(project.inventory, pattern));
+    found.push({ ...line, factHosts });
+  }
+  return found;
+}
+
+/** Returns a function that names the overridable variable whose definition contains a line. */
+function createVariableFinder({ files }: ProjectSurvey): (at: Location) => string | undefined {
+  const parsed = new Map<string, YamlSource>();
+  return ({ file, line }) => {
+    const found = hasOverridableVariables(file) ? files.inspect(file) : null;
+    if (found?.kind !== 'file') return undefined;
+    const yaml = parsed.get(file) ?? new YamlSource(found.text, file);
+    parsed.set(file, yaml);
+    return [...yaml.entries(yaml.root)].findLast(([, { key }]) => yaml.locate(key).line <= line)?.[0];
+  };
+}
+
+function hasOverridableVariables(file: string): boolean {
+  return isVariableFile(file) || file.includes('/defaults/');
+}
+
+function mentionsIn(text: string, at: Location): readonly Mention[] {
+  return interfacesIn(text).map((name) => ({ name, at }));
 }
 
 function interfacesIn(text: string): readonly string[] {
   return comment.test(text) ? [] : (text.match(interfaceWord) ?? []);
-}
-
-/** Returns a function that lists the mentions in a server's plays and variables. */
-export function searchInterfaces(project: ProjectSurvey): (server: RealHost) => readonly Mention[] {
-  const isInPlay = ({ at }: Line): boolean => !variablesFile.test(at.file) && !isInventory(project, at.file);
-  const hasName = ({ text }: Line): boolean => interfacesIn(text).length > 0;
-  // Each server can need a reading of its own, which most projects are spared.
-  const isNeeded = project.main.source.lines(() => false).some(hasName);
-  return (server) => {
-    const lines = isNeeded ? project.readPlays(project.mainPlaybooks, [server]).source.lines(isInPlay) : [];
-    const mentions: Mention[] = [];
-    for (const { text, at } of lines.filter(hasName).filter(appliesTo(project, [server]))) {
-      const setsVariables = variablesFile.test(at.file) ? !/^[\s-]/u.test(text) : isInventory(project, at.file);
-      for (const [term, variable] of text.matchAll(assignmentOrWord))
-        for (const name of interfacesIn(term))
-          mentions.push({ name, at, ...(setsVariables && { variable, isInTemplate: term.includes('{') }) });
-    }
-    // The output of ansible-inventory has no lines.
-    const groupVariables = [...project.inventory.groups.values()].map(({ vars }) => vars);
-    for (const variables of [project.inventory.hosts.get(server.key) ?? {}, ...groupVariables])
-      for (const [variable, value] of Object.entries(variables))
-        if (typeof value === 'string' && interfacesIn(value)[0] === value)
-          mentions.push(...interfacesIn(server.variable(variable) ?? '').map((name) => ({ name, at: server.at })));
-    return mentions;
-  };
-}
-
-/** False for the name of a host or group, for an overridden value, and for another host's value in the inventory. */
-export function isInterfaceOf({ inventory, hosts }: ProjectSurvey, server: RealHost, mention: Mention): boolean {
-  const { name, at, variable, isInTemplate = false } = mention;
-  if (inventory.hasGroup(name) || hosts.some(({ key }) => interfacesIn(key).includes(name))) return false;
-  if (variable === undefined) return true;
-  const value = server.variable(variable);
-  if (value !== undefined) return value === null ? isInTemplate : interfacesIn(value).includes(name);
-  return variablesFile.test(at.file) || hosts.every((host) => host.variable(variable) === undefined);
 }
 
 /** Null if the node lacks no interface, or if the user must choose. `current` is the node's `vm_interface`. */

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { parseJson } from '../../core/base/schema.ts';
 import { shellQuote } from '../../core/base/text.ts';
 import { hostEntryLimit } from '../../core/manifest/inventory.ts';
-import type { Options } from '../values.ts';
+import { isMapping, type Options } from '../values.ts';
 import { nestGroup } from './entries.ts';
 import { Inventory } from './model.ts';
 
@@ -46,9 +46,9 @@ export function readListing(source: string, file: string): Inventory | string {
     const { hosts, children, vars } = group.data;
     if (inventory.entryCount + hosts.length > hostEntryLimit)
       return `the inventory lists more than ${hostEntryLimit} hosts`;
-    Object.assign(inventory.group(name).vars, scalarVariables(vars));
+    Object.assign(inventory.group(name).vars, readVariables(vars));
     for (const host of hosts) {
-      inventory.addHost(host, name, inventory.hosts.has(host) ? {} : scalarVariables(hostVariables.get(host) ?? {}));
+      inventory.addHost(host, name, inventory.hosts.has(host) ? {} : readVariables(hostVariables.get(host) ?? {}));
       inventory.locations.set(host, at);
     }
     for (const child of children) {
@@ -60,10 +60,14 @@ export function readListing(source: string, file: string): Inventory | string {
   return inventory;
 }
 
-/** Leaves out empty variables. A collection or an encrypted value is null. */
-function scalarVariables(variables: Options): Options {
+/** Leaves out empty variables. A collection is a list with its JSON, and an encrypted value is null. */
+function readVariables(variables: Options): Options {
   const set = Object.entries(variables).filter(([, value]) => value !== null);
-  return Object.fromEntries(
-    set.map(([name, value]) => [name, typeof value === 'object' ? (text.safeParse(value).data ?? null) : value]),
-  );
+  return Object.fromEntries(set.map(([name, value]) => [name, valueOf(value)]));
+}
+
+function valueOf(value: unknown): unknown {
+  if (typeof value !== 'object') return value;
+  if (isMapping(value) && '__ansible_vault' in value) return null;
+  return text.safeParse(value).data ?? [JSON.stringify(value)];
 }

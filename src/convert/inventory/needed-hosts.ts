@@ -2,6 +2,7 @@
 import { isIpv6, parseAddress } from '../../core/spec/addresses.ts';
 import type { Location } from '../files.ts';
 import { Findings, type Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
 import { selectByPattern } from './patterns.ts';
 import { findServers, keysOf, literalAddressesOf, type RealHost } from './servers.ts';
 import { type FactSources, findSuppliedFacts } from './supplied-facts.ts';
@@ -63,15 +64,22 @@ export function checkNeededHosts(project: ProjectSurvey, lab: FactSources, repor
       check(absent.has(text) ? [text] : patternsIn(text), task.at, delegation, () => true);
   }
   for (const [index, { text, at }] of lines.entries()) {
-    if (!factOfOtherHost.test(text)) continue;
-    const loops = lines
-      .slice(Math.max(0, index - loopDistance), index + loopDistance + 1)
-      .filter((line) => line.at.file === at.file && /\bfor \w+ in\b|\b(?:loop|with_items):/u.test(line.text));
-    const named = patternsIn(text);
     const lacksFact = (host: RealHost): boolean =>
       (!lab.hasStatedFacts || factOfOtherHost.test(withoutStatedFacts(text, host))) && !supplied.has(host.key);
-    check(named.length > 0 ? named : loops.flatMap((line) => patternsIn(line.text)), at, factReading, lacksFact);
+    check(factSourcesAt(lines, index), at, factReading, lacksFact);
   }
+}
+
+/** The patterns of the hosts whose facts a line reads through `hostvars`. Empty if there are none, or they are unknown. */
+export function factSourcesAt(lines: readonly Line[], index: number): readonly string[] {
+  const line = lines[index];
+  if (line === undefined || !factOfOtherHost.test(line.text)) return [];
+  const named = patternsIn(line.text);
+  if (named.length > 0) return named;
+  return lines
+    .slice(Math.max(0, index - loopDistance), index + loopDistance + 1)
+    .filter(({ text, at }) => at.file === line.at.file && /\bfor \w+ in\b|\b(?:loop|with_items):/u.test(text))
+    .flatMap(({ text }) => patternsIn(text));
 }
 
 /** By key: the servers that have no node. */

@@ -3,7 +3,7 @@ import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { serverAddressesOf } from '../../core/spec/addresses.ts';
 import type { Reporter } from '../findings.ts';
 import type { Options } from '../values.ts';
-import { checkInterfaces, chooseInterface, isInterfaceOf, searchInterfaces } from './interfaces.ts';
+import { checkInterfaces, chooseInterface, searchInterfaces } from './interfaces.ts';
 import { type AddressedLab, chooseServerAddresses } from './server-addresses.ts';
 import type { ProjectSurvey } from './survey.ts';
 
@@ -21,16 +21,17 @@ export function configureNetworks(project: ProjectSurvey, lab: AddressedLab, rep
   for (const spec of specs)
     if (spec.serverAddresses !== undefined) serverAddresses.set(spec.name, serverAddressesOf(spec));
   const settled = specs.flatMap(interfacesOf);
-  const mentionsOf = searchInterfaces(project);
+  const interfacesFor = searchInterfaces(project);
   const chosen = chooseServerAddresses(project, lab, report);
   for (const { server, node } of lab.nodes) {
     const lacking = chosen.get(node);
     if (lacking === undefined) continue;
     const spec = specs.find(({ name }) => name === node);
-    const [mentions, held] = [mentionsOf(server), spec === undefined ? [] : interfacesOf(spec)];
-    const needed = mentions.filter((each) => !held.includes(each.name) && isInterfaceOf(project, server, each));
-    const name = chooseInterface(needed, spec?.interface ?? null, report);
-    settled.push(...mentions.map((each) => each.name));
+    const { needed, seen } = interfacesFor(server);
+    const held = spec === undefined ? [] : interfacesOf(spec);
+    const missing = needed.filter((each) => !held.includes(each.name));
+    const name = chooseInterface(missing, spec?.interface ?? null, report);
+    settled.push(...seen);
     if (name !== null) variables.set(node, { vm_interface: name });
     if (lacking.length === 0) continue;
     if (serverAddresses.has(node))

@@ -6,7 +6,7 @@ import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Location } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 import type { Inventory } from './model.ts';
-import type { VariableLookup } from './variables.ts';
+import { type HostVariables, lookUpIn, type VariableLookup } from './variables.ts';
 
 export interface RealHost {
   /** Ansible's `inventory_hostname`. */
@@ -19,15 +19,14 @@ export interface RealHost {
   /** NaN if it is a template or is encrypted. */
   readonly port: number;
   readonly variable: VariableLookup;
+  readonly variables: HostVariables;
 }
 
 /** In the order of `groups.all`. */
-export function listRealHosts(
-  inventory: Inventory,
-  variablesOf: (host: string) => VariableLookup,
-): readonly RealHost[] {
+export function listRealHosts(inventory: Inventory, variablesOf: (host: string) => HostVariables): readonly RealHost[] {
   return inventory.members('all').map((key) => {
-    const variable = variablesOf(key);
+    const variables = variablesOf(key);
+    const variable = lookUpIn(variables);
     const [target = key, port = '22'] = [
       variable('ansible_ssh_host', 'ansible_host'),
       variable('ansible_ssh_port', 'ansible_port'),
@@ -40,6 +39,7 @@ export function listRealHosts(
       target: target?.toLowerCase() ?? null,
       port: Number(port ?? Number.NaN),
       variable,
+      variables,
     };
   });
 }

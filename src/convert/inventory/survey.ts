@@ -10,7 +10,7 @@ import { locateProject } from './project.ts';
 import { createPlayReader, type HostedProject, type Reading, type ReadPlays } from './reading.ts';
 import { findServers, listRealHosts } from './servers.ts';
 import { readInventories } from './sources.ts';
-import { createVariableLookup } from './variables.ts';
+import { createVariableReader } from './variables.ts';
 
 /** The paths are absolute. */
 export interface SurveyRequest {
@@ -66,7 +66,7 @@ export function surveyProject(
   );
   const hosts = listRealHosts(
     inventory,
-    createVariableLookup(files, inventory, [...new Set(directories)], listing !== undefined),
+    createVariableReader(files, inventory, [...new Set(directories)], listing !== undefined),
   );
   const selected = new Set(selectByPattern(inventory, limit));
   const servers = findServers(

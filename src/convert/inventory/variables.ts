@@ -9,16 +9,28 @@ import { YamlSource } from './yaml.ts';
 /** The value of the first of these variables that is set. Null if only Ansible can tell it. */
 export type VariableLookup = (...names: readonly string[]) => string | null | undefined;
 
+/** The variables of a host, each with the value that takes precedence. */
+export type HostVariables = ReadonlyMap<string, unknown>;
+
+export function lookUpIn(variables: HostVariables): VariableLookup {
+  return (...names) => {
+    const value = names.map((name) => variables.get(name)).find((each) => each !== undefined);
+    if (value === undefined || value === '') return undefined;
+    if (typeof value === 'number') return String(value);
+    return typeof value === 'string' && !/\{[{%]/u.test(value) ? value : null;
+  };
+}
+
 /**
  * `directories` can hold group_vars and host_vars. The last has the highest precedence. In a listing, Ansible has already
  * read the values that are tagged in those files.
  */
-export function createVariableLookup(
+export function createVariableReader(
   project: ProjectFiles,
   inventory: Inventory,
   directories: readonly string[],
   isListing: boolean,
-): (host: string) => VariableLookup {
+): (host: string) => HostVariables {
   const read = (directory: string, kind: string, owner: string): readonly Options[] =>
     findVarsFiles(project, posix.join(directory, kind), owner).map(({ file, text }) => {
       const yaml = new YamlSource(text, file);
@@ -38,15 +50,10 @@ export function createVariableLookup(
       inventory.hosts.get(host) ?? {},
       ...directories.flatMap((directory) => read(directory, 'host_vars', host)),
     ];
-    return (...names) => {
-      const value = names
-        .map((name) => layers.filter((layer) => name in layer).map((layer) => layer[name]))
-        .map((values) => (isListing ? values.findLast((each) => each !== null) : undefined) ?? values.at(-1))
-        .find((each) => each !== undefined);
-      if (value === undefined || value === '') return undefined;
-      if (typeof value === 'number') return String(value);
-      return typeof value === 'string' && !/\{[{%]/u.test(value) ? value : null;
-    };
+    const variables = new Map<string, unknown>();
+    for (const [name, value] of layers.flatMap((layer) => Object.entries(layer)))
+      if (!(isListing && value === null && variables.has(name))) variables.set(name, value);
+    return variables;
   };
 }
 

@@ -48,13 +48,17 @@ export class YamlSource {
       : new Map();
   }
 
-  /** Leaves out empty variables. A collection or an encrypted value is null. */
+  /** Leaves out empty variables. A collection is the list of its keys and values, and an encrypted value is null. */
   variables(node: YamlNode | null | undefined): Options {
     const set = [...this.entries(node)].filter(([, { value }]) => !isNull(value));
-    return Object.fromEntries(
-      set.map(([name, { value }]) => [name, value.kind === 'scalar' && !hasCustomTag(value) ? value.text : null]),
-    );
+    return Object.fromEntries(set.map(([name, { value }]) => [name, valueOf(value)]));
   }
+}
+
+function valueOf(node: YamlNode): string | readonly string[] | null {
+  if (node.kind === 'scalar') return hasCustomTag(node) ? null : node.text;
+  const parts = node.kind === 'list' ? node.items : node.entries.flatMap(({ key, value }) => [key, value]);
+  return parts.flatMap((part) => valueOf(part) ?? []);
 }
 
 /** Adds the file to the inventory, up to its first problem. */
