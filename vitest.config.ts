@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import { canIsolateNetwork } from './test/lab/network-namespace.ts';
+import { canIsolateNetwork } from './test/lab/network/network-namespace.ts';
 import { needs } from './test/setup/needs.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8')) as { version: string };

@@ -6,7 +6,7 @@ import { fastKeyExchange, sshArgv } from '../src/core/guest/ssh.ts';
 import { labPaths } from '../src/core/state/paths.ts';
 import type { NodeRecord } from '../src/core/state/model.ts';
 import type { Lab } from '../test/lab/open-lab.ts';
-import type { VmProcess } from '../test/lab/vm-processes.ts';
+import type { VmProcess } from '../test/lab/processes/vm-processes.ts';
 
 /** The benchmark baseline: runs a node with QEMU and ssh directly. */
 export interface BaselineVm {

@@ -1,11 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { prepareDebianImage } from '../test/lab/debian-image.ts';
-import { copyImages, prepareMiniImage } from '../test/lab/mini-image.ts';
+import { prepareDebianImage } from '../test/lab/images/debian-image.ts';
+import { copyImages, prepareMiniImage } from '../test/lab/images/mini-image.ts';
 import { type Lab, type LabOptions, openLab } from '../test/lab/open-lab.ts';
 import type { Finished } from '../test/lab/run-command.ts';
-import type { HostOptions } from '../test/lab/test-host.ts';
+import type { HostOptions } from '../test/lab/hosts/test-host.ts';
 import type { Subject } from './subject.ts';
 
 /** A Paddock lab or a Vagrant project. */

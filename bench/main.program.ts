@@ -1,7 +1,7 @@
 // Exits with 1 if a row or a measurement fails, with 2 for a usage error, and with 130 if it is interrupted.
 import { dirname, join, resolve } from 'node:path';
 import { buildCommand } from '../test/lab/build-command.ts';
-import { buildCommit } from '../test/lab/build-release.ts';
+import { buildCommit } from '../test/lab/releases/build-release.ts';
 import { program } from '../test/lab/checkout.ts';
 import { chooseCommit, type Options, parseOptions, usage, UsageError } from './options.ts';
 import { runSuites } from './runner.ts';

@@ -33,7 +33,7 @@ in_root() {
 }
 
 install_root() {
-  sh "$checkout/test/lab/build-debian-root.sh" trixie "$root"
+  sh "$checkout/test/lab/hosts/build-debian-root.sh" trixie "$root"
   cp /etc/resolv.conf /etc/hosts "$root/etc/"
   cp /etc/ssl/certs/ca-certificates.crt "$root/etc/host-certificates.crt"
   # The root shares the network of the host, so its packages must not start services.

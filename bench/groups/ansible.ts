@@ -1,7 +1,7 @@
 // Times a playbook with one `debug` task, which opens no connection, with and without `paddock` in front.
 import { spawnSync } from 'node:child_process';
 import { execa } from 'execa';
-import { writeProject } from '../../test/lab/ansible-project.ts';
+import { writeProject } from '../../test/lab/provision/ansible-project.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { miniManifest, openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';

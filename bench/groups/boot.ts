@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { checkout } from '../../test/lab/checkout.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
-import { type StockVariant, stockImage } from '../../test/lab/stock-image.ts';
+import { type StockVariant, stockImage } from '../../test/lab/images/stock-image.ts';
 import type { Row } from '../comparison.ts';
 import { bootByHand, readUptime, withFastClock } from '../fast-clock.ts';
 import { openDebianLab, rootSkipReason, run } from '../labs.ts';

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openMoleculeExample } from '../../test/lab/molecule.ts';
+import { openMoleculeExample } from '../../test/lab/provision/molecule.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { openExampleLab } from '../../test/lab/packages/example-lab.ts';
 import { phaseRows, requireCheckpoint, runInPhases } from '../copy.ts';

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { buildSync } from 'esbuild';
 import { absoluteSshFiles, sshArgv, sshControlArgv } from '../../src/core/guest/ssh.ts';
 import { checkout } from '../../test/lab/checkout.ts';
-import { openRemoteHosts, serverAddress } from '../../test/lab/remote-hosts.ts';
+import { openRemoteHosts, serverAddress } from '../../test/lab/remote/remote-hosts.ts';
 import { until } from '../../test/lab/until.ts';
 import { miniManifest, openMiniLab, rootSkipReason, run, type Runner } from '../labs.ts';
 import type { Options } from '../options.ts';

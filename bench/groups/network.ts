@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../test/lab/checkout.ts';
-import { startServer } from '../../test/lab/company-network.ts';
+import { startServer } from '../../test/lab/network/company-network.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { miniManifest, openMiniLab, rootSkipReason, run } from '../labs.ts';
 import type { Options } from '../options.ts';
@@ -138,7 +138,7 @@ async function openGatewayLab(subject: Subject, nodes: string): Promise<Lab> {
   const lab = await openMiniLab(subject, { manifest, ...isolated });
   const [enter, ...network] = lab.enterNetwork;
   execFileSync(enter, [...network, 'ip', 'address', 'add', '192.0.2.9', 'dev', 'lo']);
-  const program = join(checkout, 'test/lab/outside-servers.program.ts');
+  const program = join(checkout, 'test/lab/network/outside-servers.program.ts');
   const server = await startServer(lab, program, ['127.0.0.1', '192.0.2.9']);
   subject.defer(() => server.stop());
   const hosts = join(lab.folder, 'hosts');

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { followEvents, installTools, watcherPids, watchManifest } from '../../test/lab/share-watch.ts';
+import { followEvents, installTools, watcherPids, watchManifest } from '../../test/lab/shares/share-watch.ts';
 import { openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';

@@ -14,7 +14,7 @@ export const weights = {
   'test/contract/': { seconds: 10 },
   'test/smoke/': { hasLoadPeaks: true },
   'test/real/': { hasLoadPeaks: true, seconds: 120 },
-  'test/real/commands/large-copy.': { seconds: 1500 },
+  'test/real/commands/provision/large-copy.': { seconds: 1500 },
   'test/real/remote/large-copy.': { seconds: 1200 },
   'test/real/guest/checkout.': { seconds: 400 },
   'test/real/guest/connections.': { debianGuests: 2 },

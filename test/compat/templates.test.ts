@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { writeProject } from '../lab/ansible-project.ts';
-import { copyMiniImages, prepareMiniImage } from '../lab/mini-image.ts';
+import { writeProject } from '../lab/provision/ansible-project.ts';
+import { copyMiniImages, prepareMiniImage } from '../lab/images/mini-image.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { fixtures, openRealCompatLab } from './released.ts';
 

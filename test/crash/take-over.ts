@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { VmProcess } from '../lab/vm-processes.ts';
+import type { VmProcess } from '../lab/processes/vm-processes.ts';
 import type { ChainLab } from './chain-runner.ts';
 import type { HaltedCommand } from './halted-command.ts';
 import { expectNoDuplicateVms, labState } from './lab-state.ts';

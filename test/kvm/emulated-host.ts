@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { recordLab } from '../lab/abandoned-labs.ts';
 import { checkout, program } from '../lab/checkout.ts';
 import { checkExit, type CommandOptions } from '../lab/commands.ts';
-import { copyMiniImages, imageCache, prepareMiniImage } from '../lab/mini-image.ts';
+import { copyMiniImages, imageCache, prepareMiniImage } from '../lab/images/mini-image.ts';
 import { type RunningCommand, spawnCommand } from '../lab/run-command.ts';
 
 const machines = {

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { createInterface } from 'node:readline';
-import { vmProcesses } from '../lab/vm-processes.ts';
+import { vmProcesses } from '../lab/processes/vm-processes.ts';
 
 const answers = [];
 for (const { pid, name } of vmProcesses(process.cwd())) {

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from './checkout.ts';
-import { qemuProcesses } from './vm-processes.ts';
+import { qemuProcesses } from './processes/vm-processes.ts';
 
 const records = join(checkout, '.cache', 'test-labs');
 

@@ -6,13 +6,13 @@ import type { LabState } from '../../src/core/state/model.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { type CommandOptions, type Commands, commandsOf, mergeOptions } from './commands.ts';
 import { recordLab } from './abandoned-labs.ts';
-import { assertNoFailedUnit, mayBoot } from './failed-units.ts';
-import { prepareMiniImage } from './mini-image.ts';
-import { openNetworkNamespace } from './network-namespace.ts';
+import { assertNoFailedUnit, mayBoot } from './guest/failed-units.ts';
+import { prepareMiniImage } from './images/mini-image.ts';
+import { openNetworkNamespace } from './network/network-namespace.ts';
 import { type RunningCommand, spawnCommand } from './run-command.ts';
-import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
-import { qemuProcesses, type VmProcess, vmProcesses } from './vm-processes.ts';
-import { parseState } from './parse-state.ts';
+import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './hosts/test-host.ts';
+import { qemuProcesses, type VmProcess, vmProcesses } from './processes/vm-processes.ts';
+import { parseState } from './state/parse-state.ts';
 
 export interface LabOptions extends HostOptions {
   /** The contents of `paddock.yml` in the working directory. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { startMirror } from '../fakes/image-mirror.ts';
-import { prepareMiniImage } from '../lab/mini-image.ts';
+import { prepareMiniImage } from '../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 

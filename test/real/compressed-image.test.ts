@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { startMirror } from '../fakes/image-mirror.ts';
-import { prepareMiniImage } from '../lab/mini-image.ts';
+import { prepareMiniImage } from '../lab/images/mini-image.ts';
 import { openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 

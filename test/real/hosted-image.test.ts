@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { startMirror } from '../fakes/image-mirror.ts';
-import { prepareMiniImage } from '../lab/mini-image.ts';
+import { prepareMiniImage } from '../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 

@@ -4,8 +4,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { codeBlocks, openReader } from '../lab/manual-reader.ts';
-import { commitWorkingTree } from '../lab/source-repository.ts';
+import { codeBlocks, openReader } from '../lab/hosts/manual-reader.ts';
+import { commitWorkingTree } from '../lab/releases/source-repository.ts';
 
 const source = temporaryDirectory('paddock-source-');
 // npm cannot install a file with the name .gitignore.

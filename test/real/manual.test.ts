@@ -2,7 +2,7 @@
 /** @module-tag root */
 import { expect, test } from 'vitest';
 import { openTerminal } from '../lab/in-terminal.ts';
-import { codeBlocks, openReader } from '../lab/manual-reader.ts';
+import { codeBlocks, openReader } from '../lab/hosts/manual-reader.ts';
 
 const images = { u24: 'local-mini' };
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { checkout } from '../lab/checkout.ts';
-import { imageCache } from '../lab/mini-image.ts';
+import { imageCache } from '../lab/images/mini-image.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'mini-build-'));
 

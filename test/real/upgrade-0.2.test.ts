@@ -4,8 +4,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { labPaths } from '../../src/core/state/paths.ts';
-import { readSshBanner } from '../lab/ssh-banner.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { readSshBanner } from '../lab/ssh/ssh-banner.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { manifestPath } from '../compat/released.ts';
 import { writeStepFiles } from '../compat/step-files.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const ranOnce = 'run\nscript\nplaybook\n';

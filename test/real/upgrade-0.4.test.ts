@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const names = ['running', 'suspended'];

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { openOutside, withOutsideResolver } from '../lab/outside.ts';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { openOutside, withOutsideResolver } from '../lab/network/outside.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const names = ['running', 'suspended', 'closed'];

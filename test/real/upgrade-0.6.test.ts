@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { expectGateway } from '../lab/default-route.ts';
-import { openOutside } from '../lab/outside.ts';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { expectGateway } from '../lab/network/default-route.ts';
+import { openOutside } from '../lab/network/outside.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const addresses = { running: '10.10.10.10', suspended: '10.10.10.11' };

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { downloadList, fetchFile, openInternet } from '../lab/internet.ts';
-import { withOutsideResolver } from '../lab/outside.ts';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { downloadList, fetchFile, openInternet } from '../lab/network/internet.ts';
+import { withOutsideResolver } from '../lab/network/outside.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 

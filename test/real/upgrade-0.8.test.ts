@@ -2,10 +2,10 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { writeProject } from '../lab/ansible-project.ts';
-import { openProduction, servers } from '../lab/server-addresses.ts';
+import { writeProject } from '../lab/provision/ansible-project.ts';
+import { openProduction, servers } from '../lab/network/server-addresses.ts';
 import { oneNode } from '../lab/two-nodes.ts';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 

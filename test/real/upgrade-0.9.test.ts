@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { checkExit } from '../lab/commands.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import { spawnCommand } from '../lab/run-command.ts';
-import { openProduction, servers } from '../lab/server-addresses.ts';
-import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
+import { openProduction, servers } from '../lab/network/server-addresses.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 

@@ -2,9 +2,9 @@
 // Emulated arm64 guests of these releases have LPA2. Only 0.4 records the CPU model with the memory.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { copyMiniImages, prepareArm64Image } from '../lab/mini-image.ts';
+import { copyMiniImages, prepareArm64Image } from '../lab/images/mini-image.ts';
 import { oneNode } from '../lab/two-nodes.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 30 * 60_000;
 const manifest = oneNode.replace('vm_image', 'vm_arch: arm64, vm_accel: tcg, vm_image');

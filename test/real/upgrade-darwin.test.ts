@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { darwinEnvironment } from '../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { expectGateway } from '../lab/default-route.ts';
-import { openOutside } from '../lab/outside.ts';
+import { expectGateway } from '../lab/network/default-route.ts';
+import { openOutside } from '../lab/network/outside.ts';
 import { oneNode } from '../lab/two-nodes.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const manifest = oneNode.replace('vm_image', 'vm_default_route: inventory, vm_image');
 const printBoot =

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { oneNode } from '../lab/two-nodes.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const manifest = (ports) => oneNode.replace('nodename: meta', `$&, vm_ports: ${JSON.stringify(ports)}`);

@@ -2,12 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { expectGateway } from '../lab/default-route.ts';
-import { openOutside } from '../lab/outside.ts';
-import { decodeCapture } from '../lab/pcap.ts';
+import { expectGateway } from '../lab/network/default-route.ts';
+import { openOutside } from '../lab/network/outside.ts';
+import { decodeCapture } from '../lab/network/pcap.ts';
 import { twoNodes } from '../lab/two-nodes.ts';
 import { until } from '../lab/until.ts';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 test('memory of 0.3 loads, and its switch is replaced while the nodes run', { timeout: 20 * 60_000 }, async () => {
   const { lab, released, current, expectNoDrift } = openUpgradeLab('0.3.0', twoNodes, { isolateNetwork: true });

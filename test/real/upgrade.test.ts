@@ -1,6 +1,6 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
 const names = ['running', 'stopped'];
 

@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { writeProject } from '../lab/ansible-project.ts';
+import { writeProject } from '../lab/provision/ansible-project.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import * as hostsFile from '../../src/host/network/hosts-file.ts';
-import { writeProject } from '../lab/ansible-project.ts';
+import { writeProject } from '../lab/provision/ansible-project.ts';
 import { firstRows } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';

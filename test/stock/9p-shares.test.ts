@@ -7,11 +7,11 @@ import {
   expectWorkingShare,
   manifestWith9p,
   runSaveScenario,
-} from '../lab/9p-scenario.ts';
+} from '../lab/shares/9p-scenario.ts';
 import { rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import type { Lab } from '../lab/open-lab.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const vars = { vm_image: 'local-stock', vm_mem: '1GiB', vm_disk: '8GiB' };

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 import { bootWithList } from './allowed-destinations.ts';
 

@@ -1,8 +1,8 @@
 /** @module-tag root */
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { downloadList } from '../lab/internet.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { downloadList } from '../lab/network/internet.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 import { bootWithList, manifest } from './allowed-destinations.ts';
 

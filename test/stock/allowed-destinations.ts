@@ -5,10 +5,10 @@ import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { checkout } from '../lab/checkout.ts';
 import { rootShell } from '../lab/commands.ts';
-import { downloadList, fetchFile, openInternet } from '../lab/internet.ts';
-import { withOutsideResolver } from '../lab/outside.ts';
-import { stockImage } from '../lab/stock-image.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { downloadList, fetchFile, openInternet } from '../lab/network/internet.ts';
+import { withOutsideResolver } from '../lab/network/outside.ts';
+import { stockImage } from '../lab/images/stock-image.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 
 export const manifest = (vars = `vm_internet: ${downloadList}`) => `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], vm_user_data: user-data }

@@ -6,12 +6,12 @@ import { buildSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
 import { recordLab } from '../lab/abandoned-labs.ts';
 import { checkout } from '../lab/checkout.ts';
-import { openNetworkNamespace } from '../lab/network-namespace.ts';
+import { openNetworkNamespace } from '../lab/network/network-namespace.ts';
 import { checkExit } from '../lab/commands.ts';
-import { unitReportScript } from '../lab/failed-units.ts';
+import { unitReportScript } from '../lab/guest/failed-units.ts';
 import { spawnCommand } from '../lab/run-command.ts';
-import { stockImage } from '../lab/stock-image.ts';
-import { vmProcesses } from '../lab/vm-processes.ts';
+import { stockImage } from '../lab/images/stock-image.ts';
+import { vmProcesses } from '../lab/processes/vm-processes.ts';
 
 const timeoutMs = 40 * 60_000;
 

@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { onTestFinished, test } from 'vitest';
-import { expectNoChangesAtRest } from '../lab/changes.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { expectNoChangesAtRest } from '../lab/guest/changes.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 
 const manifest = `all:
   vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [], vm_boot_timeout: 30m }

@@ -3,8 +3,8 @@
 import { appendFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = `all:

@@ -3,11 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
-import { cloneUserData, expectDistinctClones, saveCloneSource } from '../lab/clone-scenario.ts';
+import { cloneUserData, expectDistinctClones, saveCloneSource } from '../lab/lifecycle/clone-scenario.ts';
 import { rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import type { Lab } from '../lab/open-lab.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 
 const timeoutMs = 30 * 60_000;
 const sizes = { cpus: 1, memoryGib: 1, rootGib: 4, spareGib: 1 };

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { parseDocument } from 'yaml';
 import { rootShell } from '../lab/commands.ts';
-import { download, printRoute, throughGateway } from '../lab/default-route.ts';
+import { download, printRoute, throughGateway } from '../lab/network/default-route.ts';
 import type { Lab } from '../lab/open-lab.ts';
-import { openOutside } from '../lab/outside.ts';
-import { expectRootShell } from '../lab/root-shell.ts';
+import { openOutside } from '../lab/network/outside.ts';
+import { expectRootShell } from '../lab/guest/root-shell.ts';
 
 export const routeVars = 'vm_default_route: inventory, vm_user_data: user-data.sh';
 

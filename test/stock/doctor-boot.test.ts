@@ -5,13 +5,13 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { BootReport } from '../../src/core/report/boot-check.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { recordLab } from '../lab/abandoned-labs.ts';
-import { bootSteps } from '../lab/boot-steps.ts';
+import { bootSteps } from '../lab/guest/boot-steps.ts';
 import { buildCommand } from '../lab/build-command.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import { type Lab, openLab } from '../lab/open-lab.ts';
-import { causedDenials } from '../lab/root-shell.ts';
-import { stockImage } from '../lab/stock-image.ts';
-import { vmProcesses } from '../lab/vm-processes.ts';
+import { causedDenials } from '../lab/guest/root-shell.ts';
+import { stockImage } from '../lab/images/stock-image.ts';
+import { vmProcesses } from '../lab/processes/vm-processes.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 import { publishImage } from './publish.ts';
 

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { buildCommand } from '../lab/build-command.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { expectFailedBoot } from '../lab/failed-boot.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { expectFailedBoot } from '../lab/guest/failed-boot.ts';
 import { inTerminal } from '../lab/in-terminal.ts';
 import { openLab } from '../lab/open-lab.ts';
-import { stockImage } from '../lab/stock-image.ts';
+import { stockImage } from '../lab/images/stock-image.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const timeoutMs = 30 * 60_000;

@@ -1,8 +1,8 @@
 /** @module-tag root */
 // The lab itself asserts after each boot that no unit has failed.
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const fourNodes = `all:

@@ -2,10 +2,10 @@
 // The lab itself asserts after each boot that no unit has failed.
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { nicManifest, runNicScenario } from '../lab/nic-scenario.ts';
-import { expectNoDenials } from '../lab/root-shell.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { nicManifest, runNicScenario } from '../lab/network/nic-scenario.ts';
+import { expectNoDenials } from '../lab/guest/root-shell.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 import { openRouteChecks, routeVars } from './default-route.ts';
 import { networkManager, routerScenario } from './router.ts';

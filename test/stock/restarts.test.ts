@@ -1,11 +1,11 @@
 /** @module-tag root */
 // The lab itself asserts after each boot that no unit has failed.
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { buildRelease } from '../lab/build-release.ts';
+import { buildRelease } from '../lab/releases/build-release.ts';
 import { checkExit, rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import { spawnCommand } from '../lab/run-command.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 import { openRouteChecks, routeVars } from './default-route.ts';
 import { expectRouterBoot, expectSuccessfulWait, networkd } from './router.ts';

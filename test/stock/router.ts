@@ -2,7 +2,7 @@
 // `private0`, which is cloud-init's netplan ID for the same NIC.
 import { expect } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
-import type { NicScenario } from '../lab/nic-scenario.ts';
+import type { NicScenario } from '../lab/network/nic-scenario.ts';
 import type { Lab } from '../lab/open-lab.ts';
 
 export const networkd = {

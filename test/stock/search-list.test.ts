@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
-import { startServer } from '../lab/company-network.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
-import { withOutsideResolver } from '../lab/outside.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { startServer } from '../lab/network/company-network.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
+import { withOutsideResolver } from '../lab/network/outside.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = (vars = '') => `all:
@@ -28,7 +28,9 @@ withRealQemu(() => {
     test("uses the host's search list, and the printed repair ends a lock-out by AllowUsers", async () => {
       const lab = await openStockLab({ manifest: manifest() });
       onTestFinished(() => lab.close());
-      const server = await startServer(lab, join(import.meta.dirname, '../lab/name-server.program.ts'), ['127.0.0.1']);
+      const server = await startServer(lab, join(import.meta.dirname, '../lab/network/name-server.program.ts'), [
+        '127.0.0.1',
+      ]);
       onTestFinished(() => void server.stop());
       const box = (script) => lab.guest('box', script, rootShell);
       const under = withOutsideResolver(lab.folder, 'search corp.test\n');

@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
-import { debianSkipReason } from '../lab/debian-image.ts';
+import { debianSkipReason } from '../lab/images/debian-image.ts';
 import type { Lab } from '../lab/open-lab.ts';
-import { openStockLab } from '../lab/stock-lab.ts';
+import { openStockLab } from '../lab/images/stock-lab.ts';
 import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = `all:

@@ -8,8 +8,8 @@ import { parse, stringify } from 'yaml';
 import { imageFamilies } from '../../src/core/image/publishers.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { checkout } from '../lab/checkout.ts';
-import { prepareCondaPackage } from '../lab/conda-package.ts';
-import { commitWorkingTree } from '../lab/source-repository.ts';
+import { prepareCondaPackage } from '../lab/packages/conda-package.ts';
+import { commitWorkingTree } from '../lab/releases/source-repository.ts';
 
 const read = (file) => readFileSync(join(checkout, file), 'utf8');
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../unit/engine/lab.ts';
 
 test.each([

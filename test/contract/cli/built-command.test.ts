@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { emptyRecord, encodeRecord } from '../../../src/core/changes/record.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
-import { changeLines } from '../../lab/changes.ts';
+import { changeLines } from '../../lab/guest/changes.ts';
 import { releaseTest, sampleRows } from '../../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');

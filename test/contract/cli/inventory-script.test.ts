@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { openFakeLab } from '../../crash/fake-lab.ts';
 import { checkout, program } from '../../lab/checkout.ts';
-import { openNetworkNamespace } from '../../lab/network-namespace.ts';
+import { openNetworkNamespace } from '../../lab/network/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { fullTest, releaseTest } from '../../setup/tiers.ts';
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
-import { prepareCondaPackage } from '../../lab/conda-package.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
 import { isFull } from '../../setup/sampling.ts';
 
 const dist = (name) => join(checkout, 'dist', name);

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
 
 const network = `ip link set lo up; ip link add eth0 type veth peer name mgmt0; ip link set eth0 up; ip link set mgmt0 up

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 function run(script: string, files = {}): string[] {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { writeProject } from '../../lab/ansible-project.ts';
-import { localSpellings } from '../../lab/local-spellings.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
+import { localSpellings } from '../../lab/provision/local-spellings.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert } from './convert.ts';
 

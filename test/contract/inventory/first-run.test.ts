@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { needs } from '../../setup/needs.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert } from './convert.ts';

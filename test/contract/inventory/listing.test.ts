@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { ansibleEnvironment, ansibleVersions, writeProject } from '../../lab/ansible-project.ts';
+import { ansibleEnvironment, ansibleVersions, writeProject } from '../../lab/provision/ansible-project.ts';
 import { releaseTest } from '../../setup/tiers.ts';
 import { openCommandLine } from './command-line.ts';
 

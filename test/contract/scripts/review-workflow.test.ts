@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
 
 const { steps } = parse(readFileSync(join(checkout, 'examples/review/workflow.yml'), 'utf8')).jobs.review;

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startServer } from '../company-network.ts';
-import { prepareCondaPackage } from '../conda-package.ts';
+import { startServer } from '../network/company-network.ts';
+import { prepareCondaPackage } from '../packages/conda-package.ts';
 import { downloadPackages } from '../packages/package-proxy.ts';
 
 const version = '1.34.3';

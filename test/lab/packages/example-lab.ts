@@ -1,8 +1,8 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../checkout.ts';
-import { prepareDebianImage } from '../debian-image.ts';
-import { copyImages } from '../mini-image.ts';
+import { prepareDebianImage } from '../images/debian-image.ts';
+import { copyImages } from '../images/mini-image.ts';
 import { type Lab, openLab } from '../open-lab.ts';
 import { spawnCommand } from '../run-command.ts';
 import { packageSourceUserData, startPackageProxy } from './package-proxy.ts';

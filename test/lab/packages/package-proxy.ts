@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { checkout } from '../checkout.ts';
-import { imageCache } from '../mini-image.ts';
+import { imageCache } from '../images/mini-image.ts';
 import type { Lab } from '../open-lab.ts';
 import { spawnCommand } from '../run-command.ts';
 import { until } from '../until.ts';

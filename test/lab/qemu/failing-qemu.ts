@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { LabState } from '../../../src/core/state/model.ts';
 import type { Lab } from '../open-lab.ts';
 import { installQemuWrapper } from './wrapper.ts';
-import { parseState } from '../parse-state.ts';
+import { parseState } from '../state/parse-state.ts';
 
 /** A QEMU wrapper that answers capability queries but exits when it launches a VM. */
 export interface FailingQemu {

@@ -5,7 +5,7 @@ import { observeCommands } from '../../compat/json-lines.ts';
 import { expectReleased, openRealCompatLab } from '../../compat/released.ts';
 import { writeStepFiles } from '../../compat/step-files.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 
 test('commands that provision or copy running guests keep their exit codes and JSON keys', async () => {
   const cache = temporaryDirectory('paddock-compat-');

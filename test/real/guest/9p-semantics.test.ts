@@ -2,12 +2,12 @@
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createSharedDirectory, manifestWith9p, mountTable } from '../../lab/9p-scenario.ts';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+import { createSharedDirectory, manifestWith9p, mountTable } from '../../lab/shares/9p-scenario.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { expectFreshReads } from '../../lab/fresh-reads.ts';
+import { expectFreshReads } from '../../lab/shares/fresh-reads.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { copyPerl, perl } from '../../lab/sharing-lab.ts';
+import { copyPerl, perl } from '../../lab/shares/sharing-lab.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -5,9 +5,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { mountTable } from '../../lab/9p-scenario.ts';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
-import { stageHostGit } from '../../lab/host-git.ts';
+import { mountTable } from '../../lab/shares/9p-scenario.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
+import { stageHostGit } from '../../lab/shares/host-git.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

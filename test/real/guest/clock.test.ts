@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, test } from 'vitest';
-import { clockCommands, clockProject, expectClockOffset } from '../../lab/lagging-clock.ts';
+import { clockCommands, clockProject, expectClockOffset } from '../../lab/guest/lagging-clock.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from 'vitest';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import type { DiskListReport } from '../../../src/core/report/schemas.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { buildChangedMini, xfsTools } from '../../lab/build-changed-mini.ts';
+import { buildChangedMini, xfsTools } from '../../lab/images/build-changed-mini.ts';
 import { damagedXfs, fillImage, hashGuestData, unknownXfs } from '../../lab/disks/disk-contents.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 

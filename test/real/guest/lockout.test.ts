@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { pasteNext } from '../../lab/in-terminal.ts';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

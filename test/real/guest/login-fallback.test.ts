@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { prepareMiniImage } from '../../lab/mini-image.ts';
+import { prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -1,7 +1,7 @@
 // Mount options under BusyBox, through the commands that keep or copy disks. The tests build on each other.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { nicManifest, runNicScenario } from '../../lab/nic-scenario.ts';
+import { nicManifest, runNicScenario } from '../../lab/network/nic-scenario.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -1,7 +1,7 @@
 // A RAID 1 with LVM on two raw disks, through every command that keeps or copies disks. The tests build on each other.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildChangedMini, raidTools } from '../../lab/build-changed-mini.ts';
+import { buildChangedMini, raidTools } from '../../lab/images/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

@@ -11,11 +11,11 @@ import {
   manifestWith9p,
   mountTable,
   runSaveScenario,
-} from '../../lab/9p-scenario.ts';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+} from '../../lab/shares/9p-scenario.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { skippingClock, slowWork } from '../../lab/slow-step.ts';
+import { skippingClock, slowWork } from '../../lab/provision/slow-step.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const vars = { vm_image: 'local-whole', vm_mem: '256MiB', vm_disk: '1GiB' };

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
+import { rebootGuest, startServer, upWith } from '../../lab/network/company-network.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -33,7 +33,9 @@ withRealQemu(() => {
 
   beforeAll(async () => {
     lab = openLab({ manifest: twoNodes, isolateNetwork: true });
-    nameServer = await startServer(lab, join(import.meta.dirname, '../../lab/name-server.program.ts'), ['127.0.0.1']);
+    nameServer = await startServer(lab, join(import.meta.dirname, '../../lab/network/name-server.program.ts'), [
+      '127.0.0.1',
+    ]);
     await up({});
     originalFiles = await shell(listFiles);
     originalPids = pids();

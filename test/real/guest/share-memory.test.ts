@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Lab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
-import { openSharingLab, perl } from '../../lab/sharing-lab.ts';
+import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Holds files open until it is told to write to them, and reports the descriptors that still work. */

@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { expectFreshReads } from '../../lab/fresh-reads.ts';
+import { expectFreshReads } from '../../lab/shares/fresh-reads.ts';
 import type { Lab } from '../../lab/open-lab.ts';
-import { openSharingLab, perl } from '../../lab/sharing-lab.ts';
+import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 
 const setupTimeoutMs = 15 * 60_000;
 const openFileLimit = 2048;

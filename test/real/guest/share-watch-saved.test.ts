@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import {
@@ -14,7 +14,7 @@ import {
   measureClockLeadMs,
   watcherPids,
   watchManifest,
-} from '../../lab/share-watch.ts';
+} from '../../lab/shares/share-watch.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeout = 20 * 60_000;

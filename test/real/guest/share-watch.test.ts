@@ -16,8 +16,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { followEvents, installTools, measureClockLeadMs, watcherPids, watchManifest } from '../../lab/share-watch.ts';
-import { expectSeededEdits, expectBranchSwitch } from '../../lab/share-watch-scenarios.ts';
+import {
+  followEvents,
+  installTools,
+  measureClockLeadMs,
+  watcherPids,
+  watchManifest,
+} from '../../lab/shares/share-watch.ts';
+import { expectSeededEdits, expectBranchSwitch } from '../../lab/shares/share-watch-scenarios.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { byTier } from '../../setup/tiers.ts';

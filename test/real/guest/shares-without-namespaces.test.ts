@@ -2,9 +2,13 @@
 import { chownSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { openLabWithoutNamespaces, withAppArmorSetting, withoutTranslation } from '../../lab/denied-namespaces.ts';
+import {
+  openLabWithoutNamespaces,
+  withAppArmorSetting,
+  withoutTranslation,
+} from '../../lab/hosts/denied-namespaces.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { asUser } from '../../lab/test-host.ts';
+import { asUser } from '../../lab/hosts/test-host.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

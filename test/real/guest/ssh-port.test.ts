@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createProcesses } from '../../../src/host/system/linux.ts';
-import { moveSshServer } from '../../lab/move-ssh-server.ts';
+import { moveSshServer } from '../../lab/ssh/move-ssh-server.ts';
 import { openLab } from '../../lab/open-lab.ts';
 
 let lab;

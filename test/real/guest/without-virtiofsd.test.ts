@@ -3,8 +3,8 @@ import { statSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
-import { expectFreshReads } from '../../lab/fresh-reads.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
+import { expectFreshReads } from '../../lab/shares/fresh-reads.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { needs } from '../../setup/needs.ts';

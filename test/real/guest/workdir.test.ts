@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { inTerminal } from '../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

@@ -2,7 +2,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 

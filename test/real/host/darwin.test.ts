@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createProcesses } from '../../../src/host/system/linux.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { darwinEnvironment } from '../../fakes/darwin-host.ts';
-import { expectLifeCycle } from '../../lab/life-cycle.ts';
+import { expectLifeCycle } from '../../lab/lifecycle/life-cycle.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';

@@ -3,8 +3,8 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
-import { bootSteps } from '../../lab/boot-steps.ts';
-import { buildChangedMini } from '../../lab/build-changed-mini.ts';
+import { bootSteps } from '../../lab/guest/boot-steps.ts';
+import { buildChangedMini } from '../../lab/images/build-changed-mini.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
 

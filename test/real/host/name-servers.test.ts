@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { startServer } from '../../lab/company-network.ts';
+import { startServer } from '../../lab/network/company-network.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
@@ -22,7 +22,10 @@ function runWith(lines: readonly string[], words: readonly string[], check?: 'of
 withRealQemu(() => {
   beforeAll(async () => {
     lab = openLab({ manifest: oneNode, isolateNetwork: true, showsHostWarnings: true });
-    server = await startServer(lab, join(import.meta.dirname, '../../lab/name-server.program.ts'), [working, silent]);
+    server = await startServer(lab, join(import.meta.dirname, '../../lab/network/name-server.program.ts'), [
+      working,
+      silent,
+    ]);
   });
 
   afterAll(async () => {

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { prepareCondaPackage } from '../../lab/conda-package.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

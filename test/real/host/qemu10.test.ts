@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
-import { expectLifeCycle } from '../../lab/life-cycle.ts';
+import { expectLifeCycle } from '../../lab/lifecycle/life-cycle.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 

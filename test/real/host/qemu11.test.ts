@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { expect, onTestFinished, test } from 'vitest';
-import { bootSteps } from '../../lab/boot-steps.ts';
-import { prepareArm64Image, prepareMiniImage } from '../../lab/mini-image.ts';
+import { bootSteps } from '../../lab/guest/boot-steps.ts';
+import { prepareArm64Image, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { bootSystemd, slowly, type SystemdHost } from '../../lab/systemd-host.ts';
+import { bootSystemd, slowly, type SystemdHost } from '../../lab/hosts/systemd-host.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const manifest = `

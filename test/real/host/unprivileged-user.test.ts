@@ -14,10 +14,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { program } from '../../lab/checkout.ts';
-import { hostileSsh } from '../../lab/hostile-ssh.ts';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { hostileSsh } from '../../lab/ssh/hostile-ssh.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
-import { vmProcesses } from '../../lab/vm-processes.ts';
+import { vmProcesses } from '../../lab/processes/vm-processes.ts';
 import { needs } from '../../setup/needs.ts';
 
 const user = 'paddock-test';

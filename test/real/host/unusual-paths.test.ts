@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { hostileSsh } from '../../lab/hostile-ssh.ts';
+import { hostileSsh } from '../../lab/ssh/hostile-ssh.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import type { Finished } from '../../lab/run-command.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { paddock } from '../../contract/library/built-library.ts';
-import { copyMiniImages } from '../../lab/mini-image.ts';
+import { copyMiniImages } from '../../lab/images/mini-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 

@@ -4,7 +4,7 @@ import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
 import { paddock } from '../../contract/library/built-library.ts';
 import { checkout } from '../../lab/checkout.ts';
-import { killedOwner, ownerOutput } from '../../lab/lab-owner.ts';
+import { killedOwner, ownerOutput } from '../../lab/processes/lab-owner.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';

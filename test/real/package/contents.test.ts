@@ -5,7 +5,7 @@ import { execa } from 'execa';
 import { beforeAll, expect, test } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { builtPackage, unpackPackage } from '../../lab/built-package.ts';
+import { builtPackage, unpackPackage } from '../../lab/releases/built-package.ts';
 import { checkout } from '../../lab/checkout.ts';
 
 const formats = ['tar.gz', 'deb', 'rpm'] as const;

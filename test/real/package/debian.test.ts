@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { builtPackage } from '../../lab/built-package.ts';
-import { openDebianRoot } from '../../lab/debian-root.ts';
-import { prepareMiniImage } from '../../lab/mini-image.ts';
-import { commitWorkingTree } from '../../lab/source-repository.ts';
+import { builtPackage } from '../../lab/releases/built-package.ts';
+import { openDebianRoot } from '../../lab/hosts/debian-root.ts';
+import { prepareMiniImage } from '../../lab/images/mini-image.ts';
+import { commitWorkingTree } from '../../lab/releases/source-repository.ts';
 import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const options = { timeout: 60 * 60_000 };

@@ -3,8 +3,8 @@ import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
-import { unpackPackage } from '../../lab/built-package.ts';
+import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
+import { unpackPackage } from '../../lab/releases/built-package.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { openLab } from '../../lab/open-lab.ts';
 

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { LabState } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { readTrace, type TracedCall } from '../../lab/read-trace.ts';
+import { readTrace, type TracedCall } from '../../lab/state/read-trace.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 import { needs } from '../../setup/needs.ts';

@@ -7,7 +7,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
-import { writeState } from '../../lab/write-state.ts';
+import { writeState } from '../../lab/state/write-state.ts';
 import { isFull } from '../../setup/sampling.ts';
 import { fullTest } from '../../setup/tiers.ts';
 

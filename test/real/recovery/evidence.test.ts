@@ -6,10 +6,10 @@ import type { RecoverReport } from '../../../src/core/report/reports.ts';
 import type { ProcessIdentity } from '../../../src/core/state/process-identity.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { buildCrashCli } from '../../crash/crash-build.ts';
-import { interrupt, type Interruption } from '../../lab/interrupt.ts';
+import { interrupt, type Interruption } from '../../lab/processes/interrupt.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/unrelated-process.ts';
+import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/processes/unrelated-process.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 

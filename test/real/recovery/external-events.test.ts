@@ -8,9 +8,9 @@ import { type FileHashes, hashesIn, hashesOn, readBack, writeDurably } from '../
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { mountSmallDisk, type SmallDisk } from '../../lab/disks/small-disk.ts';
-import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/unrelated-process.ts';
+import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/processes/unrelated-process.ts';
 import { until } from '../../lab/until.ts';
-import { writeState } from '../../lab/write-state.ts';
+import { writeState } from '../../lab/state/write-state.ts';
 
 /** A full run adds a second node to test restarting several. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';

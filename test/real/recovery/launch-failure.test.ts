@@ -5,7 +5,7 @@ import type { Operation, LabState } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type FailingQemu, installFailingQemu, failureLines } from '../../lab/qemu/failing-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { archivedOperations } from '../../lab/archived-operations.ts';
+import { archivedOperations } from '../../lab/state/archived-operations.ts';
 import type { Finished } from '../../lab/run-command.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 

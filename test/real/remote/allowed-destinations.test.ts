@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { downloadList, fetchFile, openInternet } from '../../lab/internet.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { downloadList, fetchFile, openInternet } from '../../lab/network/internet.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const manifest = (internet) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_internet: ${internet} }

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { interruptTwice } from '../../lab/jobs/guarantees.ts';
 import { interruptRecorded, recording, watchRecords } from '../../lab/jobs/records.ts';
 import { withPipes } from '../../lab/jobs/session.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 
 const nodes = ['meta', 'node-1'];

@@ -1,10 +1,10 @@
 /** @module-tag root */
 // `paddock changes` with the BusyBox of the mini image, in a lab on a server.
 import { expect, onTestFinished, test } from 'vitest';
-import { changeLines } from '../../lab/changes.ts';
+import { changeLines } from '../../lab/guest/changes.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disks: [{ path: /data, size: 64MiB, fs: ext4 }] }

@@ -1,8 +1,8 @@
 /** @module-tag root */
 import { afterAll, beforeAll, test } from 'vitest';
-import { clockCommands, clockProject, expectClockOffset } from '../../lab/lagging-clock.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { clockCommands, clockProject, expectClockOffset } from '../../lab/guest/lagging-clock.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 let hosts: RemoteHosts;
 const lab = remoteCli(() => hosts);

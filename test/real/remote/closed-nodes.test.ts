@@ -1,9 +1,9 @@
 /** @module-tag root */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { expectGateway } from '../../lab/default-route.ts';
-import { openOutside } from '../../lab/outside.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { expectGateway } from '../../lab/network/default-route.ts';
+import { openOutside } from '../../lab/network/outside.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const manifest = (internet) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_internet: ${internet} }

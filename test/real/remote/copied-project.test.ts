@@ -1,8 +1,8 @@
 /** @module-tag root */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 const manifest = (word) =>

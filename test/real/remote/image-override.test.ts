@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { expect, onTestFinished, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 test("a remote lab gets the client's --image, and names it later", async () => {

@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { expect, onTestFinished, test } from 'vitest';
-import { killedOwner, ownerOutput } from '../../lab/lab-owner.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { killedOwner, ownerOutput } from '../../lab/processes/lab-owner.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { until } from '../../lab/until.ts';
 
 test('the labs of a killed client are purged on the server', async () => {

@@ -1,9 +1,15 @@
 /** @module-tag root */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { copyManifest, expectNoSecondRead, expectStreamed, watchUsage, writeRandomFile } from '../../lab/large-copy.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import {
+  copyManifest,
+  expectNoSecondRead,
+  expectStreamed,
+  watchUsage,
+  writeRandomFile,
+} from '../../lab/provision/large-copy.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const timeoutMs = 60 * 60_000;
 

@@ -1,8 +1,8 @@
 /** @module-tag root */
 // In a remote lab, Ansible runs on the client, and the server remembers the handlers that it loses.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 let hosts: RemoteHosts;
 const { check, json } = remoteCli(() => hosts);

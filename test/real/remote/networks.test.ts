@@ -2,9 +2,9 @@
 // Added networks, their faults and captures in a lab on a server.
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { decodeCapture } from '../../lab/pcap.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { decodeCapture } from '../../lab/network/pcap.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { until } from '../../lab/until.ts';
 
 const manifest = `all:

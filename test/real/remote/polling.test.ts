@@ -1,6 +1,6 @@
 /** @module-tag root */
 import { expect, onTestFinished, test } from 'vitest';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { until } from '../../lab/until.ts';
 
 test('repeated library calls share a worker on the server, which ends with its client', async () => {

@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const manifest = (size: string) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }

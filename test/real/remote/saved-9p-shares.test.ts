@@ -1,10 +1,10 @@
 /** @module-tag root */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { manifestWith9p, readBootId } from '../../lab/9p-scenario.ts';
-import { changedMiniImage, fullKernel } from '../../lab/build-changed-mini.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
+import { manifestWith9p, readBootId } from '../../lab/shares/9p-scenario.ts';
+import { changedMiniImage, fullKernel } from '../../lab/images/build-changed-mini.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const share = { host: '~/src', guest: '/src', readonly: false, transport: '9p', inputs: [] };
 const vars = { vm_image: 'local-whole', vm_mem: '256MiB', vm_disk: '1GiB', vm_shares: [share] };

@@ -1,9 +1,9 @@
 /** @module-tag root */
 // Server addresses in a lab on a server.
 import { expect, onTestFinished, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts } from '../../lab/remote-hosts.ts';
-import { addressedManifest, expectConnected, movedDb, openProduction } from '../../lab/server-addresses.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
+import { addressedManifest, expectConnected, movedDb, openProduction } from '../../lab/network/server-addresses.ts';
 
 test('the addresses hold, follow an edit, and require local_tasks on the client', async () => {
   const hosts = await openRemoteHosts();

@@ -1,8 +1,8 @@
 /** @module-tag root */
 // Forwards to localhost, the agent and the optional node in a lab on a server.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 const manifest = (agent) =>

@@ -1,8 +1,8 @@
 /** @module-tag root */
 // The files of steps stay on the client, which therefore measures, digests and packs them.
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
 const manifest = `all:
   vars:

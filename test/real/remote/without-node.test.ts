@@ -4,9 +4,9 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { prepareCondaPackage } from '../../lab/conda-package.ts';
-import { remoteCli } from '../../lab/remote-cli.ts';
-import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
+import { remoteCli } from '../../lab/remote/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 

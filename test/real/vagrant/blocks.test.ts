@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 
 const vagrantfile = String.raw`Vagrant.configure("2") do |config|

@@ -6,8 +6,8 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
 import { program } from '../../lab/checkout.ts';
-import { prepareCondaPackage } from '../../lab/conda-package.ts';
-import { commitWorkingTree } from '../../lab/source-repository.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
+import { commitWorkingTree } from '../../lab/releases/source-repository.ts';
 import { cases, copyFixture, runPaddock } from './conversion.ts';
 
 const prefix = temporaryDirectory('paddock-prefix-');

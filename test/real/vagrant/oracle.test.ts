@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
 import { program } from '../../lab/checkout.ts';
-import { openNetworkNamespace } from '../../lab/network-namespace.ts';
+import { openNetworkNamespace } from '../../lab/network/network-namespace.ts';
 import { describeBoth } from './comparison.ts';
 import { cases, copyFixture, runPaddock } from './conversion.ts';
 import { loadMachines } from './vagrant-view.ts';

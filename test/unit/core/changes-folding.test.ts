@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { compareRecords } from '../../../src/core/changes/compare.ts';
 import { Survey } from '../../../src/core/changes/survey.ts';
 import { md5, surveyOutput } from '../../fakes/model-survey.ts';
-import { changeLines } from '../../lab/changes.ts';
+import { changeLines } from '../../lab/guest/changes.ts';
 
 /** Adds the directories of the files. */
 function survey({ files = {}, ...sections }, earlier) {

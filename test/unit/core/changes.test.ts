@@ -3,7 +3,7 @@ import { compareRecords } from '../../../src/core/changes/compare.ts';
 import { Survey } from '../../../src/core/changes/survey.ts';
 import { changesText } from '../../../src/ui/changes.ts';
 import { md5, surveyOutput } from '../../fakes/model-survey.ts';
-import { changeLines } from '../../lab/changes.ts';
+import { changeLines } from '../../lab/guest/changes.ts';
 
 /** The output arrives in pieces that split every mark. */
 function survey(guest, earlier) {

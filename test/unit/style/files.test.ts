@@ -27,7 +27,7 @@ describe('files', () => {
 
   // A helper elsewhere may not use them either, so no test of the main job can reach them indirectly.
   it('that use a stock image or the KVM host belong to the platforms job', () => {
-    const isAllowed = /^test\/(stock\/|kvm\/|lab\/stock-(image|lab)\.ts$)/;
+    const isAllowed = /^test\/(stock\/|kvm\/|lab\/images\/stock-(image|lab)\.ts$)/;
     const usesPlatform = /stock-(image|lab)\.(ts|sh)'|'(\.\.\/)+(stock|kvm)\//;
     const others = files.filter((path) => path.startsWith('test/') && !isAllowed.test(path));
     expect(others.filter((path) => usesPlatform.test(readFileSync(join(root, path), 'utf8')))).toEqual([]);

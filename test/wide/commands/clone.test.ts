@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../../src/core/image/records.ts';
-import { acceptsKeyOf, publicLoginKey } from '../../lab/clones.ts';
+import { acceptsKeyOf, publicLoginKey } from '../../lab/lifecycle/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';

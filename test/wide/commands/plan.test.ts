@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { diskFacts } from '../../lab/disks/disk-facts.ts';
-import { addsThirdHost, type Edit, edits, unedited } from '../../lab/edits.ts';
+import { addsThirdHost, type Edit, edits, unedited } from '../../lab/lifecycle/edits.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { snapshotTree } from '../../lab/snapshot-tree.ts';
+import { snapshotTree } from '../../lab/state/snapshot-tree.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
 import { until } from '../../lab/until.ts';
 

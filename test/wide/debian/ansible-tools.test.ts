@@ -3,9 +3,14 @@
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ansibleEnvironment, ansibleVersions, openRealServers, writeProject } from '../../lab/ansible-project.ts';
+import {
+  ansibleEnvironment,
+  ansibleVersions,
+  openRealServers,
+  writeProject,
+} from '../../lab/provision/ansible-project.ts';
 import { checkout, program } from '../../lab/checkout.ts';
-import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
 import { openTerminal } from '../../lab/in-terminal.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 

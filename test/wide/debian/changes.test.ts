@@ -4,13 +4,13 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { writeProject } from '../../lab/ansible-project.ts';
-import { changeLines } from '../../lab/changes.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
+import { changeLines } from '../../lab/guest/changes.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
 import { downloadPackages } from '../../lab/packages/package-proxy.ts';
-import { seedFunctions, seedPreparation, seeds } from '../../lab/seeded-changes.ts';
+import { seedFunctions, seedPreparation, seeds } from '../../lab/guest/seeded-changes.ts';
 
 vi.setConfig({ testTimeout: 30 * 60_000, hookTimeout: 30 * 60_000 });
 

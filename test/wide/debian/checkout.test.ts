@@ -4,10 +4,10 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'nod
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { prepareCondaPackage } from '../../lab/conda-package.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { openReader } from '../../lab/manual-reader.ts';
-import { copyImages } from '../../lab/mini-image.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { openReader } from '../../lab/hosts/manual-reader.ts';
+import { copyImages } from '../../lab/images/mini-image.ts';
 import { startPackageProxy } from '../../lab/packages/package-proxy.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

@@ -4,8 +4,8 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildCrashCli } from '../../crash/crash-build.ts';
 import { killReloadUntilLaunch } from '../../crash/kill-until-launch.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -4,12 +4,12 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { pasteFacts } from '../../lab/ansible-project.ts';
+import { pasteFacts } from '../../lab/provision/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
-import { prepareDebianImage } from '../../lab/debian-image.ts';
-import { codeBlocks, openReader } from '../../lab/manual-reader.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { codeBlocks, openReader } from '../../lab/hosts/manual-reader.ts';
 import { packageSourceUserData, startPackageProxy } from '../../lab/packages/package-proxy.ts';
-import { snapshotTree } from '../../lab/snapshot-tree.ts';
+import { snapshotTree } from '../../lab/state/snapshot-tree.ts';
 
 const page = 'docs/projects.md';
 const project = join(checkout, 'examples', 'existing-inventory');

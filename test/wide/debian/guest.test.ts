@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { prepareDebianImage, debianSkipReason } from '../../lab/debian-image.ts';
+import { prepareDebianImage, debianSkipReason } from '../../lab/images/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { installShufflingQemu, type ShufflingQemu } from '../../lab/qemu/shuffling-qemu.ts';
 import { needs } from '../../setup/needs.ts';

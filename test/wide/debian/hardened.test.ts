@@ -2,11 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { acceptsKeyOf } from '../../lab/clones.ts';
+import { acceptsKeyOf } from '../../lab/lifecycle/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { privateCache } from '../../lab/committed-image.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
+import { privateCache } from '../../lab/images/committed-image.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

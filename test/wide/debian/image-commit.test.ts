@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { openImageLab, privateCache } from '../../lab/committed-image.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { openImageLab, privateCache } from '../../lab/images/committed-image.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeout = 60 * 60_000;

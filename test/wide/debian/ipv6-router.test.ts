@@ -1,7 +1,7 @@
 // A boot waits for neither a router nor duplicate address detection, and both still work afterwards.
 /** @module-tag root */
 import { expect, onTestFinished, test } from 'vitest';
-import { prepareDebianImage } from '../../lab/debian-image.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 
 const manifest = `all:

@@ -3,8 +3,8 @@
 import { existsSync, statSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
 import { serveKubernetes } from '../../lab/kubernetes/sources.ts';
 import { copyExample, installPackages } from '../../lab/packages/example-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

@@ -1,7 +1,7 @@
 // A command in a guest with OpenSSH behaves like the same command on the host, whatever the guest's login shell is.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openDebianLab } from '../../lab/debian-template.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { openDebianLab } from '../../lab/images/debian-template.ts';
 import { compareWithHost, inBothModes, setLoginShell } from '../../lab/jobs/compare.ts';
 import { checkDefaults, checkGuarantees } from '../../lab/jobs/guarantees.ts';
 import { inNode, onTerminal, waiting, withPipes } from '../../lab/jobs/session.ts';

@@ -1,7 +1,7 @@
 /** @module-tag root */
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openDebianLab } from '../../lab/debian-template.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { openDebianLab } from '../../lab/images/debian-template.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 60 * 60_000;

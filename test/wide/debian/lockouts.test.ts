@@ -3,13 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
 import { inTerminal, pasteNext } from '../../lab/in-terminal.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import { downloadPackages } from '../../lab/packages/package-proxy.ts';
-import { asRoot, expectRootShell } from '../../lab/root-shell.ts';
+import { asRoot, expectRootShell } from '../../lab/guest/root-shell.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

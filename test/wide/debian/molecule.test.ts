@@ -2,8 +2,8 @@
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openMoleculeExample } from '../../lab/molecule.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { openMoleculeExample } from '../../lab/provision/molecule.ts';
 
 test.skipIf(debianSkipReason !== null)('Molecule tests a role and logs in', { timeout: 60 * 60_000 }, async () => {
   const { lab, role, run, close } = openMoleculeExample();

@@ -3,8 +3,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -1,10 +1,10 @@
 /** @module-tag root */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
-import { rebootGuest } from '../../lab/company-network.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { assertNoFailedUnit } from '../../lab/failed-units.ts';
-import { nicManifest, runNicScenario } from '../../lab/nic-scenario.ts';
+import { rebootGuest } from '../../lab/network/company-network.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { assertNoFailedUnit } from '../../lab/guest/failed-units.ts';
+import { nicManifest, runNicScenario } from '../../lab/network/nic-scenario.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

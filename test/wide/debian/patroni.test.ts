@@ -2,7 +2,7 @@
 // Runs the drills of examples/patroni as its README does, in a project that has this checkout as its paddock package.
 import { readdirSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
 import { installPackages, openExampleLab } from '../../lab/packages/example-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import { openExampleLab } from '../../lab/packages/example-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { packageListSteps } from '../../../src/convert/inventory/playbooks.ts';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
-import { openOutside } from '../../lab/outside.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
+import { openOutside } from '../../lab/network/outside.ts';
 import { startPackageProxy } from '../../lab/packages/package-proxy.ts';
 
 const timeoutMs = 40 * 60_000;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { openDebianLab } from '../../lab/debian-template.ts';
+import { openDebianLab } from '../../lab/images/debian-template.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
 
 const timeout = 40 * 60_000;
 const restores = 5;

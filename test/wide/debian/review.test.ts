@@ -3,8 +3,8 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
-import { prepareDebianImage } from '../../lab/debian-image.ts';
-import { codeBlocks, openReader } from '../../lab/manual-reader.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { codeBlocks, openReader } from '../../lab/hosts/manual-reader.ts';
 
 /** The lines that start with a sign, outside any patch. */
 const changesIn = (text) => text.match(/^ {2}[a-z ]{10}[-+~!?] .*/gmu);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { debianSkipReason } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import { openExampleLab } from '../../lab/packages/example-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';

@@ -3,9 +3,9 @@
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { writeProject } from '../../lab/ansible-project.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { rootShell } from '../../lab/commands.ts';
-import { prepareDebianImage } from '../../lab/debian-image.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { packageSourceUserData, startPackageProxy } from '../../lab/packages/package-proxy.ts';
 import { spawnCommand } from '../../lab/run-command.ts';

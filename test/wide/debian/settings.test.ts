@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { debianManifest, openDebianLab } from '../../lab/debian-template.ts';
+import { rebootGuest, startServer, upWith } from '../../lab/network/company-network.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -50,7 +50,7 @@ withRealQemu(() => {
     const [other, site] = ['other.test', 'secure.test'].map(createCertificate);
     const bundle = [other, site].map(({ certificate }) => readFileSync(certificate, 'utf8'));
     writeFileSync(join(lab.folder, 'bundle.pem'), bundle.join(''));
-    const programs = join(import.meta.dirname, '../../lab');
+    const programs = join(import.meta.dirname, '../../lab/network');
     proxy = await startServer(lab, join(programs, 'company-proxy.program.ts'), [login, site.key, site.certificate]);
     nameServer = await startServer(lab, join(programs, 'name-server.program.ts'), ['127.0.0.1']);
     await up({});

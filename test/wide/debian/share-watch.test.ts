@@ -4,11 +4,11 @@ import { chownSync, copyFileSync, cpSync, mkdirSync, renameSync, rmSync, writeFi
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { copyImages, imageCache } from '../../lab/mini-image.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { copyImages, imageCache } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { installTools, measureClockLeadMs, watchManifest } from '../../lab/share-watch.ts';
-import { expectBranchSwitch, expectSeededEdits } from '../../lab/share-watch-scenarios.ts';
+import { installTools, measureClockLeadMs, watchManifest } from '../../lab/shares/share-watch.ts';
+import { expectBranchSwitch, expectSeededEdits } from '../../lab/shares/share-watch-scenarios.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { byTier } from '../../setup/tiers.ts';
 

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
-import { debianSkipReason } from '../../lab/debian-image.ts';
-import { openDebianLab } from '../../lab/debian-template.ts';
-import { decodeCapture } from '../../lab/pcap.ts';
+import { debianSkipReason } from '../../lab/images/debian-image.ts';
+import { openDebianLab } from '../../lab/images/debian-template.ts';
+import { decodeCapture } from '../../lab/network/pcap.ts';
 import { until } from '../../lab/until.ts';
 
 const setUp = `

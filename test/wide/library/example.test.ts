@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { openLab } from '../../lab/open-lab.ts';
-import { commitWorkingTree } from '../../lab/source-repository.ts';
+import { commitWorkingTree } from '../../lab/releases/source-repository.ts';
 
 const { version, devDependencies } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
 const runtimes = [...new Set([process.execPath, process.env['PADDOCK_TEST_NODE'] ?? process.execPath])];

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { LabState } from '../../../../src/core/state/model.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { backoffMs, useLockHolders } from './holders.ts';
-import { parseState } from '../../../lab/parse-state.ts';
+import { parseState } from '../../../lab/state/parse-state.ts';
 
 const start = useLockHolders();
 

@@ -13,7 +13,7 @@ import { system } from '../../../../src/host/system/platform.ts';
 import { encodeProcessIdentity } from '../../../../src/host/system/process-identity.ts';
 import { sampleFrozenLab, sampleUserData, sha256 } from '../../../fakes/frozen-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { repackArchive } from '../../../lab/repack-archive.ts';
+import { repackArchive } from '../../../lab/state/repack-archive.ts';
 
 const scratch = () => temporaryDirectory('paddock-archive-');
 const archives = createArchives({ programs: createPrograms(), processes: system.createProcesses() });

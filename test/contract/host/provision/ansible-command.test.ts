@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleScripts, writeProject } from '../../../lab/ansible-project.ts';
+import { ansibleScripts, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 

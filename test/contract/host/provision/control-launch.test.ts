@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { renderControlRoutes } from '../../../../src/core/ansible/playbook-routes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { writeProject } from '../../../lab/ansible-project.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
 test('generated files can exceed the limit of an argument, and a deleted override disappears', async () => {

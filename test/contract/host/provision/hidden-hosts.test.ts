@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 import { say, versions } from './rehearsal.ts';
 

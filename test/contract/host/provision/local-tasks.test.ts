@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { gatewayAddress } from '../../../../src/core/network/gateway.ts';
-import { localTaskRows, watchFiles, writeLocalTasks } from '../../../lab/local-tasks.ts';
+import { localTaskRows, watchFiles, writeLocalTasks } from '../../../lab/provision/local-tasks.ts';
 import { fullTest, releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, openListeners, versionsAndMitogen } from './rehearsal.ts';
 

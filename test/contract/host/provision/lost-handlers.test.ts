@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ReportReader } from '../../../../src/core/ansible/playbook-report.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { isDefaultTier } from '../../../setup/sampling.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 import { openComputer, say, versions } from './rehearsal.ts';

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { writeProject } from '../../../lab/ansible-project.ts';
-import { watchFiles } from '../../../lab/local-tasks.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
+import { watchFiles } from '../../../lab/provision/local-tasks.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 

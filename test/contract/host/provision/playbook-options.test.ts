@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { firstRows, fullTest, releaseTest } from '../../../setup/tiers.ts';
-import { writeProject } from '../../../lab/ansible-project.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
 const inventory = `

@@ -13,7 +13,7 @@ import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
-import { ansibleScripts } from '../../../lab/ansible-project.ts';
+import { ansibleScripts } from '../../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 
 // With -G, OpenSSH prints its effective configuration and does not connect.

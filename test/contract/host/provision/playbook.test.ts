@@ -5,7 +5,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleScripts } from '../../../lab/ansible-project.ts';
+import { ansibleScripts } from '../../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 import { provisioningOf } from '../../../unit/engine/provision/steps-lab.ts';
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { isFull } from '../../../setup/sampling.ts';
 import { fullTest } from '../../../setup/tiers.ts';
 import { runPlaybookStep } from './playbook-step.ts';

@@ -14,7 +14,7 @@ import {
   ansibleScripts,
   mitogenEnvironment,
   writeProject,
-} from '../../../lab/ansible-project.ts';
+} from '../../../lab/provision/ansible-project.ts';
 import { isDefaultTier } from '../../../setup/sampling.ts';
 import { byTier } from '../../../setup/tiers.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';

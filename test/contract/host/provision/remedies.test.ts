@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { writeProject } from '../../../lab/ansible-project.ts';
-import { local } from '../../../lab/local-tasks.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
+import { local } from '../../../lab/provision/local-tasks.ts';
 import { openComputer, openListeners, say, versions } from './rehearsal.ts';
 
 const guarded = { localTasks: [] };

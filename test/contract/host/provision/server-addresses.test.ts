@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
-import { local } from '../../../lab/local-tasks.ts';
+import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
+import { local } from '../../../lab/provision/local-tasks.ts';
 import { firstRows } from '../../../setup/tiers.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 import { openComputer, say, versions } from './rehearsal.ts';

@@ -1,7 +1,7 @@
 // The names in `skip` and `local_tasks`, and a run without `vm_ansible`.
 import { describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import { local, watchFiles } from '../../../lab/local-tasks.ts';
+import { local, watchFiles } from '../../../lab/provision/local-tasks.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const inNode = { raw: 'test -n "$ROUTE"' };

@@ -8,7 +8,7 @@ import { buildSync } from 'esbuild';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { startProxy } from '../../../../fakes/proxies.ts';
-import { openNetworkNamespace } from '../../../../lab/network-namespace.ts';
+import { openNetworkNamespace } from '../../../../lab/network/network-namespace.ts';
 import { hex, openFixture, useSecureMirror } from '../fixture.ts';
 import { sampleRows } from '../../../../setup/tiers.ts';
 

@@ -7,7 +7,7 @@ import type { StatusReport } from '../../../../../src/core/report/reports.ts';
 import { type LabState, stateSchemaVersion } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
-import { parseState } from '../../../../lab/parse-state.ts';
+import { parseState } from '../../../../lab/state/parse-state.ts';
 import { fullTest, sampleRows } from '../../../../setup/tiers.ts';
 
 const manifest = `all:

@@ -1,0 +1,82 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import type { Version } from '../../compat/releases.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { buildCommand } from '../build-command.ts';
+import { buildRelease } from './build-release.ts';
+import { checkExit } from '../commands.ts';
+import { type CommandOptions, type LabOptions, openLab } from '../open-lab.ts';
+import { spawnCommand } from '../run-command.ts';
+
+const timeoutMs = 10 * 60_000;
+
+interface UpgradeOptions
+  extends Pick<LabOptions, 'isolateNetwork' | 'qemu11' | 'homeName'>,
+    Pick<CommandOptions, 'under' | 'env'> {
+  /** The working directory of both builds, relative to the test directory. */
+  readonly directory?: string;
+}
+
+/** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
+export function openUpgradeLab(version: Version, manifest: string, upgradeOptions: UpgradeOptions = {}) {
+  const { under = [], env = {}, directory = '.', ...options } = upgradeOptions;
+  const release = buildRelease(version);
+  buildCommand();
+  const cache = temporaryDirectory('paddock-upgrade-');
+  cpSync(release.images, join(cache, 'images'), { recursive: true });
+  const opened = openLab({ ...options, manifest, cache });
+  const cwd = join(opened.folder, directory);
+  const lab = opened.with({ under, env, cwd });
+  onTestFinished(() => lab.close());
+  const runRelease = (...args: string[]) => {
+    const node = options.qemu11 === true ? join(lab.folder, '.host/node') : process.execPath;
+    const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, release.program, ...args];
+    return spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
+  };
+  const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
+  const current = (...args: string[]) => lab.output(args, { timeoutMs });
+  const expectNoDrift = async (names: readonly string[]) => {
+    expect(JSON.parse(await current('plan', '--json'))).toMatchObject({
+      envelope: { drift: [] },
+      blocked: [],
+      nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
+    });
+  };
+  /** `up` must make every node ready, without a warning or a repair. */
+  const expectTakeover = async (names: readonly string[]) => {
+    await expectNoDrift(names);
+    const { nodes } = JSON.parse(await current('up', '--json'));
+    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: [] })));
+    // The clock of a guest stops while its memory is saved.
+    expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
+    const checked = JSON.parse(await current('status', '--check', '--json'));
+    expect(checked.nodes).toMatchObject(names.map(() => ({ warnings: [] })));
+  };
+  /** The release must recognize a newer format instead of damage, and leave the state alone. */
+  const expectNewerState = async () => {
+    const state = lab.state();
+    for (const command of ['start', 'recover --adopt --yes', 'purge --yes']) {
+      const { stdout } = await runRelease('--json', ...command.split(' '));
+      expect(JSON.parse(stdout), command).toMatchObject({ reason: 'state_newer_schema' });
+    }
+    expect(lab.state()).toEqual(state);
+  };
+  return { lab, runRelease, released, current, expectNoDrift, expectTakeover, expectNewerState };
+}
+
+/** Identifies the boot and the data of guests that have a disk at /data, and a step that appends to the file `ran`. */
+export function guestMarks(names: readonly string[]) {
+  const inGuests = (run, script: string): Promise<string[]> =>
+    Promise.all(names.map((name) => run('exec', name, '--', 'sudo', 'sh', '-ec', script)));
+  const readMarks = (run) => inGuests(run, 'cat /proc/sys/kernel/random/boot_id ran /marker /data/marker; hostname');
+  const mark = async (run, word: string) => {
+    await inGuests(run, `echo ${word} | tee /marker /data/marker; sync`);
+    const marks = await readMarks(run);
+    expect(marks).toEqual(names.map((name) => expect.stringMatching(`^.{36}\nran\n${word}\n${word}\n${name}\n$`)));
+    return marks;
+  };
+  return { inGuests, mark, readMarks };
+}
+
+export const withoutBootId = (marks: string[]) => marks.map((text) => text.replace(/^.*\n/u, ''));

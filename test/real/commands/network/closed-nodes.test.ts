@@ -1,0 +1,159 @@
+/** @module-tag root */
+// The servers' own logs show what a node reaches, after each way of starting its VM.
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { download, expectGateway, printRoute, throughManagement } from '../../../lab/network/default-route.ts';
+import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
+import { type Lab, openLab } from '../../../lab/open-lab.ts';
+import { openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
+import { spawnCommand } from '../../../lab/run-command.ts';
+import { withRealQemu } from '../../../lab/with-real-qemu.ts';
+
+const manifest = ({ internet = true, peer = '' }) => `all:
+  vars:
+    vm_image: local-mini
+    vm_cpu: 1
+    vm_mem: 256MiB
+    vm_disk: 1GiB
+    vm_disks: []
+    vm_provision: [{ name: mark, run: echo ran >>mark }]
+  hosts:
+    10.10.10.10: { nodename: box, vm_internet: ${internet}, vm_ports: [22, 7000/udp] }
+    ${peer}
+`;
+
+let lab: Lab;
+let cache = '';
+let outside: Awaited<ReturnType<typeof openOutside>>;
+const box = (of: Lab) => (script) => of.guest('box', script, { sudo: true });
+const edit = (options) => writeFileSync(lab.manifest, manifest(options));
+const onNetwork = (...argv) => spawnCommand([...lab.enterNetwork, ...argv], { cwd: '/', env: lab.env }).finished;
+
+async function expectClosed(of = lab) {
+  await outside.expectClosed(box(of));
+  expect((await of.json('status box')).nodes[0].internet).toBe(false);
+}
+
+async function expectOnlyIpv4Route() {
+  expect(await box(lab)(printRoute)).toMatch(throughManagement);
+  expect(await box(lab)(`${download()} 2>&1 || :`)).toContain('Connection refused');
+  expect(await box(lab)('ip -6 route')).not.toContain('default');
+}
+
+withRealQemu(() => {
+  beforeAll(async () => {
+    cache = mkdtempSync(join(tmpdir(), 'paddock-closed-'));
+    copyMiniImages(prepareMiniImage(), cache);
+    const plain = openLab({ manifest: manifest({}), cache, isolateNetwork: true });
+    const under = withOutsideResolver(plain.folder);
+    lab = plain.with({ under, timeoutMs: 400_000 });
+    outside = await openOutside(lab.enterNetwork);
+  });
+  afterAll(async () => {
+    outside.stop();
+    await lab.close(() => rmSync(cache, { recursive: true, force: true }));
+  });
+
+  test('an open node reaches every server, also once the manifest closes it', async () => {
+    expect((await lab.json('up --cache')).cache.saved).not.toBeNull();
+    await lab.check('snapshot save open');
+    edit({ internet: false });
+    expect((await lab.runJson('up')).json.reason).toBe('reload_required');
+    expect((await lab.json('status')).nodes[0]).not.toHaveProperty('internet');
+    await outside.expectOpen(box(lab));
+  });
+
+  test('reload closes it and keeps its disk', async () => {
+    await lab.check('reload');
+    await expectOnlyIpv4Route();
+    await expectClosed();
+    expect(await lab.guest('box', 'cat mark')).toBe('ran\n');
+  });
+
+  test('cp and forwards work, and a UDP forward delivers', async () => {
+    await lab.check(['cp', lab.manifest, 'box:copy']);
+    expect(await lab.guest('box', 'cat copy')).toContain('vm_internet: false');
+    const port = (guest) => lab.output(['port', 'box', guest], { trim: true });
+    const banner = await onNetwork('bash', '-c', 'head -1 </dev/tcp/127.0.0.1/$0', await port('22'));
+    expect(banner.stdout).toContain('SSH-2.0');
+    const unbound = async () => Number(await lab.guest('box', `awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp`));
+    const before = await unbound();
+    await onNetwork('bash', '-c', 'echo x >/dev/udp/127.0.0.1/$0', await port('7000/udp'));
+    expect(await unbound()).toBe(before + 1);
+  });
+
+  test('a restore of an open snapshot keeps it closed, with or without memory', async () => {
+    await lab.check('snapshot restore open --yes');
+    await expectOnlyIpv4Route();
+    await expectClosed();
+    await lab.check('snapshot restore open --disk-only --yes');
+    await expectClosed();
+  });
+
+  test('a restore of a closed snapshot changes no kernel setting', async () => {
+    const settings = () => lab.guest('box', 'grep . /proc/sys/net/ipv6/conf/*/disable_ipv6');
+    // expectClosed has added the IPv6 routes of an open node.
+    await lab.check('restart');
+    const before = await settings();
+    await lab.check('snapshot save closed');
+    await lab.check('snapshot restore closed --yes');
+    expect(await settings()).toBe(before);
+    await expectOnlyIpv4Route();
+  });
+
+  test('a resume keeps it closed', async () => {
+    await lab.check('suspend');
+    await lab.check('resume');
+    await expectClosed();
+  });
+
+  test.each(['clone copy', 'clone copy --snapshot open'])('%s is closed', async (command) => {
+    await lab.check(command);
+    await expectClosed(lab.named('copy'));
+    await lab.named('copy').check('purge --yes');
+  });
+
+  test('the cache uses only the template of a closed lab', async () => {
+    expect((await lab.json('recreate --cache --yes')).cache).toMatchObject({
+      result: 'miss',
+      message: expect.stringContaining('vm_internet'),
+    });
+    await expectClosed();
+    expect((await lab.json('recreate --cache --yes')).cache.result).toBe('hit');
+    await expectClosed();
+  });
+
+  test('an adoption keeps it closed', async () => {
+    const state = join(lab.home, 'state');
+    for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
+    await lab.check('recover --adopt --yes');
+    await lab.check('restart');
+    await expectOnlyIpv4Route();
+    await expectClosed();
+  });
+
+  test('it reaches a peer, about which status warns, but not the gateway of that peer', async () => {
+    edit({ internet: false, peer: '10.10.10.11: { nodename: peer, vm_default_route: inventory }' });
+    await lab.check('up');
+    expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
+    await expectGateway((script) => lab.guest('peer', script), '10.10.10.11');
+    await expectClosed();
+    const { warningDetails } = await lab.json('status');
+    expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer', 'udp_replies_dropped']);
+    await lab.check('destroy peer --yes');
+  });
+
+  test('reload opens it again, and import --no-internet closes a copy of that', async () => {
+    edit({});
+    await lab.check('reload');
+    await outside.expectOpen(box(lab));
+    await lab.check('export lab.tar.gz');
+    await lab.check('stop');
+    const [imported, before] = [lab.named('imported'), outside.lines.length];
+    await imported.check('import lab.tar.gz --no-internet');
+    await expectClosed(imported);
+    expect(outside.lines.slice(before)).toEqual([]);
+  });
+});

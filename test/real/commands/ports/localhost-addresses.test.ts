@@ -1,0 +1,82 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { connect } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { text } from 'node:stream/consumers';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type Lab, openLab } from '../../../lab/open-lab.ts';
+import { oneNode } from '../../../lab/two-nodes.ts';
+import { withRealQemu } from '../../../lab/with-real-qemu.ts';
+import { needs } from '../../../setup/needs.ts';
+
+const manifest = oneNode.replace('nodename: meta', '$&, vm_ports: [3000, "auto:localhost:3001"]');
+const serve = 'echo guest >index.html; busybox httpd -p 3000 && busybox httpd -p 127.0.0.1:3001';
+const hasIpv6 = Object.values(networkInterfaces()).some((each) => each.some(({ address }) => address === '::1'));
+
+const get = async (host, port) => (await fetch(`http://${host}:${port}/`)).text();
+const hostPortsOf = (lab) =>
+  Promise.all([3000, 3001].map(async (port) => Number(await lab.output(`port meta ${port}`))));
+const checkedWarnings = async (lab) => (await lab.json('status --check')).nodes[0].warnings;
+
+async function expectBothAddresses(lab) {
+  for (const port of await hostPortsOf(lab))
+    for (const host of ['127.0.0.1', '[::1]']) expect(await get(host, port)).toBe('guest\n');
+}
+
+withRealQemu(() => {
+  describe('on a host with ::1', needs('IPv6 on the loopback interface', hasIpv6), () => {
+    let lab: Lab;
+    beforeAll(async () => {
+      lab = openLab({ manifest });
+      await lab.check('up');
+      await lab.guest('meta', serve);
+    });
+    afterAll(() => lab.close());
+
+    test('both kinds of forward listen on both addresses, also after a restore and in a clone', async () => {
+      await expectBothAddresses(lab);
+      for (const command of ['snapshot save s', 'snapshot restore s --yes', 'clone copy']) await lab.check(command);
+      await expectBothAddresses(lab);
+      await expectBothAddresses(lab.named('copy'));
+      await lab.named('copy').check('purge --yes');
+      expect(await checkedWarnings(lab)).toEqual([]);
+    });
+
+    test('another program on ::1 causes a warning, and up takes the address once it is free', async () => {
+      const [port] = await hostPortsOf(lab);
+      await lab.check('stop');
+      const other = createServer().listen(port, '::1');
+      onTestFinished(() => void other.close());
+      await once(other, 'listening');
+      const warned = expect.stringContaining(`[::1]:${port}`);
+      expect(await lab.run('up')).toMatchObject({ exit: 0, stderr: warned });
+      await lab.guest('meta', serve);
+      expect(await get('127.0.0.1', port)).toBe('guest\n');
+      expect(await lab.json('up')).toMatchObject({ steps: [], nodes: [{ warnings: [warned] }] });
+      expect(await checkedWarnings(lab)).toEqual([warned]);
+
+      await once(other.close(), 'close');
+      const open = connect(port, '127.0.0.1');
+      expect(await lab.json('up')).toMatchObject({ steps: [{ kind: 'forward_ports' }], nodes: [{ warnings: [] }] });
+      open.write('GET / HTTP/1.0\r\n\r\n');
+      expect(await text(open)).toMatch(/guest\n$/u);
+      await expectBothAddresses(lab);
+      expect((await lab.json('up')).steps).toEqual([]);
+    });
+  });
+
+  test('a host without IPv6 gets no warning', { tags: ['network-namespace'] }, async () => {
+    const lab = openLab({ manifest, isolateNetwork: true });
+    onTestFinished(() => lab.close());
+    const [program, ...args] = lab.enterNetwork;
+    const onHost = (...argv) => execFileSync(program, [...args, ...argv], { encoding: 'utf8' });
+    onHost('ip', '-6', 'address', 'flush', 'dev', 'lo');
+    expect(await lab.run('up')).toMatchObject({ exit: 0, stderr: expect.not.stringContaining('::1') });
+    await lab.guest('meta', serve);
+    for (const port of await hostPortsOf(lab))
+      expect(onHost('curl', '-sS', '--noproxy', '*', `http://127.0.0.1:${port}/`)).toBe('guest\n');
+    expect(await lab.json('up')).toMatchObject({ steps: [], nodes: [{ warnings: [] }] });
+    expect(await checkedWarnings(lab)).toEqual([]);
+  });
+});
