@@ -1,8 +1,9 @@
 // Reads the options of `init`, and builds the manifest of a preset.
-import { defaultImage } from '../api/default-image.ts';
+import { defaultImage, downloadedImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
+import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
 import {
   initPresets,
   miniImage,
@@ -20,7 +21,7 @@ import { listOption, textOption } from './options.ts';
 
 const noPosition = { file: '', line: 1, column: 1 };
 
-const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64`;
+const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64GiB`;
 
 /** A manifest that `init` is about to write, with its part of the result. */
 export interface NewManifest {
@@ -45,7 +46,9 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${initPresets.join(', ')}`);
-  const settings = await readSettings(invocation, () => defaultImage(invocation.env, invocation.readOnlyPorts));
+  const settings = await readSettings(invocation, () =>
+    name === 'web' ? projectImage(invocation) : defaultImage(invocation.env, invocation.readOnlyPorts),
+  );
   if (!settings.ok) return settings;
   return ok({
     text: presetManifest(name, settings.value),
@@ -54,6 +57,12 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
     json: { template: name },
     lines: settings.value.image === miniImage ? [miniImageNote] : [],
   });
+}
+
+/** The default image of the presets `dev` and `web`. The others prefer the mini image, as released. */
+export function projectImage({ env }: Invocation): Result<string> {
+  const override = readImageOverride(env);
+  return override.ok ? ok(repeatedImage(env) ?? downloadedImage) : override;
 }
 
 /** The options outrank `preferred`, which outranks the defaults of every image except the mini image. */

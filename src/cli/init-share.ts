@@ -2,16 +2,14 @@
 import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { directories, findDependencyDirectories, inspectShare } from '../api/compose.ts';
-import { downloadedImage } from '../api/default-image.ts';
 import { noServer, requestedServer } from '../api/remote/locate.ts';
 import { findCheckout } from '../api/selection/project.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result } from '../core/errors/result.ts';
-import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
 import { guestUserName, type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { type Invocation, usageError } from './command.ts';
-import { type NewManifest, readSettings } from './init-settings.ts';
+import { type NewManifest, projectImage, readSettings } from './init-settings.ts';
 
 /** Leaves room below the limit of a share for the user's own entries. */
 const maxGuestDirs = 32;
@@ -55,11 +53,6 @@ function userNotes(user: string): readonly string[] {
   const cause = user === '' ? 'your account has no name' : `a node cannot have the login user ${JSON.stringify(user)}`;
   const name = login ?? variables.node_admin_username.default;
   return [`note: ${cause}, so you log in as ${name}. For another name, set node_admin_username before the first up`];
-}
-
-export function projectImage({ env }: Invocation): Result<string> {
-  const override = readImageOverride(env);
-  return override.ok ? ok(repeatedImage(env) ?? downloadedImage) : override;
 }
 
 /** The directory that `init dev` shares. The Git directory of a submodule is in its outermost superproject. */

@@ -12,7 +12,8 @@ import type { CallName } from '../core/traits.ts';
 import { commandArguments, formatCommand, type InvocationOptions } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
 import { projectFile } from './commands/setup.ts';
-import { devCheckout, projectImage } from './init-share.ts';
+import { projectImage } from './init-settings.ts';
+import { devCheckout } from './init-share.ts';
 
 export interface Offer {
   /** The name of the suggested command. */

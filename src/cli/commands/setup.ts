@@ -37,7 +37,7 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset, inventory or Vagrantfile',
   details:
-    'The preset dev has one node that works in this Git checkout, and gets a lab that is named after the directory. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    'The preset dev has one node that works in this Git checkout, and gets a lab that is named after the directory. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',
@@ -57,7 +57,7 @@ export const initCommand: Command = {
     {
       flags: '--image <name>',
       description:
-        'Base image, such as d13 (default: local-mini, or u24 on a host without apt; for an inventory, $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
+        'Base image, such as d13 (default: local-mini, or u24 on a host without apt; for dev, web and an inventory, $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
       repeatable: true,
     },
     {
@@ -109,7 +109,7 @@ export const initCommand: Command = {
   examples: [
     'paddock init',
     'paddock init dev',
-    'paddock init dual',
+    'paddock init web',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
     'paddock init --from inventories/production --image d13 --rehearsal',

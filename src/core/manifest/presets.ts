@@ -2,7 +2,7 @@
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
 import { userNamePattern } from './value-readers.ts';
 
-const presets = { single, meta: single, dual, trio, full } as const;
+const presets = { web, single, meta: single, dual, trio, full } as const;
 
 export type PresetName = keyof typeof presets;
 
@@ -132,6 +132,25 @@ function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings
     commented('vm_disks: []', 'data disks, for example [{ path: /data, size: 10, persistent: true }]'),
     commented('vm_default_route: inventory', "software that looks up the node's address finds the one below"),
   ].join('\n    ');
+}
+
+function web({ image, cpus, memoryBytes, rootDiskBytes, dataDiskBytes, network }: PresetSettings): string {
+  return `# Two nodes that reach each other by name. After a change, run: paddock plan
+all:
+  vars:
+    ${commented(`vm_image: ${image}`, 'see: paddock image list')}
+    vm_cpu: ${cpus}
+    vm_mem: ${formatSize(memoryBytes)}
+    ${commented(`vm_disk: ${formatSize(rootDiskBytes)}`, 'the root disk, which takes space only as it fills')}
+    ${commented('vm_disks: []', 'no data disk, unless a node lists its own')}
+    ${commented('vm_default_route: inventory', "software that looks up a node's address finds the one below")}
+    ${commented('node_admin_username: dev', 'the login user, who can use sudo')}
+  hosts:
+    ${network}.10: { nodename: web }
+    ${network}.11:
+      nodename: db
+      vm_disks: [{ path: /data, size: ${formatSize(dataDiskBytes)}, persistent: true }]   # destroy keeps it
+`;
 }
 
 function single(settings: PresetSettings): string {

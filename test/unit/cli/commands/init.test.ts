@@ -28,8 +28,17 @@ test.each([
   expect((await init(...argv)).nodes).toMatchObject([{ spec }]);
 });
 
+test('the preset web has two Ubuntu nodes, and only db has a data disk', async () => {
+  const { nodes } = await init('web');
+  expect(nodes.map(({ spec }) => [spec.name, spec.image, spec.disks.length])).toEqual([
+    ['web', 'u24:stable', 0],
+    ['db', 'u24:stable', 1],
+  ]);
+});
+
 test.each([
   [[], true],
+  [['web'], false],
   [['--image', 'u24'], false],
 ])('init %j notes the limits of local-mini: %s', async (argv, isNoted) => {
   const { exit, stdout } = await runInProcess(['init', ...argv], createTestDirectory());
