@@ -26,18 +26,25 @@ const everydayCommands = [
 
 /** The output of `paddock` alone. It must fit a terminal of 24 lines and 80 columns. */
 export function everydayHelp(commands: readonly Command[]): string {
-  const width = Math.max(...everydayCommands.map((name) => name.length));
-  const listed = everydayCommands.flatMap((name) => commands.find((command) => command.name === name) ?? []);
   return [
     'Usage: paddock [options] [command]',
     '',
+    introduction(commands),
+    '',
+    'Run "paddock help" for all commands, such as snapshot, clone and network.',
+    commandHelpHint,
+  ].join('\n');
+}
+
+/** The summary of the program and its everyday commands, with which both top-level help texts begin. */
+export function introduction(commands: readonly Command[]): string {
+  const width = Math.max(...everydayCommands.map((name) => name.length));
+  const listed = everydayCommands.flatMap((name) => commands.find((command) => command.name === name) ?? []);
+  return [
     programSummary,
     '',
     'Everyday commands:',
     ...listed.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
-    '',
-    'Run "paddock help" for all commands, such as snapshot, clone and network.',
-    commandHelpHint,
   ].join('\n');
 }
 

@@ -6,7 +6,7 @@ import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
-import { argumentSyntax, commandOverview, everydayHelp, programSummary, parentSummary, topLevelName } from './help.ts';
+import { argumentSyntax, commandOverview, everydayHelp, introduction, parentSummary, topLevelName } from './help.ts';
 import { optionHint } from './hints.ts';
 import { globalOptions, hasYesOption, helpOption, ignoredYesOption } from './options.ts';
 import { unknownCommand } from './unknown-command.ts';
@@ -180,7 +180,7 @@ function candidateCommands(argv: readonly string[], commands: readonly Command[]
 
 function rootParser(commands: readonly Command[], print: (text: string) => void): Parser {
   const root: Parser = new Parser('paddock')
-    .description(programSummary)
+    .description(introduction(commands))
     .version('', '-V, --version', 'Print the version')
     .helpOption(helpOption.flags, helpOption.description)
     .exitOverride()

@@ -20,8 +20,10 @@ test.each([...new Set(['', ...topLevel, ...commands.map(({ name }) => name)])])(
   },
 );
 
-test.each(['help', '--help'])('"paddock %s" lists each command once, grouped by task', (line) => {
-  const text = help(line);
+test.each(['help', '--help'])('"paddock %s" begins with the everyday commands, and then lists all by task', (line) => {
+  const [opening, text] = help(line).split('\nOptions:\n');
+  expect(opening.split('\n').length).toBeLessThan(24);
+  expect(opening).toMatch(/^Everyday commands:\n( {2}.*\n)* {2}up .*\n( {2}.*\n)* {2}exec /m);
   expect(text.match(/(?<=^ {2})[a-z][a-z-]*/gm)).toEqual(topLevel);
   expect(text).toMatch(/^ Connect to nodes:\n {2}ssh .*\n {2}exec /m);
 });
