@@ -51,6 +51,8 @@ export interface Applied extends ChangeResult {
   readonly notices: readonly Notice[];
   /** The path of the operation's copy of the manifest, or null if no operation was recorded. */
   readonly savedManifest: string | null;
+  /** The nodes that have a share with `workdir`. */
+  readonly workdirNodes: readonly string[];
 }
 
 interface Validated {
@@ -171,7 +173,10 @@ async function applyManifest(
     const { converge } = await import('../../engine/commands/nodes/apply.ts');
     report = await converge(ports, planned.value, prefetch);
   }
-  const hasWorkdir = manifest.desired?.nodes.some(({ sessions }) => sessions?.workdirs !== undefined) ?? true;
+  const workdirNodes = manifest.desired?.nodes
+    .filter(({ sessions }) => sessions?.workdirs !== undefined)
+    .map(({ spec }) => spec.name);
+  const hasWorkdir = workdirNodes === undefined || workdirNodes.length > 0;
   if (report.ok && hasWorkdir && application.command === 'up' && planned.value.wait === 'ready') {
     const { requireWorkdirs } = await import('../../engine/provision/shares.ts');
     report = await requireWorkdirs(ports, report.value);
@@ -183,7 +188,8 @@ async function applyManifest(
   const replaced = application.command === 'recreate' && prefetch.state.ok ? prefetch.state.value : null;
   const dropped = droppedOverrideNotices(replaced, desired, scope);
   for (const notice of dropped) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
-  return ok({ report: report.value, scope, source, notices: [...(desired?.notices ?? []), ...dropped], savedManifest });
+  const notices = [...(desired?.notices ?? []), ...dropped];
+  return ok({ report: report.value, scope, source, notices, savedManifest, workdirNodes: workdirNodes ?? [] });
 }
 
 function isCached({ command, request, manifest: { desired }, prefetch: { state } }: Application): boolean {

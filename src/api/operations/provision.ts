@@ -40,7 +40,7 @@ export async function provision(request: ProvisionRequest, context: OperationCon
       provisionSteps(ports, { ...work, parallel, signal: context.signal }),
     );
     return report.ok
-      ? ok({ report: report.value, scope: scope.value, source, notices: [], savedManifest: null })
+      ? ok({ report: report.value, scope: scope.value, source, notices: [], savedManifest: null, workdirNodes: [] })
       : report;
   });
 }

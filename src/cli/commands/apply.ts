@@ -207,16 +207,20 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   return { ...outcome, text: [outcome.text, ...accessHints(applied.value, invocation)].join('\n') };
 }
 
-/** The commands that open a shell and run Ansible. */
+/** The commands that open a shell, and run a command in a checkout's node or Ansible on any other lab. */
 function accessHints(
-  { report: { nodes }, source }: Applied,
+  { report: { nodes }, source, workdirNodes }: Applied,
   { commandOptions, remote }: Invocation,
 ): readonly string[] {
-  const node = nodes.find(({ state }) => state === 'running');
+  const running = nodes.filter(({ state }) => state === 'running');
+  const checkoutNode = running.find(({ name }) => workdirNodes.includes(name));
+  const node = checkoutNode ?? running[0];
   if (node === undefined) return [];
   const shell = ['', `Shell:    ${formatCommand(['ssh', node.name], commandOptions)}`];
   if (remote !== undefined && nodes.some(({ ports }) => ports !== undefined))
     shell.push(`Ports:    ${formatCommand(['tunnel'], commandOptions)}`);
+  if (checkoutNode !== undefined)
+    return [...shell, `Command:  ${formatCommand(['exec', node.name], commandOptions)} -- COMMAND`];
   if (source.kind !== 'file') return shell;
   return [...shell, `Ansible:  ${formatCommand(['ansible-playbook', 'PLAYBOOK'], commandOptions)}`];
 }
