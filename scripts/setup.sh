@@ -128,7 +128,7 @@ install_system_packages() {
 }
 
 check_node() {
-  command -v node >/dev/null 2>&1 || die 'node is missing; install Node.js 20.19 or newer'
+  command -v node >/dev/null 2>&1 || die 'node is missing; install Node.js 24'
   node scripts/lib/check-node.cjs
 }
 

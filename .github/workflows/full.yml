@@ -19,7 +19,7 @@ jobs:
         shard: [1, 2, 3, 4, 5, 6]
     # The tests need Debian's packages, and root to create namespaces and mount file systems.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -1,6 +1,6 @@
 // The metadata that the .deb and the .rpm share.
 
-export const summary = 'Local Linux virtual machines from one declarative inventory';
+export const summary = 'Linux virtual machines on your computer, from one YAML file';
 
 export const description = [
   'Paddock turns one Ansible inventory into a cluster of Linux virtual machines.',

@@ -11,5 +11,5 @@ export function isSupportedNode(version: string): boolean {
 /** Returns null if Paddock runs on this version. */
 export function describeOldNode(version: string): string | null {
   if (isSupportedNode(version)) return null;
-  return `Paddock cannot run on Node.js ${version.slice(1)}: install Node.js 20.19 or a later LTS release, or install Paddock from its .deb, .rpm or .tar.gz package, which includes Node.js`;
+  return `Paddock cannot run on Node.js ${version.slice(1)}: install Node.js 24, or install Paddock from its .deb, .rpm or .tar.gz package, which includes Node.js. Versions before 20.19 and from 21.0 to 22.2 are refused, and 20 has reached its end of life`;
 }

@@ -18,7 +18,7 @@ const versions = [['22.2', simulated('22.2.0')]];
 if (isFull) versions.push(['18', installed('18')], ['12', installed('12')]);
 
 describe.each(versions)('on Node.js %s', { timeout: 15 * 60_000 }, (version, prepare) => {
-  const sentence = `Paddock cannot run on Node.js ${version}[.\\d]+: install Node.js 20.19 .*, or .* package.*`;
+  const sentence = `Paddock cannot run on Node.js ${version}[.\\d]+: install Node.js 24, or .* package.* before 20.19 and from 21.0 to 22.2 .*`;
   const error = expect.stringMatching(new RegExp(`^error: ${sentence}\\n$`, 'u'));
   const node = (...args) => {
     const [program, ...options] = prepare();
