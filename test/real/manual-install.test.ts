@@ -13,19 +13,19 @@ const shipped = commitWorkingTree(source).filter(
   (file) => /^(ansible|docs|examples|qemu|schemas)\//u.test(file) && !file.endsWith('/.gitignore'),
 );
 const { version } = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
-const fromGit = 'npm install -g --allow-git=all "git+file://$HOME/source"';
+const fromGit = 'npm install -g --prefix ~/.local --allow-git=all "git+file://$HOME/source"';
 const instructions = codeBlocks('README.md').find(({ text }) => text.includes('npm install'));
 
 const installations = {
   'a checkout, as the README says': `cd ../source && ${instructions.text}`,
   'the tarball':
-    'cd ../source && npm pack --pack-destination ~ && cd && npm install -g ./paddock-*.tgz && rm -r source',
+    'cd ../source && npm pack --pack-destination ~ && cd && npm install -g --prefix ~/.local ./paddock-*.tgz && rm -r source',
   'a Git URL, over an earlier installation': `${fromGit} && ${fromGit} && rm -r ../source`,
 };
 
 test.each(Object.entries(installations))('an ordinary user can install from %s', async (_name, install) => {
   const { lab, run } = await openReader({ install, directories: { source }, images: { u24: 'local-mini' } });
-  const installed = join(lab.folder, 'prefix', 'lib', 'node_modules', 'paddock');
+  const installed = join(lab.folder, '.local', 'lib', 'node_modules', 'paddock');
   expect(shipped.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
   expect((await run('paddock --version')).stdout).toBe(version);
   await run('paddock init --image u24 --cpu 1 --mem 1GiB');

@@ -14,18 +14,18 @@ test("the README's commands lead to a shell, an added node, a resize, a clone an
   const { lab, cwd, env, run, follow } = await openReader({ images });
   const blocks = readme.filter((block) => !rehearsal.includes(block));
   const first = await follow(blocks.slice(0, -1));
-  expect(first.get('paddock exec meta -- ping -c 1 pg-test-1')).toContain('(10.10.10.11)');
+  expect(first.get('paddock exec web -- ping -c 1 db')).toContain('(10.10.10.11)');
   await run('paddock plan --exit-code');
-  const shell = openTerminal('paddock ssh meta', { enter: lab.enterHost, cwd, env });
+  const shell = openTerminal('paddock ssh web', { enter: lab.enterHost, cwd, env });
   await shell.shows(/\$ /u);
   shell.type('grep MemTotal /proc/meminfo; exit\n');
   expect(await shell.ended).toBe(0);
   expect(Number(/MemTotal: +(\d+)/u.exec(shell.screen())[1])).toBeGreaterThan(2.5 * 2 ** 20);
 
   const output = await follow(blocks.slice(-1));
-  expect(output.get('paddock --lab copy exec meta -- ping -c 1 web')).toContain('from web (10.10.10.13)');
-  expect(output.get('paddock exec meta -- ping -c 1 -W 2 web')).toContain('100% packet loss');
-  expect(output.get('paddock exec meta -- ping -c 1 web')).toContain('from web (10.10.10.13)');
+  expect(output.get('paddock --lab copy exec web -- ping -c 1 db')).toContain('from db (10.10.10.11)');
+  expect(output.get('paddock exec web -- ping -c 1 -W 2 db')).toContain('100% packet loss');
+  expect(output.get('paddock exec web -- ping -c 1 db')).toContain('from db (10.10.10.11)');
   expect(lab.vms()).toEqual([]);
 });
 
@@ -43,12 +43,12 @@ test("the README's commands run the playbook of an existing inventory", async ()
 test('the commands in the getting-started page work', async () => {
   const { lab, follow } = await openReader({ images });
   const output = await follow(codeBlocks('docs/getting-started.md'));
-  expect(output.get('paddock exec meta -- cat /etc/greeting')).toBe('Hello from meta');
+  expect(output.get('paddock exec web -- cat /etc/greeting')).toBe('Hello from web');
   expect(output.get('paddock exec db -- cat /etc/greeting')).toBe('Welcome to db');
   expect(output.get('paddock exec db -- sudo ls /data')).toContain('note.txt');
   expect(output.get('paddock exec db -- sudo ls /data/note.txt')).toBe('/data/note.txt');
   expect(output.get('paddock plan')).toContain('paddock resize');
-  expect(output.get('paddock exec db -- df -h /data')).toMatch(/(1\.9|2\.0)G/u);
+  expect(output.get('paddock exec db -- df -h /data')).toMatch(/\b(19\d|200)(\.\d)?G/u);
   expect(output.get('paddock exec db -- sudo cat /data/note.txt')).toBe('hello from the host');
   expect(output.get('paddock disk list')).toContain('/data');
   expect(lab.vms()).toEqual([]);

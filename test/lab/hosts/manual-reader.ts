@@ -20,7 +20,7 @@ interface ReaderOptions {
   readonly images?: Readonly<Record<string, string>>;
   /** Directories to copy, by their name in the home directory. Commands run in `project`. */
   readonly directories?: Readonly<Record<string, string>>;
-  /** A shell command that installs Paddock with npm. Without it, `paddock` is the built checkout. */
+  /** A shell command that installs Paddock with npm into `~/.local`. Without it, `paddock` is the built checkout. */
   readonly install?: string;
   /** Runs the page in a network namespace. The images are pulled first, because the mirror is outside it. */
   readonly isolateNetwork?: boolean;
@@ -48,7 +48,7 @@ export async function openReader({
   const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
   onTestFinished(() => lab.close());
   const cwd = join(lab.folder, project);
-  const bin = join(lab.folder, 'prefix', 'bin');
+  const bin = join(lab.folder, '.local', 'bin');
   for (const directory of [cwd, bin]) mkdirSync(directory, { recursive: true });
   for (const [name, source] of Object.entries(directories)) {
     cpSync(source, join(lab.folder, name), { recursive: true, verbatimSymlinks: true });
@@ -64,7 +64,7 @@ export async function openReader({
   const shell = execa({ cwd, env, extendEnv: false, stdin: 'ignore', all: true, timeout: commandTimeoutMs });
 
   if (install === undefined) symlinkSync(join(lab.folder, '.host', 'dist', 'paddock.cjs'), join(bin, 'paddock'));
-  else await shell({ env: await npmEnvironment(join(lab.folder, 'prefix')) })`${lab.enterHost} sh -ec ${install}`;
+  else await shell({ env: await npmEnvironment() })`${lab.enterHost} sh -ec ${install}`;
   for (const [name, image] of Object.entries(images)) {
     await mirror.publish(name, { file: imageFile(image) });
     if (isolateNetwork) await shell`${lab.enterHost} paddock image pull ${name}`;
@@ -125,10 +125,9 @@ function normalize(text: string): string {
     .replaceAll(/^ | $/gmu, '');
 }
 
-async function npmEnvironment(prefix: string) {
+async function npmEnvironment() {
   return {
     NODE_EXTRA_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'],
-    npm_config_prefix: prefix,
     npm_config_registry: (await execa`npm config get registry`).stdout,
   };
 }
