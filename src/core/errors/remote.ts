@@ -53,8 +53,9 @@ export const remoteTexts = {
     message: (f) =>
       `${f.server} has ${f.found === null ? 'no Node.js on the PATH of SSH commands' : `Node.js ${f.found}`}, and ${f.detail}. Install Node.js 24 there, or link it to ~/.local/bin/node`,
     explanation:
-      'The server needs Node.js, preferably 24, in ~/.local/bin or on the PATH that SSH commands get. Versions before 20.19 and from 21.0 to 22.2 are refused. A packaged Paddock sends its own to a server of the same platform.',
+      'The server needs Node.js, preferably 24, in ~/.local/bin or on the PATH that SSH commands get. A packaged Paddock sends its own to a server of the same platform.',
     details: [
+      'Versions before 20.19 and from 21.0 to 22.2 are refused.',
       'An SSH command often does not see the Node.js of a version manager. On the server, run: mkdir -p ~/.local/bin && ln -s "$(command -v node)" ~/.local/bin/node',
     ],
   }),
