@@ -328,3 +328,12 @@ test("a worktree's shares follow when the worktree and then its repository move"
   await check(moved, 'reload --shares');
   await expectPaths(moved, store);
 });
+
+test('outside every project, a missing lab first leads to the labs that exist', async () => {
+  await repository('shop', generated);
+  await check('shop', 'up');
+  for (const line of ['start', 'stop']) {
+    const { reason, next } = await projects.run('.', line);
+    expect([reason, next[0]], line).toEqual(['no_deployment', 'paddock list']);
+  }
+});

@@ -168,7 +168,8 @@ export const engineTexts = {
     next: (f) => {
       if (f.unknownLab !== undefined) return [['list']];
       // A user who runs stop does not want a new lab, and may have meant another lab directory.
-      return [[f.command === 'stop' ? 'status' : 'up']];
+      const here = [f.command === 'stop' ? 'status' : 'up'];
+      return f.hasOtherLabs ? [['list'], here] : [here];
     },
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
