@@ -123,6 +123,8 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
   editVariables(join(lab.folder, 'sandbox'), (vars) => {
     Object.assign(vars, { vm_shares: undefined, vm_ports: undefined, vm_forward_agent: undefined });
+    // The worktree has shown that the whole step works on a new node.
+    vars.vm_provision[0].run = vars.vm_provision[0].run.replace(' make nodejs npm', '');
   });
   await useRepository(reader, '~/sandbox', proxy, '--lab sandbox');
   await followUntil('git fetch');
@@ -130,6 +132,8 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('name: docker');
   expect((await run('git log -1 --format=%s result')).stdout).toBe('Result');
   expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Develop in a node');
+  await run('git push dev.sandbox:shop result:work');
+  expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Result');
   await run('paddock purge --lab sandbox --yes');
   expect(await followUntil(null)).toBe('from the host');
 
