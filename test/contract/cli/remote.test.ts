@@ -31,7 +31,7 @@ releaseTest('a missing or old Node.js gets its remedy, and nothing is installed'
   expect(missing).toMatchObject({ reason: 'remote_node_unusable', message: expect.stringContaining('no Node.js') });
   hosts.onServer('printf "#!/bin/sh\\necho v18.19.0\\n" >.local/bin/node && chmod +x .local/bin/node');
   const old = await json('status --remote server', { exit: 3 });
-  expect(old.message).toMatch(/Node\.js 18\.19\.0.*20\.19.*~\/\.local\/bin\/node/u);
+  expect(old.message).toMatch(/Node\.js 18\.19\.0.*Install Node\.js 24.*~\/\.local\/bin\/node/u);
   expect(existsSync(join(hosts.homes.server, '.cache/paddock-builds'))).toBe(false);
   hosts.onServer('mv real-node .local/bin/node');
 });
