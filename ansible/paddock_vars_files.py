@@ -29,6 +29,7 @@ def read_vars_files(loader: DataLoader, path: str, entity: Host | Group) -> Vari
         return {}
 
 
+@functools.lru_cache(maxsize=None)
 def read_added_directory(loader: DataLoader, path: str, entity: Host | Group) -> Variables:
     """Ansible looks for the directory without its loader, and so never sees one that only the overrides have."""
     found = find_overrides(loader, path, entity)
