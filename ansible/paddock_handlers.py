@@ -11,7 +11,7 @@ from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 
 from paddock_hosts import node_address
-from paddock_names import dynamic_includes, written_name
+from paddock_names import dynamic_includes, with_role, written_name
 from paddock_plays import tasks_of
 from paddock_run import mask, report
 
@@ -102,7 +102,7 @@ def name_of(task: Task) -> str:
     name, written = written_name(handler), handler.get_ds() or {}
     if not written.get('name') and written.get('listen'):
         name = '%s (listen: %s)' % (name, ', '.join(map(str, as_list(written['listen']))))
-    return f'{handler._role.get_name()} : {name}' if handler._role else str(name)
+    return with_role(handler, name)
 
 
 def as_list(value: object) -> list[Any]:

@@ -59,6 +59,10 @@ def names_of(task: Task, variables: Variables) -> Iterator[str]:
         name = getattr(part, 'name', '')
 
 
+def with_role(task: Task, name: str) -> str:
+    return f'{task._role.get_name()} : {name}' if task._role else str(name)
+
+
 def dynamic_includes(task: Task) -> list[Task]:
     """The include tasks that have loaded the task, from the inside out."""
     includes, part = [], task._parent

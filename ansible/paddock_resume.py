@@ -9,7 +9,7 @@ from ansible.playbook.handler import Handler
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
 
-from paddock_names import dynamic_includes, written_name
+from paddock_names import dynamic_includes, with_role, written_name
 from paddock_plays import tasks_of
 from paddock_run import mask, report
 
@@ -57,4 +57,4 @@ def find_obstacle(name: str, earlier: list[Task]) -> str | None:
 
 
 def full_name(task: Task) -> str:
-    return f'{task._role.get_name()} : {written_name(task)}' if task._role else written_name(task)
+    return with_role(task, written_name(task))

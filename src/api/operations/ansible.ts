@@ -1,6 +1,5 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
-import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
@@ -158,12 +157,8 @@ async function findLostHandlers(lab: LabAccess, run: HandlerRun): Promise<readon
   if (run.hosts.length === 0) return [];
   const tracked = await lab.trackHandlers(run);
   if (tracked.ok) return tracked.value;
-  const { lost, hasSucceeded } = run;
-  const text = `paddock: cannot update the record of lost handlers: ${describeFailures(tracked.failures)}`;
-  lab.events.emit({ kind: 'note', text });
-  if (lost.length > 0)
-    lab.events.emit({ kind: 'warning', node: null, warning: warning('handlers_lost', { lost, hasSucceeded }) });
-  return lost;
+  (await loadTracker()).announceLostHandlers(lab.events, run, tracked);
+  return run.lost;
 }
 
 async function checkPlayedNodes(lab: LabAccess, { hosts }: PlaybookReport): Promise<readonly FailedUnitOnNode[]> {

@@ -42,10 +42,10 @@ export function findSuppliedFacts(
     advise(hosts) {
       const setup = overrides === undefined ? `set vm_ansible.overrides: ${suggestedOverrides} and ` : '';
       const stem = `${portablePath(files, root, mirror)}/${hosts.length === 1 ? hosts.join('') : '<host>'}`;
-      const hasFiles = (place: string): boolean => hosts.some((host) => findVarsFiles(files, place, host).length > 0);
+      const hasOwnFiles = hosts.some((host) => findVarsFiles(files, original, host).length > 0);
       const [existing] = hosts.length === 1 ? findVarsFiles(files, mirror, hosts.join('')) : [];
       // A new override must not replace a file of the project, which may have other variables.
-      const created = hasFiles(original) ? `${stem}/facts.yml` : `${stem}.yml`;
+      const created = hasOwnFiles ? `${stem}/facts.yml` : `${stem}.yml`;
       return `${setup}put ansible_facts: {...} in ${existing === undefined ? created : portablePath(files, root, existing.file)}`;
     },
   };

@@ -23,14 +23,22 @@ export async function trackHandlers(ports: EnginePorts, run: HandlerRun): Promis
   const state = read.ok ? read.value : null;
   const lost = listLostHandlers(state, run);
   const recorded = state === null || recordLostHandlers(state, run) === state ? read : await commit(ports, run);
+  announceLostHandlers(ports.events, { lost, hasSucceeded: run.hasSucceeded }, recorded);
+  return lost;
+}
+
+/** `recorded` is the outcome of updating the state. */
+export function announceLostHandlers(
+  events: EnginePorts['events'],
+  { lost, hasSucceeded }: Pick<HandlerRun, 'lost' | 'hasSucceeded'>,
+  recorded: Result<unknown>,
+): void {
   if (!recorded.ok) {
     const text = `paddock: cannot update the record of lost handlers: ${describeFailures(recorded.failures)}`;
-    ports.events.emit({ kind: 'note', text });
+    events.emit({ kind: 'note', text });
   }
-  const { hasSucceeded } = run;
   if (lost.length > 0)
-    ports.events.emit({ kind: 'warning', node: null, warning: warning('handlers_lost', { lost, hasSucceeded }) });
-  return lost;
+    events.emit({ kind: 'warning', node: null, warning: warning('handlers_lost', { lost, hasSucceeded }) });
 }
 
 function commit(ports: EnginePorts, run: HandlerRun): Promise<Result<unknown>> {
