@@ -158,7 +158,7 @@ async function build() {
     ),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
     bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
-    bundle({ ...commonjs, entryPoints: ['src/backends/watcher/main.ts'], outfile: 'dist/watcher.cjs', define }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/shares/watcher/main.ts'], outfile: 'dist/watcher.cjs', define }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
       ...entryPoint,

@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Keeps the shares of a guest usable while the host changes them. src/core/guest/share-upkeep.ts describes the tasks.
+# Keeps the shares of a guest usable while the host changes them. src/core/shares/upkeep.ts describes the tasks.
 # The text is part of a command line, so comments are removed and the rest is short. Most tasks are already done, and
 # builtins find that out.
 # Global STORE: the directory on the root disk that the latest `dir` task has named.

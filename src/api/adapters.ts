@@ -7,7 +7,7 @@ import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
-import { createShareWatchers } from '../backends/watcher/supervisor.ts';
+import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
 import { createManifestFiles } from '../host/files/inputs.ts';

@@ -3,7 +3,7 @@ import { join, relative } from 'node:path';
 import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readImageOverride } from '../core/manifest/image-override.ts';
-import type { ShareServer } from '../core/spec/shares.ts';
+import type { ShareServer } from '../core/shares/model.ts';
 import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { realPath } from '../host/files/fs.ts';
@@ -242,7 +242,7 @@ function once<T>(probe: () => Promise<T>): () => Promise<T> {
 
 /** Finds virtiofsd for a command that has no lab. */
 export async function probeShareServer(environment: Pick<Environment, 'env'>): Promise<Result<ShareServer>> {
-  const { findShareServer } = await import('../backends/qemu/shares/virtiofsd-probe.ts');
+  const { findShareServer } = await import('../backends/shares/virtiofsd-probe.ts');
   return findShareServer({ ...hostInfo(environment), programs: createPrograms() });
 }
 

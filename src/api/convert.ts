@@ -4,7 +4,7 @@ import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { maxManagedHosts } from '../core/manifest/validate.ts';
-import { needsHostIds } from '../core/spec/share-access.ts';
+import { needsHostIds } from '../core/shares/access.ts';
 import type { Overrides } from '../convert/vagrant/project.ts';
 import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../convert/vagrant/recording.ts';
 import { withoutPrivateKeys } from '../convert/vagrant/secrets.ts';

@@ -14,7 +14,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
-import { type SharedDirectory, withSharePaths } from '../core/spec/share-paths.ts';
+import { type SharedDirectory, withSharePaths } from '../core/shares/paths.ts';
 import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { LabHost } from '../engine/commands/guests/access.ts';

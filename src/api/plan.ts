@@ -11,7 +11,7 @@ import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
-import { hasWritableShare } from '../core/spec/share-access.ts';
+import { hasWritableShare } from '../core/shares/access.ts';
 import type { ShareTransport } from '../core/spec/devices.ts';
 import {
   cacheNotices,
@@ -19,15 +19,15 @@ import {
   lockNotices,
   sandboxNotices,
   type SharingNode,
-} from '../core/spec/share-semantics.ts';
-import { watchNotices } from '../core/spec/share-watch.ts';
+} from '../core/shares/semantics.ts';
+import { watchNotices } from '../core/shares/watch.ts';
 import type { CachePlan, MissingImage, RebuildPlan } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
 import { computePlan } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
-import { selectShareTransport } from '../engine/inspect/shares.ts';
+import { selectShareTransport } from '../engine/shares/inspect.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { findMissingImages } from '../engine/preflight/images.ts';
 import { withUnverifiedLabImages } from '../engine/preflight/lab-images.ts';

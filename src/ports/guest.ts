@@ -7,7 +7,7 @@ import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
-import type { UpkeepTask } from '../core/guest/share-upkeep.ts';
+import type { UpkeepTask } from '../core/shares/upkeep.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 

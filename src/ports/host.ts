@@ -16,7 +16,7 @@ import type { ImageLock } from '../core/recovery/evidence.ts';
 import type { NeededTool, ToolHost } from '../core/spec/host-tools.ts';
 import type { Protocol } from '../core/spec/spec.ts';
 import type { ProcessIdentity } from '../core/state/process-identity.ts';
-import type { SharedDirectory } from '../core/spec/share-paths.ts';
+import type { SharedDirectory } from '../core/shares/paths.ts';
 
 /**
  * Runs programs without a shell, in `cwd` or `/`. Their environment is limited to PATH, HOME, USER, LOGNAME, TMPDIR,

@@ -16,7 +16,7 @@ import {
 import type { DoctorReport } from '../../core/report/reports.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
 import { lacksShareTransport } from '../../core/image/catalog.ts';
-import { needsHostIds } from '../../core/spec/share-access.ts';
+import { needsHostIds } from '../../core/shares/access.ts';
 import { doctor } from '../../engine/commands/doctor.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { userHome } from '../compose.ts';

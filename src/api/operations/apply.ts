@@ -178,7 +178,7 @@ async function applyManifest(
     .map(({ spec }) => spec.name);
   const hasWorkdir = workdirNodes === undefined || workdirNodes.length > 0;
   if (report.ok && hasWorkdir && application.command === 'up' && planned.value.wait === 'ready') {
-    const { requireWorkdirs } = await import('../../engine/provision/shares.ts');
+    const { requireWorkdirs } = await import('../../engine/shares/provision.ts');
     report = await requireWorkdirs(ports, report.value);
   }
   if (!report.ok) return report;

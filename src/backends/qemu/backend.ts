@@ -17,9 +17,9 @@ import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/o
 import { listVms } from './process/process-table.ts';
 import { savedVmMethods } from './storage/saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './storage/snapshots.ts';
-import { createMountPoints, findGitDirectories } from './shares/contents.ts';
-import { findShareProcesses, launchShareServer, stopShareServers } from './shares/virtiofsd.ts';
-import { findShareServer } from './shares/virtiofsd-probe.ts';
+import { createMountPoints, findGitDirectories } from '../shares/contents.ts';
+import { findShareProcesses, launchShareServer, stopShareServers } from '../shares/virtiofsd.ts';
+import { findShareServer } from '../shares/virtiofsd-probe.ts';
 import {
   convertImage,
   createImage,

@@ -12,8 +12,8 @@ import type { ForwardLogin, ForwardProblems, SshRoute, VmTarget } from '../../po
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
-import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
-import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
+import { failedCommand, spawnDetached } from '../process/spawn.ts';
+import { sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { controlSocket } from '../switch/protocol.ts';
 import { type InventoryAccess, parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
 

@@ -26,9 +26,9 @@ import type {
 } from '../../ports/network.ts';
 import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
-import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
+import { failedCommand, spawnDetached } from '../process/spawn.ts';
 import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
-import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
+import { sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
 import {

@@ -6,7 +6,7 @@ import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
 import { poll } from '../control-socket.ts';
 import { connectSocket, openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
-import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
+import { failedCommand, spawnDetached } from '../process/spawn.ts';
 import type { PortConfig } from './protocol.ts';
 import { watchdogMonitor } from './watchdog.ts';
 

@@ -29,7 +29,7 @@ export const guestScripts = {
   'session-defaults': ['session-defaults'],
   'login-environment': ['session-defaults', 'login-environment'],
   'signal-command': ['signal-command'],
-  // Only functions, which core/guest/share-upkeep.ts calls.
+  // Only functions, which core/shares/upkeep.ts calls.
   'share-upkeep': ['share-upkeep'],
   'prune-placeholders': ['share-upkeep', 'prune-placeholders'],
   'find-lockout': ['find-lockout'],

@@ -8,7 +8,7 @@ import { isIpv6, serverAddressesOf } from '../spec/addresses.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { withNicLayout } from '../spec/nics.ts';
 import { isRawDisk, withMountOptions } from '../spec/disks.ts';
-import { escapeMountPath, shareTag } from '../spec/shares.ts';
+import { escapeMountPath, shareTag } from '../shares/model.ts';
 import {
   type Envelope,
   fullName,

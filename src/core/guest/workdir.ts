@@ -1,5 +1,5 @@
 // Starts a user's session in the guest directory that matches the host's working directory.
-import { escapeMountPath } from '../spec/shares.ts';
+import { escapeMountPath } from '../shares/model.ts';
 import { remoteCommand } from './ssh.ts';
 
 /** A share with `workdir: true`. */

@@ -2,7 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import type { Plan } from '../plan/model.ts';
 import { compareAccess, hasInternet } from '../spec/nics.ts';
-import { hasWritableShare } from '../spec/share-access.ts';
+import { hasWritableShare } from '../shares/access.ts';
 import type { NodeSpec, PortForward } from '../spec/spec.ts';
 import type { LabState } from '../state/model.ts';
 import { labServerAddresses, nodesBypassingGateway } from '../state/server-addresses.ts';

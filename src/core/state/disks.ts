@@ -4,7 +4,7 @@ import { failure, type FailureOf } from '../errors/result.ts';
 import type { ActionOf, DiskRef } from '../plan/actions.ts';
 import type { RetainedDiskProblem } from '../plan/conflicts.ts';
 import { diskPath, isRawDisk } from '../spec/disks.ts';
-import { customLoginIds } from '../spec/share-access.ts';
+import { customLoginIds } from '../shares/access.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
 import {

@@ -14,7 +14,7 @@ import {
   validate,
   mapValues,
 } from '../base/schema.ts';
-import { hasCheckoutFields } from '../spec/shares.ts';
+import { hasCheckoutFields } from '../shares/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import {
   type LabState,

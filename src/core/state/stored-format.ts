@@ -14,7 +14,7 @@ import {
   mapValues,
 } from '../base/schema.ts';
 import { usesLoginShell } from '../spec/sessions.ts';
-import { hasCheckoutFields } from '../spec/shares.ts';
+import { hasCheckoutFields } from '../shares/model.ts';
 import { nodeSpecSchema, sharedPolicySchema } from '../spec/spec.ts';
 import {
   type AppliedNode,

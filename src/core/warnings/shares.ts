@@ -1,6 +1,6 @@
 // Warnings about shared directories.
 import type { CommandFormatter } from '../errors/classes.ts';
-import type { LoginIds } from '../spec/shares.ts';
+import type { LoginIds } from '../shares/model.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 interface OnShare extends OnNode {

@@ -11,7 +11,7 @@ import { warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import type { StateSession } from '../runtime/state-session.ts';
 import { type OperationPlan, type OperationOutcome, executeOperation } from '../runtime/operation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
-import { startWatchers } from '../runtime/share-watchers.ts';
+import { startWatchers } from '../shares/watchers.ts';
 import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
 import { assessHost, type HostRequest, type Assessment } from './host.ts';
 import { type Probing, type NodeNeed, type Review, decideNeeds } from './needs.ts';

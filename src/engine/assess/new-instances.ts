@@ -8,7 +8,7 @@ import { givenUpDisks } from '../../core/plan/actions.ts';
 import { appliedNode } from '../../core/plan/desired.ts';
 import { disksToKeep } from '../../core/plan/disks.ts';
 import type { Plan } from '../../core/plan/model.ts';
-import { keptOwner } from '../../core/spec/share-access.ts';
+import { keptOwner } from '../../core/shares/access.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import type { NodeRecord, LabState, ReplacementInstance, LabRecord } from '../../core/state/model.ts';
 import { newNodeRecord } from '../../core/state/nodes.ts';

@@ -26,7 +26,7 @@ import type { EnginePorts } from '../runtime/ports.ts';
 import { awaitLogin, type BootPorts } from './boot.ts';
 import { maxParallelLogins } from './lockout.ts';
 import { findUnwritableAfterErrors } from './unwritable.ts';
-import { wakeShares } from './wake-shares.ts';
+import { wakeShares } from '../shares/wake.ts';
 
 const correctionTimeoutMs = 30_000;
 const minuteMs = 60_000;

@@ -10,7 +10,7 @@ import { findFailedUnits } from './failed-units.ts';
 import { loopbackServerWarnings } from './forwards.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
-import { watcherWarnings } from './share-watch.ts';
+import { watcherWarnings } from '../shares/watcher-check.ts';
 import { probeFileSystems } from './unwritable.ts';
 
 const minPatienceMs = 60_000;

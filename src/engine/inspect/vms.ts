@@ -20,7 +20,7 @@ import {
   replacedSourceWarnings,
   shareServerWarnings,
   staleMappingWarnings,
-} from './shares.ts';
+} from '../shares/inspect.ts';
 
 const maxParallelProbes = 4;
 const maxProbeAttempts = 3;

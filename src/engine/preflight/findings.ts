@@ -3,7 +3,7 @@ import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import type { Failure, Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { Deletable } from '../../core/plan/conflicts.ts';
-import type { NodeShares } from '../../core/spec/shares.ts';
+import type { NodeShares } from '../../core/shares/model.ts';
 import type { DiskSpec, Envelope, NodeSpec, RuntimePolicy } from '../../core/spec/spec.ts';
 import type { NodeRecord, RetainedDisk } from '../../core/state/model.ts';
 import type { HostPreflight } from '../runtime/context.ts';

@@ -4,7 +4,7 @@ import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import { hasInternet } from '../../core/spec/nics.ts';
-import { shareOverlaps } from '../../core/spec/shares.ts';
+import { shareOverlaps } from '../../core/shares/model.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -13,12 +13,12 @@ import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { SelectedAccelerator } from '../../ports/backend.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
 import { selectTransport } from '../inspect/network.ts';
-import { identifyShareSource, type SourcePorts } from '../inspect/shares.ts';
+import { identifyShareSource, type SourcePorts } from '../shares/inspect.ts';
 import type { HostPreflight } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { Check, PlanCheckPorts, PreflightRequest, PreflightResult } from './findings.ts';
 import { checkImageChoice, findBaseImages, findImages } from './images.ts';
-import { checkShareTransport } from './share-transport.ts';
+import { checkShareTransport } from '../shares/preflight.ts';
 import { checkDisks, checkFiles, checkRetainedDisks, checkRetainedFiles, checkSpace } from './storage.ts';
 
 /** Runs all checks in parallel and returns every failure at once. */

@@ -3,7 +3,7 @@ import { fail, type Failure, failure, ok, type Result } from '../../core/errors/
 import type { NodeRecord } from '../../core/state/model.ts';
 import { observedSpec } from '../../core/state/resize.ts';
 import { findLockout } from '../inspect/lockout.ts';
-import { findShareBlocker } from '../inspect/saved-shares.ts';
+import { findShareBlocker } from '../shares/saved-memory.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 

@@ -11,7 +11,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
 import { haltFailure, watchBoot } from '../inspect/boot.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
-import { prepareShares } from '../inspect/share-upkeep.ts';
+import { prepareShares } from '../shares/upkeep.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import { recoverEvidenceKey } from './evidence.ts';
 import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';

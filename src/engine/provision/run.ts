@@ -33,7 +33,7 @@ import { executeJob } from './job.ts';
 import { trackHandlers } from './lost-handlers.ts';
 import { RoundPayloads } from './payloads.ts';
 import type { Secrets } from './preflight.ts';
-import { findUnmountedShares } from './shares.ts';
+import { findUnmountedShares } from '../shares/provision.ts';
 
 const maxParallelJobs = 32;
 const pollMs = 500;

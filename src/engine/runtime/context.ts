@@ -8,7 +8,7 @@ import type { ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
-import { shareSocket } from '../../core/spec/shares.ts';
+import { shareSocket } from '../../core/shares/model.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord } from '../../core/state/model.ts';

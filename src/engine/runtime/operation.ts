@@ -20,7 +20,7 @@ import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
 import { blockNewAddresses, warnAboutBypass } from './server-addresses.ts';
-import { holdWatchers, startWatchers } from './share-watchers.ts';
+import { holdWatchers, startWatchers } from '../shares/watchers.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */

@@ -18,7 +18,7 @@ import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
 import type { StepHost } from '../../ports/provision.ts';
-import type { ShareWatchers } from '../../ports/share-watcher.ts';
+import type { ShareWatchers } from '../../ports/shares.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import type { StateSession } from './state-session.ts';

@@ -10,13 +10,13 @@ import {
   mayTakeHostIds,
   serverForNewNode,
   writerIds,
-} from '../../core/spec/share-access.ts';
+} from '../../core/shares/access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
-import { selectShareTransport } from '../inspect/shares.ts';
+import { selectShareTransport } from '../shares/inspect.ts';
 import { firmwareMissing } from '../inspect/firmware.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { getLab, type Effect, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';

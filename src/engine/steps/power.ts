@@ -5,7 +5,7 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { rootDiskPath } from '../../core/spec/disks.ts';
-import { hasWatcher } from '../../core/spec/share-watch.ts';
+import { hasWatcher } from '../../core/shares/watch.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
@@ -24,7 +24,7 @@ import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { forwardCondition, forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchConfig } from '../inspect/network.ts';
-import { shareServerWarnings } from '../inspect/shares.ts';
+import { shareServerWarnings } from '../shares/inspect.ts';
 import { isRecordedProcess } from '../inspect/vms.ts';
 import {
   type Effect,

@@ -3,10 +3,10 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { isRemountDue, withRemountDue } from '../../core/guest/wake.ts';
 import type { Action } from '../../core/plan/actions.ts';
-import { has9pShares } from '../../core/spec/shares.ts';
+import { has9pShares } from '../../core/shares/model.ts';
 import { updateInstance } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { runShareScript } from '../inspect/share-script.ts';
+import { runShareScript } from '../shares/unmount-script.ts';
 import { getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
 

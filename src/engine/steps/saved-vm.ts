@@ -13,7 +13,7 @@ import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { SavedFiles, SaveRequest } from '../../ports/backend.ts';
 import type { Layout } from '../../ports/state.ts';
-import { describeShares, findShareLoadProblem } from '../inspect/saved-shares.ts';
+import { describeShares, findShareLoadProblem } from '../shares/saved-memory.ts';
 import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';

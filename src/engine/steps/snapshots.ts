@@ -15,7 +15,7 @@ import {
   updateSnapshot,
   withoutMemory,
 } from '../../core/state/snapshots.ts';
-import { wakeShares } from '../inspect/wake-shares.ts';
+import { wakeShares } from '../shares/wake.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { remountShares, unmountShares } from './saved-shares.ts';

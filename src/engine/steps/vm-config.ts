@@ -5,7 +5,7 @@ import { isIpv6 } from '../../core/spec/addresses.ts';
 import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { hasRawDisk } from '../../core/spec/disks.ts';
 import { compareAccess, withoutAccess } from '../../core/spec/nics.ts';
-import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
+import { shareTag, recordedShareTransport } from '../../core/shares/model.ts';
 import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';

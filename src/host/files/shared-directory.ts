@@ -3,7 +3,7 @@ import type { Stats } from 'node:fs';
 import { lstat, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isFilePath } from '../../core/manifest/value-readers.ts';
-import type { GitLink, SharedDirectory } from '../../core/spec/share-paths.ts';
+import type { GitLink, SharedDirectory } from '../../core/shares/paths.ts';
 import { readBounded } from './fs.ts';
 
 const maxPointerBytes = 8192;

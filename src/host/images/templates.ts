@@ -11,7 +11,7 @@ import { type Template, type TemplateRecord, templateRecordSchema } from '../../
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
 import { usesLoginShell } from '../../core/spec/sessions.ts';
-import { hasCheckoutFields } from '../../core/spec/shares.ts';
+import { hasCheckoutFields } from '../../core/shares/model.ts';
 import { hasSessionsOrLoopback } from '../../core/state/model.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';

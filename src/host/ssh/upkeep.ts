@@ -1,5 +1,5 @@
 // Does the upkeep of a node's shares before a user's command.
-import { upkeepCommand } from '../../core/guest/share-upkeep.ts';
+import { upkeepCommand } from '../../core/shares/upkeep.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
 import type { CaptureRequest, GuestTarget } from '../../ports/guest.ts';
 import type { ConnectionDependencies } from './connections.ts';

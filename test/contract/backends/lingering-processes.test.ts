@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { stopShareServers } from '../../../src/backends/qemu/shares/virtiofsd.ts';
+import { stopShareServers } from '../../../src/backends/shares/virtiofsd.ts';
 import { stopRelay } from '../../../src/backends/relay/supervisor.ts';
 import { createLabSwitch } from '../../../src/backends/switch/supervisor.ts';
 import { ok } from '../../../src/core/errors/result.ts';

@@ -6,7 +6,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
 import { readSteps } from '../../../src/api/provisioning.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
-import { shareInUseStatus } from '../../../src/core/guest/share-use.ts';
+import { shareInUseStatus } from '../../../src/core/shares/files-in-use.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { listShare } from '../../../src/host/provision/share-listing.ts';

@@ -1,7 +1,7 @@
 // Small labs of the kinds that are common in public projects, from the Vagrantfile to the text of the manifest.
 import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
-import { shareOverlaps } from '../../../src/core/spec/shares.ts';
+import { shareOverlaps } from '../../../src/core/shares/model.ts';
 import { convert, vagrantfile } from './convert.ts';
 
 const withBox = (box: string, body: string, files = {}, options = {}) =>

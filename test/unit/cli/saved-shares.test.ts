@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
-import { mappingFoundStatus } from '../../../src/core/guest/shared-mappings.ts';
+import { mappingFoundStatus } from '../../../src/core/shares/writers.ts';
 import { twoNodes } from '../engine/lab.ts';
 import { contents, runningLab, succeed, write } from './snapshot-lab.ts';
 

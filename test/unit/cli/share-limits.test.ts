@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { canMapUncached } from '../../../src/core/spec/share-semantics.ts';
-import { cacheModeWarnings, openFileWarnings, reportedGuestWarnings } from '../../../src/engine/inspect/shares.ts';
+import { canMapUncached } from '../../../src/core/shares/semantics.ts';
+import { cacheModeWarnings, openFileWarnings, reportedGuestWarnings } from '../../../src/engine/shares/inspect.ts';
 import { fakeIdentity } from '../../fakes/fake-processes.ts';
 import { modelCli } from './model-cli.ts';
 

@@ -17,8 +17,8 @@ test('only the Linux modules mention /proc on the host', () => {
   expect(others).toEqual([
     'backends/qemu/host/kvm.ts',
     'backends/qemu/host/linux.ts',
-    'backends/qemu/process/scope.ts',
-    'backends/watcher/linux.ts',
+    'backends/process/scope.ts',
+    'backends/shares/watcher/linux.ts',
     'host/system/linux.ts',
   ]);
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));

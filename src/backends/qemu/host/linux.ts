@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import type { HostId, HostIds, LoginIds } from '../../../core/spec/shares.ts';
+import type { HostId, HostIds, LoginIds } from '../../../core/shares/model.ts';
 
 export interface CommandLine {
   readonly executable: string;

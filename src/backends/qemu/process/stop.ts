@@ -18,6 +18,7 @@ import type { Processes } from '../../../ports/host.ts';
 import { resumeVm } from '../monitor/control.ts';
 import type { QemuHost } from '../files.ts';
 import { isInEmergencyMode, powerOffInRootShell } from './emergency-mode.ts';
+import { isGone, sendSignal, waitForProcessExit } from '../../process/signals.ts';
 import { findHalt } from './halt.ts';
 import { queryDiskStall, observeVm, inspectRecordedProcess } from './observe.ts';
 import { identityFromError, identify, type IdentityAnswer, openQmp, withVm } from '../monitor/qmp.ts';
@@ -33,7 +34,6 @@ const quitTimeoutMs = 10_000;
 const signalTimeoutMs = 5_000;
 const qmpTimeoutMs = 5_000;
 const observePollMs = 200;
-const processPollMs = 50;
 
 export interface StopOptions extends LockCheck, ShutdownOptions {
   /** Skips the guest's own shutdown, and permits signals to a QEMU that does not answer. */
@@ -278,14 +278,6 @@ export async function signalVm(target: VmTarget, processes: Processes): Promise<
   return false;
 }
 
-export function sendSignal(pid: number, signal: 'SIGTERM' | 'SIGKILL'): void {
-  try {
-    process.kill(pid, signal);
-  } catch {
-    // The process has exited or belongs to another user. The caller finds out by waiting for it.
-  }
-}
-
 function isIdentityVerified(target: VmTarget, processes: Processes): boolean {
   const recorded = inspectRecordedProcess(target, processes);
   return recorded.kind === 'here' && recorded.seen === 'ours';
@@ -300,27 +292,6 @@ async function waitForVmExit(target: VmTarget, host: QemuHost, timeoutMs: number
     await sleep(observePollMs);
   }
   return true;
-}
-
-/** Waits until a process has exited and released its files. Returns false on timeout. A reused pid counts as exited. */
-export async function waitForProcessExit(
-  identity: ProcessIdentity,
-  processes: Processes,
-  timeoutMs: number,
-): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
-  while (!isGone(identity, processes)) {
-    if (performance.now() >= deadline) return false;
-    await sleep(processPollMs);
-  }
-  return true;
-}
-
-function isGone(identity: ProcessIdentity, processes: Processes): boolean {
-  const observed = processes.inspect(identity.pid);
-  if (observed.kind === 'zombie') return observed.isExiting !== true;
-  if (observed.kind !== 'present') return observed.kind === 'absent';
-  return observed.identity.startTime !== null && observed.identity.startTime !== identity.startTime;
 }
 
 async function isStopped(target: VmTarget, host: QemuHost): Promise<boolean> {

@@ -7,7 +7,7 @@ import type { StoredImage } from '../../../core/image/records.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
 import { chooseFirmware } from '../../../core/spec/vm.ts';
-import { identifyShares } from '../../inspect/saved-shares.ts';
+import { identifyShares } from '../../shares/saved-memory.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { checkSteps } from '../../provision/preflight.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';

@@ -20,7 +20,7 @@ import { describeFailures } from '../../../core/errors/catalog.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
-import { findShareObstacle } from '../../inspect/saved-shares.ts';
+import { findShareObstacle } from '../../shares/saved-memory.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { frozenPath } from '../../steps/base-images.ts';
 import type { StepChoice } from '../guests/provision.ts';

@@ -23,7 +23,7 @@ import { probeGuests } from '../../inspect/guests.ts';
 import { findRefusal } from '../../inspect/lockout.ts';
 import { nodesWithList } from '../../inspect/network.ts';
 import { readAllRefusals } from '../../inspect/refusals.ts';
-import { settleShares } from '../../inspect/saved-shares.ts';
+import { settleShares } from '../../shares/saved-memory.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
 import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';

@@ -92,8 +92,8 @@ async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeR
   const target = sshEndpoint(record);
   const applied = lab.applied[record.name];
   if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0)) return target;
-  const { findWorkdirShares } = await import('../../inspect/shares.ts');
-  const { tasksBeforeCommand } = await import('../../inspect/share-upkeep.ts');
+  const { findWorkdirShares } = await import('../../shares/inspect.ts');
+  const { tasksBeforeCommand } = await import('../../shares/upkeep.ts');
   const upkeep = await tasksBeforeCommand(ports, record);
   const sessions = applied?.sessions && {
     forwardAgent: forwardsAgent(applied),

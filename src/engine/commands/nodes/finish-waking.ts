@@ -4,7 +4,7 @@ import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { EventSink } from '../../../ports/host.ts';
 import { probeGuests } from '../../inspect/guests.ts';
-import { runShareScript } from '../../inspect/share-script.ts';
+import { runShareScript } from '../../shares/unmount-script.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { runLifecycleCommand } from './lifecycle.ts';
 

@@ -27,7 +27,7 @@ import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
-import { asMemoryFailure, findShareLoadProblem } from '../../inspect/saved-shares.ts';
+import { asMemoryFailure, findShareLoadProblem } from '../../shares/saved-memory.ts';
 import { requireVms } from '../../inspect/vms.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';

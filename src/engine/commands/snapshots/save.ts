@@ -10,7 +10,7 @@ import {
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { diskPath } from '../../../core/spec/disks.ts';
-import { has9pShares } from '../../../core/spec/shares.ts';
+import { has9pShares } from '../../../core/shares/model.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { allDisks } from '../../../core/state/resources.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { machineProfiles } from '../../../../src/backends/qemu/host/features.ts';
 import { vmArgv } from '../../../../src/backends/qemu/process/args.ts';
-import { shareSocket, shareTag } from '../../../../src/core/spec/shares.ts';
+import { shareSocket, shareTag } from '../../../../src/core/shares/model.ts';
 import { sampleVm } from './sample-vm.ts';
 import { positionOf } from '../../../fakes/position.ts';
 

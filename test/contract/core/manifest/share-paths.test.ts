@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
 import { loadManifest } from '../../../../src/api/manifest.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
-import { shareOverlaps } from '../../../../src/core/spec/shares.ts';
+import { shareOverlaps } from '../../../../src/core/shares/model.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { checkoutWithWorktree, createRepository, git, writeFiles } from './checkouts.ts';
 import { deploymentIn, directoryWith } from './read-directory.ts';

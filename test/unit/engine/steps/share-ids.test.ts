@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { failure, ok } from '../../../../src/core/errors/result.ts';
 import { parseGuestCheck } from '../../../../src/core/guest/check.ts';
-import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/spec/shares.ts';
+import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/shares/model.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { staleMappingWarnings } from '../../../../src/engine/inspect/shares.ts';
+import { staleMappingWarnings } from '../../../../src/engine/shares/inspect.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 

@@ -1,0 +1,177 @@
+// Decides where a share with `same_path` appears in the guest, and which Git directory comes with it.
+import { compareText } from '../base/text.ts';
+import { sharesLimit } from '../manifest/device-readers.ts';
+import type { Notice } from '../manifest/diagnostics.ts';
+import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
+import { findReservedDirectory, isFilePath } from '../manifest/value-readers.ts';
+import type { ShareSpec } from '../spec/spec.ts';
+
+/** A shared directory as it is on the host now. */
+export interface SharedDirectory {
+  readonly realPath: string;
+  /** Null unless `.git` is a file that names a directory outside the share. */
+  readonly git: GitLink | null;
+  /** The entries of `guestDirs` that cannot be mount points. `path` is the entry or one of its parents. */
+  readonly blocked: readonly { readonly entry: string; readonly path: string; readonly kind: 'file' | 'symlink' }[];
+}
+
+/** The `.git` file of a checkout. `written` is the path in that file, and `target` is its absolute form. */
+export type GitLink = { readonly written: string; readonly target: string } & (
+  | { readonly kind: 'worktree'; readonly commonDirectory: string }
+  | { readonly kind: 'unconfirmed_worktree' }
+  | { readonly kind: 'submodule'; readonly superproject: string }
+  | { readonly kind: 'separate' }
+);
+
+type Inspect = (share: ShareSpec) => SharedDirectory;
+
+/** A host directory at one path of the guest. */
+interface Mount {
+  readonly host: string;
+  readonly guest: string;
+}
+
+interface Layout {
+  readonly user: string;
+  readonly disks: readonly string[];
+  readonly mounts: Mount[];
+  readonly warn: (reason: Notice['reason'], message: string) => void;
+}
+
+/**
+ * Settles `samePath`, which so far only marks the shares that ask for it, and adds the Git directories of linked
+ * worktrees. Nothing here fails, because a guest can write the files that `inspect` describes.
+ */
+export function withSharePaths(lab: ResolvedLab, inspect: Inspect): ResolvedLab {
+  // Nodes that inherit a share have the same findings.
+  const notices = new Map<string, Notice>();
+  const nodes = lab.nodes.map((node) => {
+    const warn: Layout['warn'] = (reason, message) => {
+      if (!notices.has(message)) notices.set(message, { level: 'warning', reason, at: node.at, message });
+    };
+    const mounts = node.spec.shares.map((share) => ({ host: inspect(share).realPath, guest: share.guest }));
+    const layout = { user: lab.envelope.user, disks: node.spec.disks.map(({ path }) => path), mounts, warn };
+    return { ...node, spec: { ...node.spec, shares: placeShares(node, inspect, layout) } };
+  });
+  return { ...lab, nodes, notices: [...lab.notices, ...notices.values()] };
+}
+
+function placeShares({ spec }: ResolvedNode, inspect: Inspect, layout: Layout): readonly ShareSpec[] {
+  const placed = spec.shares.map((declared) => {
+    const directory = inspect(declared);
+    warnAboutGuestDirs(declared, directory, layout);
+    return { share: placeAtHostPath(declared, directory, layout), directory, asks: declared.samePath !== undefined };
+  });
+  const shares = placed.map(({ share }) => share);
+  // Worktrees of one repository share its Git directory, which must be writable if any of them is.
+  for (const each of placed.toSorted((a, b) => Number(a.share.readonly) - Number(b.share.readonly))) {
+    const { share, directory } = each;
+    if (directory.git === null || reachesGitDirectory(share, directory.git, layout.mounts)) continue;
+    const found = findGitShare(each, directory.git, { ...layout, isFull: shares.length >= sharesLimit });
+    if (typeof found === 'string') {
+      layout.warn('share_git_unusable', `Git cannot work in the share ${share.guest}, because ${found}`);
+      continue;
+    }
+    shares.push(found);
+    layout.mounts.push(found);
+  }
+  return shares.sort((a, b) => compareText(a.guest, b.guest));
+}
+
+function placeAtHostPath({ samePath, ...share }: ShareSpec, { realPath }: SharedDirectory, layout: Layout): ShareSpec {
+  if (samePath === undefined || realPath === share.guest) return share;
+  const conflict = findConflict(realPath, layout);
+  if (conflict !== null) {
+    const message = `same_path has no effect on the share ${share.guest}, because ${share.host} ${conflict}. Move the directory, or remove same_path`;
+    layout.warn('share_same_path_refused', message);
+    return share;
+  }
+  layout.mounts.push({ host: realPath, guest: realPath });
+  return { ...share, samePath: realPath };
+}
+
+function warnAboutGuestDirs({ guest }: ShareSpec, { blocked, realPath }: SharedDirectory, { warn }: Layout): void {
+  for (const { entry, path, kind } of blocked) {
+    const message = `guest_dirs of the share ${guest} skips ${entry}, because ${realPath}/${path} is a ${kind} on the host. Replace it with a directory, or remove the entry`;
+    warn('share_guest_dir_skipped', message);
+  }
+}
+
+/** Whether the `.git` file leads to the same directory in the guest as on the host. */
+function reachesGitDirectory({ guest, samePath }: ShareSpec, git: GitLink, mounts: readonly Mount[]): boolean {
+  const inGuest = resolvePath(samePath ?? guest, git.written);
+  if (git.kind !== 'worktree') return hostPathOf(inGuest, mounts) === git.target;
+  return hostPathOf(resolvePath(inGuest, '../..'), mounts) === git.commonDirectory;
+}
+
+/** Returns the share of a worktree's Git directory, or the reason why there is none and the remedy. */
+function findGitShare(
+  { share, directory, asks }: { share: ShareSpec; directory: SharedDirectory; asks: boolean },
+  git: GitLink,
+  layout: Layout & { readonly isFull: boolean },
+): ShareSpec | string {
+  const { host, guest, readonly, transport, cache, samePath } = share;
+  switch (git.kind) {
+    case 'submodule':
+      return `${host} is a submodule. Share its superproject ${git.superproject} instead`;
+    case 'separate':
+      return `${host}/.git names a directory outside the share. Share a directory that contains both, with same_path: true`;
+    case 'unconfirmed_worktree':
+      return `${host}/.git names a repository that does not record this worktree. Check that file. If either was moved, run git worktree repair with this path in the main checkout on the host`;
+    case 'worktree':
+      break;
+  }
+  const path = git.commonDirectory;
+  if (!asks) return `${host} is a linked worktree. Add same_path: true to the share, which also shares ${path}`;
+  if (samePath === undefined && directory.realPath !== guest)
+    return `${host} is a linked worktree, which needs same_path. Move it with git worktree move, or share a full clone`;
+  const conflict = findConflict(path, layout);
+  if (conflict !== null) return `its Git directory ${path} ${conflict}. Move the repository, or share a full clone`;
+  if (layout.isFull)
+    return `its Git directory ${path} needs a share of its own, and a node can have at most ${sharesLimit}. Remove another share`;
+  const options = { ...(transport && { transport }), ...(cache && { cache }) };
+  return { host: path, guest: path, readonly, ...options, gitDirectoryOf: guest };
+}
+
+/** Directories that a guest needs for itself, although a mount below them does no harm. */
+const parentDirectories = /^\/(?:tmp|srv|opt|mnt|media|var\/(?:home|tmp))$/u;
+const systemTrees = /^\/(?:usr|var|snap)(?:\/|$)/u;
+const projectTrees = /^\/(?:usr\/local\/src|var\/(?:home|tmp|www))(?:\/|$)/u;
+
+/** Says why a host directory cannot appear at its own path in the guest. Null if it can. */
+function findConflict(path: string, { user, disks, mounts }: Layout): string | null {
+  if (!isFilePath(path)) return 'has a control character or template markup in its real path';
+  if (contains(path, `/home/${user}`)) return `would cover the home directory of ${user} in the guest`;
+  if (contains('/root', path)) return `is in the home directory of the guest's root, which ${user} cannot enter`;
+  const isSystem = parentDirectories.test(path) || (systemTrees.test(path) && !projectTrees.test(path));
+  if (isSystem || findReservedDirectory(path) !== undefined) return 'belongs to the system in the guest';
+  const disk = disks.find((each) => contains(path, each));
+  if (disk !== undefined) return `would cover the data disk ${disk}`;
+  for (const { host, guest } of mounts) {
+    // Directories that are nested in the same way on the host hide nothing and need no new mount point.
+    if (host === guest && guest !== path) continue;
+    if (contains(path, guest)) return `would cover the share ${guest}`;
+    if (contains(guest, path)) return `would lie inside the share ${guest}`;
+  }
+  return null;
+}
+
+/** The host directory that a guest path shows, or null if the path is in no share. */
+function hostPathOf(path: string, mounts: readonly Mount[]): string | null {
+  const around = mounts.filter(({ guest }) => contains(guest, path));
+  const [innermost] = around.sort((a, b) => b.guest.length - a.guest.length);
+  return innermost === undefined ? null : `${innermost.host}${path.slice(innermost.guest.length)}`;
+}
+
+function contains(outer: string, path: string): boolean {
+  return outer === '/' || `${path}/`.startsWith(`${outer}/`);
+}
+
+function resolvePath(base: string, path: string): string {
+  const parts: string[] = [];
+  for (const part of (path.startsWith('/') ? path : `${base}/${path}`).split('/')) {
+    if (part === '..') parts.pop();
+    else if (part !== '' && part !== '.') parts.push(part);
+  }
+  return `/${parts.join('/')}`;
+}

@@ -1,0 +1,184 @@
+// Decides whether memory can be saved and loaded together with a node's shares. With virtiofs, the memory includes the
+// state of the share servers: the path and the file handle of each file that the guest knows, but no file data. 9p shares
+// are unmounted for the save, so the memory has nothing of them.
+import type { Miss } from '../../core/copy/templates.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
+import type { Failure } from '../../core/errors/result.ts';
+import { settleSharesCommand, shareInUseStatus } from '../../core/shares/files-in-use.ts';
+import { mappingFoundStatus, sharedMappingCommand } from '../../core/shares/writers.ts';
+import type { ResolvedNode } from '../../core/manifest/model.ts';
+import { hasWritableShare } from '../../core/shares/access.ts';
+import { has9pShares, loginIds } from '../../core/shares/model.ts';
+import type { SharingNode } from '../../core/shares/semantics.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
+import { runShareScript } from './unmount-script.ts';
+import { imageHas9p, replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './inspect.ts';
+
+/** Returns why this host cannot save the memory of new nodes with these shares, or null. */
+export async function findShareObstacle(ports: EnginePorts, nodes: readonly ResolvedNode[]): Promise<Miss | null> {
+  for (const { spec } of nodes) {
+    if (spec.shares.length === 0 || (await willUse9p(ports, spec))) continue;
+    const obstacle = (problem: string): Miss => ({ reason: 'shares', message: `${spec.name} ${problem}` });
+    const server = await ports.hypervisor.shareServer();
+    if (!server.ok || !server.value.supportsMigration) {
+      const problem = 'has a share, and this host lacks QEMU 10 with a working virtiofsd 1.13 to save its memory';
+      return obstacle(`${problem}${await suggest9p(ports, spec, 'on the share')}`);
+    }
+    for (const { host } of spec.shares) {
+      // Preflight reports a directory that cannot be shared.
+      const probed = await ports.nodeFiles.probeShare(host);
+      if (probed.problem === null && probed.durableIdentity === null)
+        return obstacle(`${describeUnstableHandles(host)}${await suggest9p(ports, spec, 'on the share')}`);
+    }
+  }
+  return null;
+}
+
+/** Assumes a QEMU with 9p, because a plan cannot ask it. Preflight refuses a node without a transport. */
+async function willUse9p({ hypervisor }: EnginePorts, spec: SharingNode['spec']): Promise<boolean> {
+  const transport = selectShareTransport(await hypervisor.shareServer(), { nineP: true }, { spec, record: null });
+  return transport.ok && transport.value.kind === '9p';
+}
+
+/** Returns a sentence to append, or nothing if the image is known to lack 9p. */
+async function suggest9p(ports: EnginePorts, { image }: SharingNode['spec'], how: string): Promise<string> {
+  const has9p = await imageHas9p(ports, image, ports.resources.arch());
+  if (has9p === false) return '';
+  return `. ${has9p === true ? 'Set' : "If the guest's kernel has 9p, set"} transport: 9p ${how}`;
+}
+
+/** By host path, what the memory of these new nodes would depend on. */
+export async function identifyShares(
+  ports: EnginePorts,
+  nodes: readonly Pick<SharingNode, 'spec'>[],
+): Promise<ReadonlyMap<string, string>> {
+  const identities = new Map<string, string>();
+  for (const { spec } of nodes.filter((node) => node.spec.shares.length > 0)) {
+    const uses9p = await willUse9p(ports, spec);
+    for (const { host } of spec.shares)
+      identities.set(host, uses9p ? (identities.get(host) ?? '9p') : ((await durableIdentity(ports, host)) ?? ''));
+  }
+  return identities;
+}
+
+function describeUnstableHandles(source: string): string {
+  return `shares ${source}, whose file system is not known to have stable file handles`;
+}
+
+/** Returns the reason why the shares of a running node prevent saving its memory, or null. */
+export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const sources = record.spec.shares.map(({ host }) => host);
+  if (sources.length === 0) return null;
+  const uses9p = has9pShares(record);
+  const or9p = () => suggest9p(ports, record.spec, describeChangeTo9p(ports, record));
+  if (!uses9p && record.shareServers?.outputs.savable !== true) {
+    const remedy = (await canSaveShares(ports, record))
+      ? 'it needs a restart before that can be saved'
+      : `saving that needs QEMU 10 and virtiofsd 1.13${await or9p()}`;
+    return `it shares ${sources.join(', ')} with the host, and ${remedy}`;
+  }
+  if (shareServerWarnings(ports, record).length > 0) return 'the server of a share has exited, so it needs a restart';
+  if ((await replacedSourceWarnings(ports, record)).length > 0)
+    return 'a shared directory was deleted or replaced, so it needs a restart';
+  for (const source of uses9p ? [] : sources) {
+    if ((await durableIdentity(ports, source)) === null) return `it ${describeUnstableHandles(source)}${await or9p()}`;
+  }
+  // An interrupted save has passed the guest's check, and must be repeatable although it left the guest paused.
+  const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
+  if (vm.kind === 'running' && vm.paused) return null;
+  return uses9p ? findUnmountBlocker(ports, record) : findMappingBlocker(ports, record);
+}
+
+/** Only a new node takes the uid that writing through 9p needs. */
+function describeChangeTo9p({ resources }: EnginePorts, record: NodeRecord): string {
+  const change = 'on the share, and apply that with reload --shares in this lab';
+  const { uid } = loginIds(record);
+  if (!hasWritableShare(record.spec) || uid === resources.uid()) return change;
+  return `${change}. The share then becomes read-only, unless uid ${uid} may write to the directory or you recreate the node`;
+}
+
+async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const checked = await runShareScript(ports, record, 'check');
+  if (checked.ok) return checked.value;
+  const detail = describeFailures(checked.failures);
+  return `the guest could not be asked to unmount its shares (${detail})`;
+}
+
+async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const target = guestTarget(record);
+  if (!target.ok || record.spec.shares.every(({ readonly }) => readonly)) return null;
+  const { status, detail } = await askGuest(ports, target.value, sharedMappingCommand);
+  if (status === 0) return null;
+  return status === mappingFoundStatus
+    ? `a program has mapped the shared file ${detail} for writing, and could later overwrite newer data with old pages`
+    : `the guest could not be checked for mapped files on its shares (${detail})`;
+}
+
+/** Makes a guest finish its writes to its shares. Returns why a template of it could differ from a fresh node, or null. */
+export async function settleShares(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  // Unmounting does both for 9p.
+  if (has9pShares(record)) return null;
+  const target = guestTarget(record);
+  if (!target.ok) return 'it has no SSH address';
+  const isCached = record.shareServers?.outputs.uncached !== true;
+  const { status, detail } = await askGuest(ports, target.value, settleSharesCommand({ isCached }));
+  if (status === 0) return null;
+  return status === shareInUseStatus
+    ? `a program or a bind mount uses ${detail}, and would fail once the host has replaced it`
+    : `its shares could not be flushed (${detail})`;
+}
+
+/** Describes the shares of a running node for its saved memory. Undefined if it has none. */
+export async function describeShares(ports: EnginePorts, record: NodeRecord): Promise<SavedShares | undefined> {
+  const { shares: specs } = record.spec;
+  if (specs.length === 0) return undefined;
+  const firstTag = record.firstShareTag ?? 0;
+  if (has9pShares(record)) return { specs, firstTag, transport: '9p', directories: [], uncached: null, login: null };
+  const { uncached = null, loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
+  return {
+    specs,
+    firstTag,
+    directories: await Promise.all(specs.map(({ host }) => durableIdentity(ports, host))),
+    uncached,
+    login: uid === null || gid === null ? null : { uid, gid },
+  };
+}
+
+/** Returns the reason why memory cannot be loaded with the shares that it was saved with, or null. */
+export async function findShareLoadProblem(
+  ports: EnginePorts,
+  record: NodeRecord,
+  { shares }: SavedMemory,
+): Promise<string | null> {
+  if (shares === undefined || shares.transport === '9p') return null;
+  if (!(await canSaveShares(ports, record))) return 'its shares need a working virtiofsd 1.13 or newer';
+  for (const [index, { host }] of shares.specs.entries()) {
+    const current = await durableIdentity(ports, host);
+    if (current === null || current !== shares.directories[index])
+      return `the shared directory ${host} was deleted or replaced since the memory was saved`;
+  }
+  return null;
+}
+
+/**
+ * Saved memory pins the paths of its shares, so `reload --shares` cannot replace a missing directory. Gives that
+ * failure the advice for the memory of a suspended node, or of a snapshot.
+ */
+export function asMemoryFailure(cause: Failure, memory: 'suspended' | 'snapshot'): Failure {
+  return cause.reason === 'share_source' ? { ...cause, memory } : cause;
+}
+
+/** True if the servers that a start would launch can save and load their state. */
+async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): Promise<boolean> {
+  const transport = selectShareTransport(await hypervisor.shareServer(), null, { spec: record.spec, record });
+  return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
+}
+
+async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
+  const probed = await nodeFiles.probeShare(source);
+  return probed.problem === null ? probed.durableIdentity : null;
+}

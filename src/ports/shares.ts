@@ -1,0 +1,45 @@
+import type { Result } from '../core/errors/result.ts';
+import type { UpkeepTask } from '../core/shares/upkeep.ts';
+import type { WatchedShare } from '../core/shares/watch.ts';
+import type { ShareSpec } from '../core/spec/spec.ts';
+import type { ForwardLogin, VmTarget } from './backend.ts';
+
+/**
+ * A node with `watch` has a watcher: a process on the host that raises file events in the guest, and keeps the guest's
+ * clock in step. It exits with its VM. Only `start` and `stop` fail, so the other methods accept a missing watcher.
+ */
+export interface ShareWatchers {
+  /** Starts the watcher unless it is running. Ends a hold, and clears the recorded problems. Does not wait for the guest. */
+  start(target: VmTarget, config: WatcherConfig): Promise<Result<void>>;
+  /** Keeps the watcher away from the guest's shares and clock, until the next `start` or the end of this process. */
+  hold(target: VmTarget): Promise<void>;
+  /** Waits briefly until the guest has seen all edits so far. */
+  flush(target: VmTarget): Promise<void>;
+  /** Returns true if the watcher's session has done every task. */
+  runUpkeep(target: VmTarget, tasks: readonly UpkeepTask[]): Promise<boolean>;
+  /** Null if the watcher is not running, or does not answer. */
+  inspect(target: VmTarget): Promise<WatcherReport | null>;
+  /** The VM must be proven gone. */
+  stop(target: VmTarget): Promise<void>;
+}
+
+export interface WatcherConfig {
+  readonly vmPid: number;
+  readonly login: ForwardLogin;
+  readonly shares: readonly WatchedShare[];
+  /** All shares of the node, whose mount points and worktrees the watcher follows. */
+  readonly nodeShares: readonly ShareSpec[];
+  /** Present if the guest keeps its own time. With a boot ID, that ends at a reboot. */
+  readonly keptClock?: { readonly bootId: string | null } | undefined;
+}
+
+export interface WatcherReport {
+  /** Why the last login failed. Null if the watcher is connected, or is still logging in. */
+  readonly loginProblem: string | null;
+  /** The host's limit that keeps a directory from being watched. */
+  readonly exhaustedLimit: 'max_user_watches' | 'max_user_instances' | null;
+  /** The host's queue of events has overflowed. */
+  readonly hasOverflowed: boolean;
+  /** The edits for which the guest could not raise an event, with the host path of the last. */
+  readonly refused: { readonly count: number; readonly path: string } | null;
+}
