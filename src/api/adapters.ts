@@ -7,6 +7,7 @@ import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
+import { createShareServers } from '../backends/shares/servers.ts';
 import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
@@ -61,7 +62,8 @@ export function createAdapters(
   const programs = createPrograms();
   const clock = createClock();
   const assets = join(packageRoot(), 'qemu');
-  const hypervisor = qemuHypervisor({ ...host, programs, processes, cache: layout.cache });
+  const qemuHost = { ...host, programs, processes, cache: layout.cache };
+  const hypervisor = qemuHypervisor(qemuHost);
   const hostNetwork = createHostNetwork({ programs, platform: host.platform, home: layout.home });
   return {
     clock,
@@ -72,6 +74,7 @@ export function createAdapters(
       directory: socketDirectory(layout),
       script: join(packageRoot(), 'dist', 'switch.cjs'),
     }),
+    shareServers: createShareServers(qemuHost),
     shareWatchers: createShareWatchers({ processes, bundles: join(packageRoot(), 'dist') }),
     images: createImageStore({
       env,

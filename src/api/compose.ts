@@ -120,6 +120,7 @@ export function composeReadOnly(environment: Environment, { storesDigests = fals
         home: createLabDirectory(layout),
         nodeFiles: { missing: findMissingFiles, probeShare: inspectShareAsCurrentUser },
         hypervisor: lazyHypervisor(environment, layout),
+        shareServers: { find: once(() => probeShareServer(environment)) },
       };
     },
     async cachedAccelerator(arch) {
@@ -228,7 +229,6 @@ function lazyHypervisor(
     listVms: () => listVms(system.createProcesses()),
     // Asking QEMU would write to the cache, so assume a build with 9p.
     features: () => Promise.resolve(ok({ nineP: true })),
-    shareServer: once(async () => (await load()).shareServer()),
     observe: async (target) => (await load()).observe(target),
     inspectImage: async (file) => (await load()).inspectImage(file),
   };
@@ -240,7 +240,7 @@ function once<T>(probe: () => Promise<T>): () => Promise<T> {
   return () => (result ??= probe());
 }
 
-/** Finds virtiofsd for a command that has no lab. */
+/** Finds virtiofsd without loading the adapters that change a lab. */
 export async function probeShareServer(environment: Pick<Environment, 'env'>): Promise<Result<ShareServer>> {
   const { findShareServer } = await import('../backends/shares/virtiofsd-probe.ts');
   return findShareServer({ ...hostInfo(environment), programs: createPrograms() });

@@ -149,7 +149,7 @@ async function checkHost(
 }
 
 async function shareLimitNotices(
-  { hypervisor }: PlanCheckPorts,
+  { shareServers }: PlanCheckPorts,
   desired: readonly Omit<SharingNode, 'record'>[],
   plan: Plan,
   state: LabState | null,
@@ -163,7 +163,7 @@ async function shareLimitNotices(
       record: replaced.has(spec.name) ? null : (state?.nodes[spec.name] ?? null),
     }));
   if (nodes.length === 0) return [];
-  const server = await hypervisor.shareServer();
+  const server = await shareServers.find();
   const using = (kind: ShareTransport): readonly SharingNode[] =>
     nodes.filter((node) => {
       const transport = selectShareTransport(server, { nineP: true }, node);

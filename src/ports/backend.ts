@@ -3,11 +3,9 @@ import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
 import type { ImageInfo } from '../core/image/facts.ts';
-import type { GitDirectory, MountPoint } from '../core/shares/upkeep.ts';
 import type { Action, ActionOf } from '../core/plan/actions.ts';
 import type { Evidence } from '../core/recovery/evidence.ts';
 import type { PackageAdvice } from '../core/spec/host-tools.ts';
-import type { ShareProcess, ShareServer } from '../core/shares/model.ts';
 import type { NodeSpec, PortForward } from '../core/spec/spec.ts';
 import type { AcceleratorReport, DiskStall, KvmProblem, VmExit, VmSockets } from '../core/spec/vm.ts';
 import type { MachineRecord } from '../core/state/model.ts';
@@ -89,33 +87,6 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * seconds for a child that has not executed QEMU yet. Returns false if the process remains.
    */
   discard(permit: Running<ActionOf<'start_vm'>>, target: VmTarget): Promise<boolean>;
-  /** Finds a virtiofsd that this user can run. Fails with `tool_missing` or `share_needs_root`. */
-  shareServer(): Promise<Result<ShareServer>>;
-  /**
-   * Starts a share's server in its own session and waits until it listens, or fails with `command_failed`. The socket
-   * must not have a server already.
-   */
-  launchShare(
-    permit: Running<ActionOf<'start_shares' | 'start_vm'>>,
-    share: ShareProcess,
-  ): Promise<Result<ProcessIdentity>>;
-  /** Terminates all servers of these sockets. Fails if any remains. */
-  stopShares(
-    permit: Running<ActionOf<'start_shares' | 'start_vm' | 'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
-    sockets: readonly string[],
-  ): Promise<Result<void>>;
-  /** Returns the sockets that have a running server. */
-  servedShares(sockets: readonly string[]): readonly string[];
-  /** Whether the share server with this command line lets its guest trust names and sizes for a second. */
-  isCachingServer(argv: readonly string[]): boolean;
-  /** Returns the Git directories among about the first `limit` directories of a share. */
-  findGitDirectories(source: string, limit: number): readonly GitDirectory[];
-  /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */
-  createMountPoints(
-    source: string,
-    paths: readonly string[],
-    options: { readonly withParents: boolean },
-  ): readonly MountPoint[];
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
   cont(permit: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
   /**

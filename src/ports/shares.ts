@@ -1,8 +1,40 @@
 import type { Result } from '../core/errors/result.ts';
-import type { UpkeepTask } from '../core/shares/upkeep.ts';
+import type { ActionOf } from '../core/plan/actions.ts';
+import type { ShareProcess, ShareServer } from '../core/shares/model.ts';
+import type { GitDirectory, MountPoint, UpkeepTask } from '../core/shares/upkeep.ts';
 import type { WatchedShare } from '../core/shares/watch.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
+import type { Running } from '../core/state/permits.ts';
+import type { ProcessIdentity } from '../core/state/process-identity.ts';
 import type { ForwardLogin, VmTarget } from './backend.ts';
+
+/** The virtiofsd processes of VMs. Each serves one directory to one VM, and exits with that VM. */
+export interface ShareServers {
+  /** Finds a virtiofsd that this user can run. Fails with `tool_missing` or `share_needs_root`. */
+  find(): Promise<Result<ShareServer>>;
+  /**
+   * Starts a share's server in its own session and waits until it listens, or fails with `command_failed`. The socket
+   * must not have a server already.
+   */
+  launch(permit: Running<ActionOf<'start_shares' | 'start_vm'>>, share: ShareProcess): Promise<Result<ProcessIdentity>>;
+  /** Terminates all servers of these sockets. Fails if any remains. */
+  stop(
+    permit: Running<ActionOf<'start_shares' | 'start_vm' | 'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
+    sockets: readonly string[],
+  ): Promise<Result<void>>;
+  /** Returns the sockets that have a running server. */
+  served(sockets: readonly string[]): readonly string[];
+  /** Whether the share server with this command line lets its guest trust names and sizes for a second. */
+  isCaching(argv: readonly string[]): boolean;
+  /** Returns the Git directories among about the first `limit` directories of a share. */
+  findGitDirectories(source: string, limit: number): readonly GitDirectory[];
+  /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */
+  createMountPoints(
+    source: string,
+    paths: readonly string[],
+    options: { readonly withParents: boolean },
+  ): readonly MountPoint[];
+}
 
 /**
  * A node with `watch` has a watcher: a process on the host that raises file events in the guest, and keeps the guest's

@@ -2,7 +2,7 @@
  * Effects that would overwrite their result if repeated. The others, such as remove, stop and resize, are idempotent by
  * contract.
  */
-const making = /^(?:nodeFiles\.(?:write|create)|hypervisor\.(?:create|launch))/u;
+const making = /^(?:nodeFiles\.(?:write|create)|hypervisor\.(?:create|launch)|shareServers\.launch)/u;
 
 /** Lists effects that a killed run completed and a later run started again, as `port.method action uuid`. */
 export function repeatedEffects(killed: readonly string[], later: readonly string[]): readonly string[] {

@@ -4,7 +4,7 @@ import type { HostFeatures, Hypervisor, VmConfig } from '../../src/ports/backend
 import type { ImageInfo } from '../../src/core/image/facts.ts';
 import { modelGrowth } from './model-growth.ts';
 import { modelSavedVms } from './model-saved-vms.ts';
-import { connectShares, modelShares } from './model-shares.ts';
+import { connectShares } from './model-shares.ts';
 import { modelSnapshots } from './model-snapshots.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { hotplugLimits } from '../../src/backends/qemu/process/args.ts';
@@ -53,7 +53,6 @@ export function modelHypervisor(host: ModelHost): Hypervisor {
     ...diskMethods(host),
     ...vmMethods(host),
     ...modelGrowth(host),
-    ...modelShares(host),
     ...modelSavedVms(host),
     ...modelSnapshots(host),
   };

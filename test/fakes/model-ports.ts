@@ -9,6 +9,7 @@ import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import type { Answer, Approver } from '../../src/ports/host.ts';
 import type { LabDirectory, Layout, NodeFiles, NodeDirectory, StateStore } from '../../src/ports/state.ts';
 import { modelImages } from './model-images.ts';
+import { modelShareServers } from './model-shares.ts';
 import { modelSwitch } from './model-switch.ts';
 import { createMemoryLockQueue } from './memory-lock-queue.ts';
 import { modelFrozenFiles } from './model-frozen.ts';
@@ -76,6 +77,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
     labSwitch: modelSwitch(host),
+    shareServers: modelShareServers(host),
     shareWatchers: {
       start: async () => ok(undefined),
       hold: async () => undefined,

@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { fail, ok } from '../../src/core/errors/result.ts';
-import type { Hypervisor, VmShare } from '../../src/ports/backend.ts';
+import type { VmShare } from '../../src/ports/backend.ts';
+import type { ShareServers } from '../../src/ports/shares.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 
 /** Marks a server that has had its only session. */
@@ -16,20 +17,9 @@ export function connectShares({ files }: ModelHost, shares: readonly VmShare[]):
 }
 
 /** Share servers for a model host. A file at the socket path represents the server process. */
-export function modelShares(
-  host: ModelHost,
-): Pick<
-  Hypervisor,
-  | 'shareServer'
-  | 'launchShare'
-  | 'stopShares'
-  | 'servedShares'
-  | 'isCachingServer'
-  | 'findGitDirectories'
-  | 'createMountPoints'
-> {
+export function modelShareServers(host: ModelHost): ShareServers {
   return {
-    shareServer: () =>
+    find: () =>
       Promise.resolve(
         ok({
           executable: '/usr/lib/qemu/virtiofsd',
@@ -45,7 +35,7 @@ export function modelShares(
           sandbox: { kind: 'own' },
         } as const),
       ),
-    launchShare: (_running, share) => {
+    launch: (_running, share) => {
       const failures = recordEffect(host, `serve ${share.source} ${share.readonly ? 'readonly' : 'writable'}`);
       if (failures !== null) return Promise.resolve(fail(...failures));
       if (host.files.has(share.socket)) throw new Error(`a second server of ${share.socket}`);
@@ -53,7 +43,7 @@ export function modelShares(
       host.files.set(share.socket, share.source);
       return Promise.resolve(ok(modelIdentity(host.nextPid)));
     },
-    stopShares: (_running, sockets) => {
+    stop: (_running, sockets) => {
       for (const socket of sockets.filter((each) => host.files.has(each))) {
         const failures = recordEffect(host, `unserve ${basename(socket)}`);
         if (failures !== null) return Promise.resolve(fail(...failures));
@@ -62,9 +52,9 @@ export function modelShares(
       for (const socket of sockets) host.files.delete(sessionFile(socket));
       return Promise.resolve(ok(undefined));
     },
-    isCachingServer: () => false,
+    isCaching: () => false,
     findGitDirectories: () => [],
     createMountPoints: () => [],
-    servedShares: (sockets) => sockets.filter((socket) => host.files.has(socket)),
+    served: (sockets) => sockets.filter((socket) => host.files.has(socket)),
   };
 }

@@ -10,10 +10,12 @@ import * as supervisor from '../../src/backends/switch/supervisor.ts';
 import { ok } from '../../src/core/errors/result.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
 import * as ssh from '../../src/host/ssh/guest.ts';
+import * as shareServers from '../../src/backends/shares/servers.ts';
 import { system } from '../../src/host/system/platform.ts';
 import { modelGuest } from '../fakes/model-guest.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { modelHypervisor } from '../fakes/model-hypervisor.ts';
+import { modelShareServers } from '../fakes/model-shares.ts';
 import { modelSwitch } from '../fakes/model-switch.ts';
 import type { QemuIo } from './qemu-io.ts';
 
@@ -34,6 +36,7 @@ export function installStandIns(io: QemuIo): ModelHost {
     const real = qemuHypervisor({ ...qemuHost, programs: withCachedInfo(qemuHost.programs, answers) });
     return standInHypervisor(real, host, processes.self());
   });
+  replace(shareServers, 'createShareServers', () => modelShareServers(host));
   replace(supervisor, 'createLabSwitch', () => modelSwitch(host));
   return host;
 }
@@ -78,7 +81,7 @@ function withCachedInfo(programs, answers) {
 const processMethods =
   `features probeAccelerator cachedAccelerator checkNameServer listVms replacedDisks observe inspectVm
   readExitCause discard cont stop pause terminate forwardPorts listForwards servedSshRoute memoryBlockers plugCpus setMemory
-  closeForwards forwardProblems shareServer launchShare stopShares servedShares setFaults`.split(/\s+/u);
+  closeForwards forwardProblems setFaults`.split(/\s+/u);
 
 function standInHypervisor(real, host, self) {
   const model = modelHypervisor(host);

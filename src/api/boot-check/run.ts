@@ -110,7 +110,7 @@ async function runSteps(
     return ok(facts.image?.alias ?? selector);
   });
 
-  const server = await ports.hypervisor.shareServer();
+  const server = await ports.shareServers.find();
   const takesHostUid = server.ok && needsHostIds(server.value);
   const hasVirtiofs =
     server.ok && !lacksShareTransport(selector, 'virtiofs') && (takesHostUid || server.value.mapping.kind !== 'none');

@@ -17,9 +17,6 @@ import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/o
 import { listVms } from './process/process-table.ts';
 import { savedVmMethods } from './storage/saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './storage/snapshots.ts';
-import { createMountPoints, findGitDirectories } from '../shares/contents.ts';
-import { findShareProcesses, launchShareServer, stopShareServers } from '../shares/virtiofsd.ts';
-import { findShareServer } from '../shares/virtiofsd-probe.ts';
 import {
   convertImage,
   createImage,
@@ -54,13 +51,6 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     createDisk: (permit, disk) => createImage({ ...disk, base: null, lock: permit }, host),
     launch: (permit, config, canKill) => launchWithRelay(config, { lock: permit, canKill }, host),
     discard: (_permit, target) => discardVm(target, host.processes),
-    shareServer: () => findShareServer(host),
-    launchShare: (permit, share) => runIfLockHeld(permit, () => launchShareServer(share, host)),
-    stopShares: (permit, sockets) => runIfLockHeld(permit, () => stopShareServers(sockets, host.processes)),
-    servedShares: (sockets) => sockets.filter((socket) => findShareProcesses(socket, host.processes).length > 0),
-    isCachingServer: (argv) => !argv.some((word) => word === '--cache=never' || word.startsWith('timeout=0')),
-    findGitDirectories,
-    createMountPoints,
     cont: (permit, target, together) => runIfLockHeld(permit, () => resumeVm(target, together)),
     plugCpus: (permit, target) => runIfLockHeld(permit, () => plugCpus(target, permit.cpus)),
     setMemory: (permit, target) => runIfLockHeld(permit, () => setMemory(target, permit.memoryBytes, host)),

@@ -99,8 +99,8 @@ async function checkAccelerator({ hypervisor }: DoctorPorts, arch: Arch): Promis
   };
 }
 
-async function checkShares({ hypervisor }: DoctorPorts): Promise<CheckResult> {
-  const server = await hypervisor.shareServer();
+async function checkShares({ shareServers }: DoctorPorts): Promise<CheckResult> {
+  const server = await shareServers.find();
   if (!server.ok) return server;
   const { executable, mapping, sandbox } = server.value;
   const limits = [

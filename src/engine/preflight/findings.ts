@@ -61,7 +61,8 @@ export interface PlanCheckPorts extends Pick<EnginePorts, 'layout' | 'identifier
   readonly images: Pick<EnginePorts['images'], 'availability' | 'resolve'>;
   readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing' | 'probeShare'>;
   readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace' | 'uid'>;
-  readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated' | 'shareServer'> & {
+  readonly shareServers: Pick<EnginePorts['shareServers'], 'find'>;
+  readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated'> & {
     readonly features: (arch: PreflightRequest['arch']) => Promise<Result<{ readonly nineP: boolean }>>;
   };
 }

@@ -18,7 +18,7 @@ import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
 import type { StepHost } from '../../ports/provision.ts';
-import type { ShareWatchers } from '../../ports/shares.ts';
+import type { ShareServers, ShareWatchers } from '../../ports/shares.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import type { StateSession } from './state-session.ts';
@@ -39,6 +39,7 @@ export interface EnginePorts {
   readonly otherLabs: OtherLabs;
   readonly hypervisor: Hypervisor;
   readonly labSwitch: LabSwitch;
+  readonly shareServers: ShareServers;
   readonly shareWatchers: ShareWatchers;
   readonly hostNetwork: HostNetwork;
   readonly guest: Guest;

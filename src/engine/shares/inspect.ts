@@ -112,6 +112,21 @@ export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
   return [warning('share_ids_not_mapped', { node: record.name, ...login })];
 }
 
+/**
+ * Null unless the running server of a share lets its guest cache. `gitTag` is the mount tag of the same directory without
+ * a cache, and null if the VM was started without that device.
+ */
+export function runningCache(
+  { processes, shareServers }: Pick<EnginePorts, 'processes' | 'shareServers'>,
+  record: NodeRecord,
+  index: number,
+): { readonly gitTag: string | null } | null {
+  if (has9pShares(record)) return null;
+  const recorded = recordedServer(record, index);
+  const server = recorded === null ? null : processes.inspect(recorded.pid);
+  return server?.kind !== 'present' || shareServers.isCaching(server.argv) ? { gitTag: null } : null;
+}
+
 /** Warns if the guest reports another kernel than the cache mode of the running servers was chosen for. */
 export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
   const { uncached = null } = record.shareServers?.outputs ?? {};
@@ -178,7 +193,7 @@ export async function identifyShareSource(
 
 /** Warns about each share of a running VM whose server has exited. QEMU cannot reconnect, so the VM must restart. */
 export function shareServerWarnings(
-  { hypervisor, layout, processes }: Pick<EnginePorts, 'hypervisor' | 'layout' | 'processes'>,
+  { layout, processes, shareServers }: Pick<EnginePorts, 'layout' | 'processes' | 'shareServers'>,
   record: NodeRecord,
 ): readonly Extract<Warning, { reason: 'share_server_exited' }>[] {
   const sockets = shareSockets(layout, record);
@@ -189,7 +204,7 @@ export function shareServerWarnings(
     // The recorded process is quicker to check, and the socket path changes when the lab directory is moved.
     const server = recordedServer(record, index);
     if (server !== null && processes.checkLiveness(server) === 'alive') return true;
-    served ??= hypervisor.servedShares(sockets);
+    served ??= shareServers.served(sockets);
     return served.includes(sockets[index] ?? '');
   };
   return record.spec.shares

@@ -40,7 +40,7 @@ export async function checkShareTransport(
     ...[...request.starts, ...request.restarts].map((record) => ({ spec: record.spec, record })),
   ].filter(({ spec }) => spec.shares.length > 0);
   const features = await ports.hypervisor.features(request.arch);
-  const server = await ports.hypervisor.shareServer();
+  const server = await ports.shareServers.find();
   const failures: Failure[] = [];
   const writers: Writer[] = [];
   const served: typeof nodes = [];

@@ -23,7 +23,7 @@ export async function findShareObstacle(ports: EnginePorts, nodes: readonly Reso
   for (const { spec } of nodes) {
     if (spec.shares.length === 0 || (await willUse9p(ports, spec))) continue;
     const obstacle = (problem: string): Miss => ({ reason: 'shares', message: `${spec.name} ${problem}` });
-    const server = await ports.hypervisor.shareServer();
+    const server = await ports.shareServers.find();
     if (!server.ok || !server.value.supportsMigration) {
       const problem = 'has a share, and this host lacks QEMU 10 with a working virtiofsd 1.13 to save its memory';
       return obstacle(`${problem}${await suggest9p(ports, spec, 'on the share')}`);
@@ -39,8 +39,8 @@ export async function findShareObstacle(ports: EnginePorts, nodes: readonly Reso
 }
 
 /** Assumes a QEMU with 9p, because a plan cannot ask it. Preflight refuses a node without a transport. */
-async function willUse9p({ hypervisor }: EnginePorts, spec: SharingNode['spec']): Promise<boolean> {
-  const transport = selectShareTransport(await hypervisor.shareServer(), { nineP: true }, { spec, record: null });
+async function willUse9p({ shareServers }: EnginePorts, spec: SharingNode['spec']): Promise<boolean> {
+  const transport = selectShareTransport(await shareServers.find(), { nineP: true }, { spec, record: null });
   return transport.ok && transport.value.kind === '9p';
 }
 
@@ -173,8 +173,8 @@ export function asMemoryFailure(cause: Failure, memory: 'suspended' | 'snapshot'
 }
 
 /** True if the servers that a start would launch can save and load their state. */
-async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): Promise<boolean> {
-  const transport = selectShareTransport(await hypervisor.shareServer(), null, { spec: record.spec, record });
+async function canSaveShares({ shareServers }: EnginePorts, record: NodeRecord): Promise<boolean> {
+  const transport = selectShareTransport(await shareServers.find(), null, { spec: record.spec, record });
   return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
 }
 

@@ -9,11 +9,10 @@ import {
 } from '../../core/shares/upkeep.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
 import { hasWatcher } from '../../core/shares/watch.ts';
-import { has9pShares, recordedServer } from '../../core/shares/model.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { replacedSourceWarnings, shareServerWarnings } from './inspect.ts';
+import { replacedSourceWarnings, runningCache, shareServerWarnings } from './inspect.ts';
 
 /** The number of directories in which to look for repositories. A command must not wait for a large share. */
 const searchLimits = { command: 100, setup: 20_000 };
@@ -60,20 +59,12 @@ async function findTasks(ports: EnginePorts, record: NodeRecord, limit: number):
     if (unusable.includes(share.guest)) continue;
     facts.push({
       share,
-      isCached: isCached(ports, record, index),
-      mountPoints: ports.hypervisor.createMountPoints(share.host, share.guestDirs ?? [], { withParents: false }),
-      gitDirectories: ports.hypervisor.findGitDirectories(share.host, limit),
+      isCached: runningCache(ports, record, index) !== null,
+      mountPoints: ports.shareServers.createMountPoints(share.host, share.guestDirs ?? [], { withParents: false }),
+      gitDirectories: ports.shareServers.findGitDirectories(share.host, limit),
     });
   }
   return upkeepTasks(shares, facts);
-}
-
-/** Asks the running server, which an earlier release may have started. */
-function isCached({ hypervisor, processes }: EnginePorts, record: NodeRecord, index: number): boolean {
-  if (has9pShares(record)) return false;
-  const recorded = recordedServer(record, index);
-  const server = recorded === null ? null : processes.inspect(recorded.pid);
-  return server?.kind !== 'present' || hypervisor.isCachingServer(server.argv);
 }
 
 /** The command travels on standard input, which has no limit on its length. */

@@ -125,14 +125,14 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
 
 /** In order of precedence: `node_admin_uid`, the owner of the kept disks, the host user if a share needs it, the default. */
 async function newLoginIds(
-  { host, ports: { hypervisor, resources } }: NodeContext,
+  { host, ports: { resources, shareServers } }: NodeContext,
   record: NodeRecord,
 ): Promise<Pick<GuestSeed['login'], 'uid' | 'gid'>> {
   const { spec } = record;
   const { envelope } = record.labSettings;
   const owner = customLoginIds(record);
   if (mayTakeHostIds(envelope, spec)) {
-    const server = serverForNewNode(await hypervisor.shareServer(), envelope, spec, owner);
+    const server = serverForNewNode(await shareServers.find(), envelope, spec, owner);
     const transport = selectShareTransport(server, host?.features ?? null, { spec, record: null });
     const ids = writerIds(transport.ok ? transport.value.kind : 'virtiofs', server, resources.uid());
     if (ids !== null && canTakeHostIds(envelope, spec, ids, owner)) return { ...owner, ...ids };

@@ -349,12 +349,12 @@ export async function releaseHostResources(
   context: NodeContext,
   permit: Running<ActionOf<'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
 ): Promise<Result<void>> {
-  const { guest, hypervisor, labSwitch, layout, shareWatchers } = context.ports;
+  const { guest, labSwitch, layout, shareServers, shareWatchers } = context.ports;
   const record = getNodeRecord(context);
   await guest.disconnect(permit.uuid);
   if (hasWatcher(record.spec)) await shareWatchers.stop(vmTarget(layout, record));
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
-  const serversStopped = await hypervisor.stopShares(permit, shareSockets(layout, record));
+  const serversStopped = await shareServers.stop(permit, shareSockets(layout, record));
   if (!serversStopped.ok) return serversStopped;
   return labSwitch.stopIfUnused(permit, switchConfig(context.ports, context.session.state));
 }

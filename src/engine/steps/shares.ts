@@ -23,7 +23,7 @@ import { observeBeforeStart } from './unfinished-shutdown.ts';
  */
 const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
-  const { hypervisor, layout } = context.ports;
+  const { layout, shareServers } = context.ports;
   const observed = await observeBeforeStart(context, permit);
   if (!observed.ok) return observed;
   const evidence = observed.value;
@@ -31,17 +31,17 @@ const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   if (evidence.kind === 'running') return ok({});
   const sockets = shareSockets(layout, getNodeRecord(context));
   // Servers may be left over from an interrupted start or from a VM that has just exited.
-  const serversStopped = await hypervisor.stopShares(permit, sockets);
+  const serversStopped = await shareServers.stop(permit, sockets);
   if (!serversStopped.ok) return serversStopped;
   const node = { spec: getNodeRecord(context).spec, record: getNodeRecord(context) };
-  const transport = selectShareTransport(await hypervisor.shareServer(), context.host?.features ?? null, node);
+  const transport = selectShareTransport(await shareServers.find(), context.host?.features ?? null, node);
   if (!transport.ok) return transport;
   // The guest's boot would create them as root.
   for (const { host, guestDirs = [] } of node.spec.shares)
-    context.ports.hypervisor.createMountPoints(host, guestDirs, { withParents: true });
+    shareServers.createMountPoints(host, guestDirs, { withParents: true });
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, permit, record, transport.value.server);
-  if (!started.ok) await hypervisor.stopShares(permit, sockets);
+  if (!started.ok) await shareServers.stop(permit, sockets);
   return started.ok ? ok({ outputs: { transport: transport.value.kind } }) : started;
 };
 
@@ -50,9 +50,9 @@ export async function restartShareServers(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
 ): Promise<Result<void>> {
-  const { hypervisor, layout } = context.ports;
-  const stopped = await hypervisor.stopShares(permit, shareSockets(layout, getNodeRecord(context)));
-  const server = stopped.ok ? await hypervisor.shareServer() : stopped;
+  const { layout, shareServers } = context.ports;
+  const stopped = await shareServers.stop(permit, shareSockets(layout, getNodeRecord(context)));
+  const server = stopped.ok ? await shareServers.find() : stopped;
   // This step cannot write the outputs of the shares. The new servers are found by their sockets.
   return server.ok ? startShareServers(context, permit, () => Promise.resolve(ok(undefined)), server.value) : server;
 }
@@ -75,7 +75,7 @@ async function startShareServers(
   found: ShareServer,
 ): Promise<Result<void>> {
   const server = serverForNode(found, getNodeRecord(context));
-  const { hypervisor, layout } = context.ports;
+  const { layout, shareServers } = context.ports;
   const { spec, folder } = getNodeRecord(context);
   const sockets = shareSockets(layout, getNodeRecord(context));
   const { login, uncached } = serverSettings(getNodeRecord(context), server);
@@ -85,7 +85,7 @@ async function startShareServers(
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;
-    const launched = await hypervisor.launchShare(permit, {
+    const launched = await shareServers.launch(permit, {
       server,
       login,
       source: share.host,

@@ -50,7 +50,7 @@ async function build(
   if (gitDirectory !== undefined) host.files.set(gitDirectory, 'folder git');
   if (!canLoad) host.failing.set('load meta', [failure('saved_memory_unusable', { node: 'meta', problem: 'x' })]);
   const manifests = { ...files.manifests, listShare: (root, filter) => listShare(root, filter, maxFiles) };
-  const server = { ...valueOf(await ports.hypervisor.shareServer()), supportsMigration };
+  const server = { ...valueOf(await ports.shareServers.find()), supportsMigration };
   const after =
     (effect, method) =>
     async (...args) => {
@@ -64,10 +64,11 @@ async function build(
     capture: async (_, { command }) => ok(command.join().includes('sync ||') ? (effects.flush?.() ?? 0) : 0),
   };
   const launch = after(() => effects.boot, ports.hypervisor.launch);
-  const hypervisor = { ...ports.hypervisor, launch, shareServer: async () => ok(server) };
+  const hypervisor = { ...ports.hypervisor, launch };
+  const shareServers = { ...ports.shareServers, find: async () => ok(server) };
   const { desired, userData } = manifest;
   const changes = { desired, userData, readSteps: () => readSteps({ ...files, manifests }, manifest, {}) };
-  const { cache } = valueOf(await cachedUp(withTimes({ ...ports, guest, hypervisor }), text, changes));
+  const { cache } = valueOf(await cachedUp(withTimes({ ...ports, guest, hypervisor, shareServers }), text, changes));
   const ran = host.steps.runs.flatMap((run) => (run.startsWith('meta ') ? run.slice(5) : []));
   return { ...cache, checkpoints: cache.checkpoints.map(({ steps }) => steps), ran };
 }

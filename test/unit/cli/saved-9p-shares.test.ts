@@ -96,11 +96,11 @@ it('loads the memory after the shared directory was replaced', async () => {
 it('loads memory with 9p although the host has gained virtiofsd, and changes at the next boot', async () => {
   let installed;
   const cli = await labWith9p('inputs: []', ({ ports }) => {
-    installed = ports.hypervisor.shareServer;
-    ports.hypervisor.shareServer = async () => fail(failure('share_no_sandbox', { server: 'a', appArmor: false }));
+    installed = ports.shareServers.find;
+    ports.shareServers.find = async () => fail(failure('share_no_sandbox', { server: 'a', appArmor: false }));
   });
   for (const line of ['snapshot save base', 'suspend']) await succeed(cli, line);
-  cli.ports.hypervisor.shareServer = installed;
+  cli.ports.shareServers.find = installed;
   for (const line of ['resume', 'snapshot restore base --yes']) {
     await succeed(cli, line);
     expect(await shareCondition(cli), line).toEqual(mounted);

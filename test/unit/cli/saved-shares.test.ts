@@ -8,8 +8,8 @@ const answerOf = async (cli, line) => (await cli.run(line)).answer;
 const tags = (cli) => [...cli.host.vms.values()].flatMap(({ config }) => config.shares.map(({ tag }) => tag));
 
 async function installServer(cli, supportsMigration) {
-  const { value } = await cli.ports.hypervisor.shareServer();
-  cli.ports.hypervisor.shareServer = async () => ok({ ...value, supportsMigration });
+  const { value } = await cli.ports.shareServers.find();
+  cli.ports.shareServers.find = async () => ok({ ...value, supportsMigration });
 }
 
 async function share(cli, host) {

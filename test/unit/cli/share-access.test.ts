@@ -19,11 +19,11 @@ async function sharingLab(server, variables: readonly string[], { nineP = true, 
   cli.host.files.set('/srv', 'folder');
   const node = ['nodename: meta', ...variables].join(', ');
   cli.manifests.set('paddock.yml', `all: { vars: { vm_image: ${image} }, hosts: { 10.10.10.10: { ${node} } } }`);
-  const { hypervisor } = cli.ports;
-  const [{ value: base }, { value: features }] = [await hypervisor.shareServer(), await hypervisor.features('amd64')];
+  const { hypervisor, shareServers } = cli.ports;
+  const [{ value: base }, { value: features }] = [await shareServers.find(), await hypervisor.features('amd64')];
   const missing = fail(failure('tool_missing', { tool: 'virtiofsd', packages: 'virtiofsd' }));
   const install = (changes) => {
-    hypervisor.shareServer = async () => (changes === null ? missing : ok({ ...base, ...changes }));
+    shareServers.find = async () => (changes === null ? missing : ok({ ...base, ...changes }));
   };
   install(server);
   hypervisor.features = async () => ok({ ...features, nineP });
@@ -93,7 +93,7 @@ it.each([
 
 /** The ID mapping and the sandbox of each server that the command starts. */
 async function launchedBy(lab, line: string) {
-  const launch = vi.spyOn(lab.ports.hypervisor, 'launchShare');
+  const launch = vi.spyOn(lab.ports.shareServers, 'launch');
   launch.mockClear();
   expect(await lab.run(line)).toMatchObject({ exit: 0 });
   return launch.mock.calls.map(([, { server }]) => `${server.mapping.kind} ${server.sandbox.kind}`);

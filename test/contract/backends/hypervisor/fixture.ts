@@ -5,6 +5,8 @@ import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import type { ActionKind, ActionOf } from '../../../../src/core/plan/actions.ts';
 import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import type { Hypervisor, VmConfig, VmTarget } from '../../../../src/ports/backend.ts';
+import type { ShareServers } from '../../../../src/ports/shares.ts';
+import { createShareServers } from '../../../../src/backends/shares/servers.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import type { Running } from '../../../../src/core/state/permits.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
@@ -19,6 +21,7 @@ export interface BackendFixture {
   readonly folder: string;
   readonly host: QemuHost;
   readonly hypervisor: Hypervisor;
+  readonly shareServers: ShareServers;
   readonly uuid: Uuid;
   readonly target: VmTarget;
   readonly spec: (change?: Partial<VmConfig>) => Promise<VmConfig>;
@@ -124,7 +127,18 @@ export function createBackendFixture(
   };
   const target: VmTarget = { uuid, name: node, sockets, process: null, rootDisk };
   const fileId = (file: string) => statSync(file).ino;
-  return { folder: directory, host, hypervisor, uuid, target, spec, launch, fileId, cleanUp };
+  return {
+    folder: directory,
+    host,
+    hypervisor,
+    shareServers: createShareServers(host),
+    uuid,
+    target,
+    spec,
+    launch,
+    fileId,
+    cleanUp,
+  };
 }
 
 function isSameVm(pid: number, uuid: string, host: QemuHost): boolean {

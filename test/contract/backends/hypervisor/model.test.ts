@@ -1,5 +1,6 @@
 import { modelHost } from '../../../fakes/model-host.ts';
 import { modelHypervisor } from '../../../fakes/model-hypervisor.ts';
+import { modelShareServers } from '../../../fakes/model-shares.ts';
 import { type BackendFixture, createBackendFixture } from './fixture.ts';
 import { hypervisorContract, shareContract } from './port-suite.ts';
 import { resizeContract } from './resize-suite.ts';
@@ -11,7 +12,7 @@ function createModelFixture(): BackendFixture {
   // The model logs each creation and removal of a file.
   const fileId = (file: string) =>
     host.effects.filter((each) => [`create ${file}`, `remove ${file}`].includes(each)).length;
-  return { ...fixture, fileId };
+  return { ...fixture, fileId, shareServers: modelShareServers(host) };
 }
 
 hypervisorContract('in-memory hypervisor', createModelFixture);

@@ -88,14 +88,14 @@ export function shareContract(kind: string, make: () => BackendFixture): void {
     });
 
     test('a VM starts only while its server listens, and a server accepts only one VM', async () => {
-      const { hypervisor, folder, target } = bench;
+      const { hypervisor, shareServers, folder, target } = bench;
       const socket = join(dirname(target.sockets.monitor), 'vm.fs0');
       const spec = await bench.spec({ shares: [{ transport: 'virtiofs', tag: 'share', socket }] });
       const refused = { failures: [{ reason: 'qemu_exited', command: { stderr: expect.stringContaining('vm.fs0') } }] };
       expect(await bench.launch(spec)).toMatchObject(refused);
 
       const running = runningStep({ kind: 'start_shares' });
-      const server = must(await hypervisor.shareServer());
+      const server = must(await shareServers.find());
       const share = {
         server,
         socket,
@@ -105,16 +105,16 @@ export function shareContract(kind: string, make: () => BackendFixture): void {
         uncached: false,
         logFile: spec.logFile,
       };
-      must(await hypervisor.launchShare(running, share));
+      must(await shareServers.launch(running, share));
       try {
-        expect(hypervisor.servedShares([socket])).toEqual([socket]);
+        expect(shareServers.served([socket])).toEqual([socket]);
         const process = must(await bench.launch(spec));
         must(await hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), { ...target, process }));
         expect(await bench.launch(spec)).toMatchObject(refused);
       } finally {
-        must(await hypervisor.stopShares(running, [socket]));
+        must(await shareServers.stop(running, [socket]));
       }
-      expect(hypervisor.servedShares([socket])).toEqual([]);
+      expect(shareServers.served([socket])).toEqual([]);
     });
   });
 }

@@ -28,15 +28,15 @@ async function startLab(manifest: string, server = mapping) {
   fixture.host.files.set('/srv', 'folder');
   const host = { server };
   const logins: ShareProcess['login'][] = [];
-  const hypervisor: typeof fixture.ports.hypervisor = {
-    ...fixture.ports.hypervisor,
-    shareServer: () => Promise.resolve(ok(host.server)),
-    launchShare(running, share) {
+  const shareServers: typeof fixture.ports.shareServers = {
+    ...fixture.ports.shareServers,
+    find: () => Promise.resolve(ok(host.server)),
+    launch(running, share) {
       logins.push(share.login);
-      return fixture.ports.hypervisor.launchShare(running, share);
+      return fixture.ports.shareServers.launch(running, share);
     },
   };
-  const ports = { ...fixture.ports, hypervisor };
+  const ports = { ...fixture.ports, shareServers };
   await bringUp({ ...fixture, ports }, manifest);
   const record = fixture.store.history.at(-1)?.nodes['meta'];
   if (record === undefined) throw new Error('the node was not created');

@@ -168,9 +168,9 @@ describe('without virtiofsd', () => {
     const { hypervisor, images } = fixture.ports;
     const ports = {
       ...fixture.ports,
+      shareServers: { ...fixture.ports.shareServers, find: () => Promise.resolve(fail(missing)) },
       hypervisor: {
         ...hypervisor,
-        shareServer: () => Promise.resolve(fail(missing)),
         features: async (arch: 'amd64' | 'arm64') => {
           const found = await hypervisor.features(arch);
           return found.ok ? ok({ ...found.value, nineP }) : found;
@@ -212,11 +212,11 @@ describe('without virtiofsd', () => {
   });
 
   it('gives a kernel without virtiofs 9p even if virtiofsd is installed, and refuses it if QEMU has no 9p', async () => {
-    const { shareServer } = world().ports.hypervisor;
+    const { find } = world().ports.shareServers;
     const bionic = sharing.replace('nodename: meta', 'nodename: meta\n      vm_image: u18');
     const [usable, unusable] = [true, false].map((nineP) => {
       const fixture = without({ nineP, ways: ['9p'] });
-      return { ...fixture, ports: { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, shareServer } } };
+      return { ...fixture, ports: { ...fixture.ports, shareServers: { ...fixture.ports.shareServers, find } } };
     });
     // The model host has no UEFI firmware, which its cached images do not need.
     for (const { ports } of [usable, unusable]) await ports.images.ensure('u18', 'amd64', { onProgress: () => {} });
@@ -235,9 +235,8 @@ describe('without virtiofsd', () => {
   it('returns to virtiofs at the first start after virtiofsd is installed', async () => {
     const fixture = without({ nineP: true, ways: null });
     await bringUp(fixture, sharing);
-    const { hypervisor } = world().ports;
-    const shareServer = () => hypervisor.shareServer();
-    const ports = { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, shareServer } };
+    const { find } = world().ports.shareServers;
+    const ports = { ...fixture.ports, shareServers: { ...fixture.ports.shareServers, find } };
     valueOf(await restart(ports, stateRequest()));
     expect(served(fixture)).toEqual(['/srv/a', '/srv/b']);
   });
