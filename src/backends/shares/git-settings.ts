@@ -1,0 +1,307 @@
+// Asks the host's Git for the settings that Git in a node needs, and for the tracked files that `guest_dirs` would hide.
+// A guest can write a repository's configuration and index. No program that they name runs, and no file that they name is copied.
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
+
+type Env = { readonly [name: string]: string | undefined };
+
+/** `sources` are the host files whose change, creation or deletion can alter the value. */
+export interface Sourced<T> {
+  readonly value: T;
+  readonly sources: readonly string[];
+}
+
+export interface SharedRepository {
+  /** Absolute, on the host. */
+  readonly gitDirectory: string;
+  /** The same directory in the guest, at each of its paths. */
+  readonly guestPaths: readonly string[];
+}
+
+interface Setting {
+  /** The repository's own files are `local`, and the files that they include are `included`. */
+  readonly scope: 'user' | 'local' | 'included';
+  readonly file: string;
+  readonly key: string;
+  readonly value: string;
+}
+
+/** In rising priority. Null if Git cannot read them. */
+type Settings = readonly Setting[] | null;
+
+interface Reading {
+  readonly env: Env;
+  /** The outermost directory of each repository. */
+  readonly checkouts: readonly { readonly host: string; readonly guests: readonly string[] }[];
+  readonly sources: Set<string>;
+  readonly files: Map<string, string | Buffer>;
+}
+
+const guestDirectory = '/etc/paddock/git';
+const timeoutMs = 5000;
+const maxFileBytes = 1024 * 1024;
+const maxOutputBytes = 256 * 1024 * 1024;
+
+/** The settings that decide which files Git sees and what it commits. None holds a command, a path or a credential. */
+const copiedKeys = [
+  /^(?:user|author|committer)\.(?:name|email|useconfigonly)$/u,
+  /^core\.(?:autocrlf|eol|safecrlf|checkroundtripencoding|ignorecase|filemode|symlinks|whitespace|comment(?:char|string))$/u,
+  /^(?:attr\.tree|apply\.whitespace|commit\.cleanup|i18n\.commitencoding|status\.showuntrackedfiles)$/u,
+  /^(?:pull\.(?:rebase|ff)|merge\.(?:ff|log|renormalize)|rebase\.auto(?:squash|stash))$/u,
+  /^(?:(?:commit|tag|push)\.gpgsign|tag\.forcesignannotated|gpg\.format|user\.signingkey)$/u,
+];
+/** The settings that name a file of rules, and the name of the default file. */
+const ruleFiles = { 'core.excludesfile': 'ignore', 'core.attributesfile': 'attributes' };
+
+/** The variables that select the user's Git configuration and identity. */
+export function gitEnvironment(env: Env): Record<string, string> {
+  const names =
+    /^(?:HOME|XDG_CONFIG_HOME|EMAIL|GIT_(?:AUTHOR|COMMITTER)_(?:NAME|EMAIL)|GIT_CONFIG_(?!PARAMETERS)\w+)$/u;
+  const selected: Record<string, string> = {};
+  for (const [name, value] of Object.entries(env)) {
+    if (value === undefined || !names.test(name)) continue;
+    // Other settings may be credentials.
+    const key = name.startsWith('GIT_CONFIG_VALUE_') ? env[name.replace('VALUE', 'KEY')]?.toLowerCase() : undefined;
+    selected[name] = key === undefined || isCopied(key) || key in ruleFiles || isInclude(key) ? value : '0';
+  }
+  return selected;
+}
+
+/** The files of /etc/paddock/git in the guest. The entry point `config` comes last, because it names the others. */
+export function readGitFiles(
+  repositories: readonly SharedRepository[],
+  env: Env,
+): Sourced<readonly { readonly name: string; readonly contents: Buffer }[]> {
+  const checkouts = repositories.map(({ gitDirectory, guestPaths }) => {
+    const top = basename(gitDirectory) === '.git' ? dirname : (path: string): string => path;
+    return { host: realPath(top(gitDirectory)), guests: guestPaths.map((path) => top(path)) };
+  });
+  const reading: Reading = { env: gitEnvironment(env), checkouts, sources: new Set(), files: new Map() };
+  let config = '[gc]\n\tworktreePruneExpire = never\n';
+  const include = (name: string, settings: Settings, patterns: readonly string[]): void => {
+    reading.files.set(name, configText(translate(name, settings, reading)));
+    config += configText(patterns.map((pattern) => [`includeIf.gitdir:${pattern}.path`, name]));
+  };
+  // These also serve a repository that appears later. A condition can only add settings to them.
+  const common = repositories.length === 0 ? [] : listSettings('/dev/null', reading);
+  const trees = checkouts.flatMap(({ guests }) => guests.map(escapeGlob));
+  if (trees.length > 0) include('common', common, [...trees, ...trees.map((tree) => `${tree}/`)]);
+  const hasConditions = common?.some(({ key }) => key.startsWith('includeif.')) === true;
+  for (const { gitDirectory, guestPaths } of repositories) {
+    const records = join(gitDirectory, 'worktrees');
+    reading.sources.add(records);
+    for (const below of ['', ...listDirectory(records).map((name) => `worktrees/${name}`)]) {
+      const path = join(gitDirectory, below);
+      const own = [join(gitDirectory, 'config'), join(path, 'config.worktree')];
+      const text = own.map((file) => readSource(file, reading)).join('\n');
+      if (!hasConditions && !/include|filter|(?:excludes|attributes)file/iu.test(text)) continue;
+      const patterns = guestPaths.map((guest) => escapeGlob(join(guest, below)));
+      include(createHash('sha256').update(path).digest('hex').slice(0, 16), listSettings(path, reading), patterns);
+    }
+  }
+  reading.files.set('config', config);
+  const value = [...reading.files].map(([name, contents]) => ({ name, contents: Buffer.from(contents) }));
+  return { value, sources: [...reading.sources] };
+}
+
+function listSettings(gitDirectory: string, { env, sources }: Reading): Settings {
+  const output = runGit([`--git-dir=${gitDirectory}`, 'config', '--list', '--show-scope', '--show-origin', '-z'], env);
+  const user = [env['GIT_CONFIG_GLOBAL'] ?? expandHome('~/.gitconfig', env), userFile('config', env)];
+  for (const file of [env['GIT_CONFIG_SYSTEM'] ?? '/etc/gitconfig', ...user]) sources.add(file);
+  if (output === null) return null;
+  const settings: Setting[] = [];
+  const addVariable = (key: string, value: string | undefined): void => {
+    if (value !== undefined) settings.push({ scope: 'user', file: '', key, value });
+  };
+  addVariable('user.email', env['EMAIL']);
+  for (const match of output.matchAll(/(\w+)\0[^:]*:([^\0]*)\0([^\n\0]*)(?:\n([^\0]*))?\0/gu)) {
+    const [, scope, file = '', key = '', value = 'true'] = match;
+    const isOwn = /^config(?:\.worktree)?$/u.test(basename(file)) && `${gitDirectory}/`.startsWith(`${dirname(file)}/`);
+    const local = isOwn ? 'local' : 'included';
+    settings.push({ scope: scope === 'local' || scope === 'worktree' ? local : 'user', file, key, value });
+    if (file !== '') sources.add(file);
+    if (isInclude(key)) sources.add(resolve(dirname(file), expandHome(value, env)));
+    if (key.startsWith('includeif.onbranch:')) sources.add(join(gitDirectory, 'HEAD'));
+  }
+  for (const key of ['author.name', 'author.email', 'committer.name', 'committer.email'])
+    addVariable(key, env[`GIT_${key.replace('.', '_').toUpperCase()}`]);
+  return settings;
+}
+
+/** The guest's system-wide settings for one Git directory. The repository's own files outrank them there too. */
+function translate(name: string, settings: Settings, reading: Reading): ReadonlyMap<string, string> {
+  // Git stops at an invalid value even if another file overrides it, and prints the value.
+  const refuse = (problem: string): Map<string, string> => new Map([['core.ignoreCase', `paddock: ${problem}`]]);
+  if (settings === null) return refuse('Git on the host cannot read its configuration. Run git config --list there');
+  const last = new Map(settings.map((setting) => [setting.key, setting]));
+  const result = new Map<string, string>();
+  for (const { scope, file, key, value } of last.values()) {
+    if (isCopied(key) && scope !== 'local') result.set(key, value);
+    const isHidden = isCopied(key) && scope === 'included' && guestPathOf(file, reading) === null;
+    if (isHidden && settings.some((other) => other.key === key && other.scope === 'local' && other.value !== value))
+      return refuse(`the repository sets ${key}, and includes a host file that sets it again. Remove one of them`);
+    // A command may hold a password. Without its driver, a merge stops with a conflict.
+    if (/^merge\..+\.driver$/su.test(key)) result.set(key, String(value === 'true'));
+    const filter = /^(filter\..+)\.(?:clean|smudge|process)$/su.exec(key)?.[1];
+    if (filter === undefined || value === '') continue;
+    const required = last.get(`${filter}.required`);
+    if (required && required.scope !== 'user' && /^(?:false|no|off|0|)$/iu.test(required.value))
+      return refuse(`Git would skip a filter that fails in the node. Run git config ${required.key} true on the host`);
+    result.set(`${filter}.required`, 'true');
+    // A required filter needs both directions.
+    for (const other of [`${filter}.clean`, `${filter}.smudge`])
+      if (!last.has(other) && !last.has(`${filter}.process`)) result.set(other, 'cat');
+  }
+  const copy = (key: string, suffix: string, contents: string | Buffer): void => {
+    reading.files.set(`${name}.${suffix}`, contents);
+    result.set(key, `${guestDirectory}/${name}.${suffix}`);
+  };
+  for (const [key, kind] of Object.entries(ruleFiles)) {
+    const { scope = 'user', file = '', value = userFile(kind, reading.env) } = last.get(key) ?? {};
+    const path = expandHome(value, reading.env);
+    // A relative path starts at the working tree.
+    const inGuest = /^(?:\/(?!dev\/null$)|~|%\(|\.\.\/)/u.test(path) ? guestPathOf(path, reading) : path;
+    const isTrusted =
+      scope === 'user' && isAbsolute(path) && ![file, path].some((each) => crossesCheckout(each, reading));
+    if (inGuest !== null && (scope === 'user' || inGuest === value)) result.set(key, inGuest);
+    else if (isTrusted) copy(key, kind, readSource(path, reading));
+    else return refuse(`${key} names a host file that the node cannot have. Set it in ~/.gitconfig, outside the share`);
+  }
+  // With the public key, ssh-keygen signs through a forwarded agent.
+  const signingKey = last.get('user.signingkey');
+  if (signingKey?.scope === 'user' && last.get('gpg.format')?.value === 'ssh' && /^[~/]/u.test(signingKey.value)) {
+    const text = readSource(expandHome(signingKey.value, reading.env).replace(/(?:\.pub)?$/u, '.pub'), reading);
+    copy(signingKey.key, 'pub', /^(?:ssh|ecdsa|sk)-\S+ AAAA\S+/u.exec(text.toString())?.[0] ?? '');
+  }
+  return result;
+}
+
+/** Where the guest has a file of a shared checkout. The host's own path is preferred. */
+function guestPathOf(path: string, { checkouts }: Reading): string | null {
+  const real = realPath(path);
+  const checkout = checkouts.find(({ host }) => isAbsolute(path) && real.startsWith(`${host}/`));
+  if (checkout === undefined) return null;
+  const { host, guests } = checkout;
+  return guests.includes(host) ? real : join(guests[0] ?? host, relative(host, real));
+}
+
+/** Whether a guest can change where a path leads, because the path or one of its links passes through a checkout. */
+function crossesCheckout(path: string, reading: Reading, linksLeft = 8): boolean {
+  for (let part = path; part !== dirname(part); part = dirname(part)) {
+    const parent = realPath(dirname(part));
+    if (reading.checkouts.some(({ host }) => `${parent}/`.startsWith(`${host}/`))) return true;
+    const target = attempt(() => readlinkSync(part));
+    if (target !== null && (linksLeft === 0 || crossesCheckout(resolve(parent, target), reading, linksLeft - 1)))
+      return true;
+  }
+  return false;
+}
+
+/** The entries of `guest_dirs` below which Git tracks a file that exists on the host. */
+export function findTrackedEntries(shareRoot: string, guestDirs: readonly string[]): Sourced<readonly string[]> {
+  const { value, sources } = findTrackedFiles(shareRoot, guestDirs);
+  return { value: guestDirs.filter((entry) => value.has(entry)), sources };
+}
+
+/** One such file for each entry that has any, relative to the share. */
+export function findTrackedFiles(
+  shareRoot: string,
+  guestDirs: readonly string[],
+): Sourced<ReadonlyMap<string, string>> {
+  const paths = guestDirs.map((entry) => join(shareRoot, entry));
+  // Most entries are empty mount points, which need no process.
+  const filled = paths.filter((path) => listDirectory(path).length > 0);
+  const parents = new Set<string>();
+  for (const path of filled)
+    for (let up = path; relative(shareRoot, up) !== ''; up = dirname(up)) parents.add(dirname(up));
+  const sources = [...paths];
+  const value = new Map<string, string>();
+  for (const top of parents) {
+    const link = /^gitdir: (.+)/u.exec(readSmallFile(join(top, '.git')).toString())?.[1];
+    const index = resolve(top, link ?? '.git', 'index');
+    sources.push(index);
+    if (!existsSync(index)) continue;
+    const below = filled.map((path) => relative(top, path)).filter((path) => !/^(?:\.\.(?:\/|$)|$)/u.test(path));
+    const options = [`--git-dir=${dirname(index)}`, '--work-tree=.', '--literal-pathspecs', '-c', 'core.fsmonitor='];
+    const files = (runGit(['-C', top, ...options, 'ls-files', '-z', '--', ...below], {}) ?? '').split('\0');
+    for (const entry of below) {
+      const inside = files.filter((each) => `${each}/`.startsWith(`${entry}/`));
+      const file = inside.find((each) => attempt(() => lstatSync(join(top, each))) !== null);
+      if (file !== undefined) value.set(relative(shareRoot, join(top, entry)), relative(shareRoot, join(top, file)));
+    }
+  }
+  return { value, sources };
+}
+
+/** The output, which is empty on a host without Git. Null if Git fails. */
+function runGit(args: readonly string[], env: Env): string | null {
+  // A partial clone would fetch a missing object with a command from its configuration.
+  const variables = { ...env, PATH: process.env['PATH'], GIT_ALLOW_PROTOCOL: '' };
+  const limits = { timeout: timeoutMs, maxBuffer: maxOutputBytes };
+  const { status, stdout, error } = spawnSync('git', args, { cwd: '/', env: variables, encoding: 'utf8', ...limits });
+  // Without the developer tools, macOS has a `git` that exits with 1.
+  if (status === 1 || (error !== undefined && 'code' in error && error.code === 'ENOENT')) return '';
+  return status === 0 ? stdout : null;
+}
+
+function configText(settings: Iterable<readonly [string, string]>): string {
+  const quote = (text: string): string => `"${text.replaceAll(/["\\]/gu, '\\$&').replaceAll('\n', '\\n')}"`;
+  let text = '';
+  for (const [key, value] of settings) {
+    const [, section = '', subsection, name = ''] = /^([^.]+)(?:\.(.*))?\.([^.]+)$/su.exec(key) ?? [];
+    text += `[${section}${subsection === undefined ? '' : ` ${quote(subsection)}`}]\n\t${name} = ${quote(value)}\n`;
+  }
+  return text;
+}
+
+/** The name of a section cannot hold a line break. */
+function escapeGlob(path: string): string {
+  return path.replaceAll(/[*?[\\]/gu, '\\$&').replaceAll('\n', '?');
+}
+
+function isCopied(key: string): boolean {
+  return copiedKeys.some((pattern) => pattern.test(key));
+}
+
+function isInclude(key: string): boolean {
+  return /^include(?:if\..+)?\.path$/su.test(key);
+}
+
+function userFile(name: string, env: Env): string {
+  const { XDG_CONFIG_HOME: directory = '' } = env;
+  return join(directory === '' ? expandHome('~/.config', env) : directory, 'git', name);
+}
+
+function expandHome(path: string, env: Env): string {
+  return path.startsWith('~/') ? `${env['HOME'] ?? ''}${path.slice(1)}` : path;
+}
+
+function readSource(path: string, { sources }: Reading): Buffer {
+  sources.add(path);
+  return readSmallFile(path);
+}
+
+/** Empty unless the path is a regular file within the limit. */
+function readSmallFile(path: string): Buffer {
+  const stats = attempt(() => statSync(path));
+  const isSmall = stats?.isFile() === true && stats.size <= maxFileBytes;
+  return (isSmall ? attempt(() => readFileSync(path)) : null) ?? Buffer.alloc(0);
+}
+
+function listDirectory(path: string): readonly string[] {
+  return attempt(() => readdirSync(path)) ?? [];
+}
+
+function realPath(path: string): string {
+  return attempt(() => realpathSync(path)) ?? path;
+}
+
+function attempt<T>(action: () => T): T | null {
+  try {
+    return action();
+  } catch {
+    return null;
+  }
+}

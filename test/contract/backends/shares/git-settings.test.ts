@@ -1,0 +1,218 @@
+// The host's Git also plays the guest's: it has an empty home directory, and the generated files as its system settings.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import { findGitDirectories } from '../../../../src/backends/shares/contents.ts';
+import { findTrackedEntries, gitEnvironment, readGitFiles } from '../../../../src/backends/shares/git-settings.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+
+const functions = `repository() { git init -q -b main "$1"; git -C "$1" commit -q --allow-empty -m one; }
+user() { git config --global "$@"; }`;
+const date = '2020-01-01T00:00:00Z';
+
+/** `script` runs in the repository ~/share. The guest has a copy of it at another path, or with `samePath` the original. */
+function createHost(script, { samePath = false, variables = {} } = {}) {
+  const root = realpathSync(temporaryDirectory('paddock-git-'));
+  const [home, etc] = [join(root, 'home'), join(root, 'etc')];
+  const share = join(home, 'share');
+  const guestShare = samePath ? share : join(root, 'a [b]* "c" \\d?');
+  const base = { PATH: process.env.PATH, GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date };
+  const env = { ...base, HOME: home, GIT_CONFIG_NOSYSTEM: '1', ...variables };
+  const run = (text, cwd, environment) =>
+    spawnSync('sh', ['-ec', `${functions}\n${text}`], { cwd, env: environment, encoding: 'utf8' });
+  mkdirSync(join(home, '.config/git'), { recursive: true });
+  const start = `user user.name 'A "B" \\ #C'; user user.email a@example.invalid; user protocol.file.allow always`;
+  expect(run(`${start}; repository share; cd share\n${script}`, home, env)).toMatchObject({ status: 0 });
+  if (!samePath) execFileSync('cp', ['-a', share, guestShare]);
+  const read = () =>
+    readGitFiles(
+      findGitDirectories(share, 100).map(({ path }) => ({
+        gitDirectory: join(share, path),
+        guestPaths: [join(guestShare, path)],
+      })),
+      env,
+    );
+  const guest = (text, more = {}) => {
+    rmSync(etc, { recursive: true, force: true });
+    mkdirSync(etc);
+    for (const { name, contents } of read().value)
+      writeFileSync(join(etc, name), contents.toString().replaceAll('/etc/paddock/git', etc));
+    // The guest cannot see the host's home directory, even by its absolute path.
+    if (!samePath) execFileSync('mv', [home, `${home}.away`]);
+    const result = run(text, guestShare, { ...base, HOME: root, GIT_CONFIG_SYSTEM: join(etc, 'config'), ...more });
+    if (!samePath) execFileSync('mv', [`${home}.away`, home]);
+    return result;
+  };
+  const allText = () =>
+    read()
+      .value.map(({ contents }) => contents.toString())
+      .join('\n');
+  return { root, home, share, read, guest, allText, host: (text) => run(text, share, env) };
+}
+
+const files = `echo secret >.env; printf 'a\\r\\nb\\r\\n' >dos.txt; echo plain >plain.bin`;
+const commit = `git add .; git commit -qm two; git log -1 --format='%H %an %ae %cn %ce'; git ls-tree -r HEAD`;
+
+describe('a commit in the guest equals that of the host', () => {
+  test.each([
+    ['the default ignore file', 'echo .env >~/.config/git/ignore'],
+    ['core.excludesFile', `echo .env >~/rules; echo '*.bin' >~/.config/git/ignore; user core.excludesFile '~/rules'`],
+    ['a relative core.excludesFile', 'echo .env >rules; user core.excludesFile rules'],
+    ['a local relative core.excludesFile', 'echo .env >.git/rules; git config core.excludesFile .git/rules'],
+    ['an ignore file that links into the share', 'echo .env >rules; ln -s ~/share/rules ~/.config/git/ignore'],
+    ['core.autocrlf', 'user core.autocrlf input'],
+    ['the default attributes file', `echo '*.txt text' >~/.config/git/attributes`],
+    ['core.attributesFile', `echo '*.txt text' >~/rules; user core.attributesFile ~/rules`],
+    ['an include', `echo .env >~/rules; git config -f ~/more core.excludesFile ~/rules; user include.path more`],
+    [
+      'includeIf gitdir',
+      `git config -f ~/work user.email w@example.invalid; user 'includeIf.gitdir:~/share/.path' work`,
+    ],
+    ['includeIf onbranch', `git config -f ~/work core.autocrlf true; user includeIf.onbranch:main.path work`],
+    ['a local include', `git config -f ~/work user.email w@example.invalid; git config include.path '~/work'`],
+    ['a local filter in one direction', `echo '*.bin filter=x' >.gitattributes; git config filter.x.clean rev`],
+  ])('with %s', (_, script) => {
+    const { host, guest } = createHost(`${script}; ${files}`);
+    const plain = createHost(files).host(commit).stdout;
+    const inGuest = guest(`${commit}; rm plain.bin; git checkout -q .`);
+    expect(inGuest).toMatchObject({ status: 0, stdout: host(commit).stdout });
+    expect(inGuest.stdout).not.toBe(plain);
+  });
+
+  test('with an identity from the environment', () => {
+    const variables = { GIT_AUTHOR_NAME: 'Other', GIT_COMMITTER_EMAIL: 'c@example.invalid' };
+    const { host, guest } = createHost(`git config user.name Local; ${files}`, { variables });
+    expect(guest(commit)).toMatchObject({ status: 0, stdout: host(commit).stdout });
+  });
+
+  test('in nested repositories, submodules and worktrees, each with its own settings', () => {
+    const { host, guest } = createHost(
+      `repository nested; repository ~/library; git submodule add -q ~/library lib/x; git worktree add -q tree
+for name in nested tree lib; do
+  git config -f ~/$name.conf user.email $name@example.invalid; git config -f ~/$name.conf core.excludesFile ~/$name.rules
+  echo $name.txt >~/$name.rules
+done
+user 'includeIf.gitdir:~/share/nested/.path' nested.conf; user includeIf.onbranch:tree.path tree.conf
+user 'includeIf.hasconfig:remote.*.url:**/library.path' lib.conf
+for at in . nested tree lib/x; do touch $at/nested.txt $at/tree.txt $at/lib.txt; done`,
+      { samePath: true },
+    );
+    const look = 'for at in . nested tree lib/x; do git -C $at config user.email; git -C $at status --short; done';
+    const { stdout } = host(look);
+    expect(stdout.match(/\w+(?=@)/gu)).toEqual(['a', 'nested', 'tree', 'lib']);
+    expect(guest(look)).toMatchObject({ status: 0, stdout });
+  });
+
+  test('in a repository that the guest has just created in the checkout, and not in one outside it', () => {
+    const { guest } = createHost('echo .env >~/.config/git/ignore');
+    const look = (path) => guest(`git init -q ${path}; cd ${path}; touch .env; git status --short`).stdout;
+    expect([look('new'), look('../outside')]).toEqual(['', '?? .env\n']);
+  });
+
+  test('with an SSH signature from an agent', () => {
+    const { home, host, guest, root, allText } = createHost(`ssh-keygen -q -t ed25519 -N '' -f ~/key; ${files}
+user gpg.format ssh; user user.signingKey ~/key; user commit.gpgSign true`);
+    execFileSync('cp', [join(home, 'key'), join(root, 'agent-key')]);
+    expect(guest(commit).status).toBe(128);
+    const signed = guest(`ssh-agent sh -ec 'ssh-add -q ~/agent-key; eval "$COMMIT"'`, { COMMIT: commit });
+    expect(signed).toMatchObject({ status: 0, stdout: host(commit).stdout });
+    expect(allText()).not.toContain('PRIVATE');
+  });
+});
+
+describe('Git in the guest refuses, and the host keeps its secrets', () => {
+  const filtered = `echo '*.bin filter=x' >.gitattributes`;
+  const secret = 'echo PASSWORD >~/secret';
+  test.each([
+    ['a filter of the user', `${filtered}; user filter.x.clean 'rev # PASSWORD'`, /clean filter 'x' failed/u],
+    ['a local filter that fails', `${filtered}; git config filter.x.clean no-such-tool`, /clean filter 'x' failed/u],
+    ['an optional filter', `${filtered}; git config filter.x.clean no; git config filter.x.required no`, /paddock: /u],
+    ['signed commits', 'user commit.gpgSign true; user gpg.program PASSWORD', /sign/u],
+    ['a local core.excludesFile', `${secret}; git config core.excludesFile '~/secret'`, /paddock: core.excludesfile/u],
+    ['a local core.attributesFile', `${secret}; git config core.attributesFile ~/secret`, /paddock: core.attrib/u],
+    ['a link as local rules', `${secret}; ln -s ~/secret r; git config core.excludesFile ~/share/r`, /paddock: /u],
+    ['a local include of a secret', `echo 'PASSWORD !' >~/secret; git config include.path ~/secret`, /paddock: /u],
+    [
+      'rules that a local include names',
+      `${secret}; git config -f more core.excludesFile ~/secret; git config include.path ../more`,
+      /paddock: /u,
+    ],
+    [
+      'rules that a shared file of the user names',
+      `${secret}; git config -f more core.excludesFile ~/secret; user include.path share/more`,
+      /paddock: /u,
+    ],
+    ['a link out of the share', `${secret}; ln -s ~/secret r; ln -s ~/share/r ~/.config/git/ignore`, /paddock: /u],
+    [
+      'a local include that overrides the repository',
+      `git config user.name One; git config -f ~/more user.name Two; git config include.path ~/more`,
+      /paddock: /u,
+    ],
+  ])('with %s', (_, script, message) => {
+    const { guest, allText } = createHost(`${files}; ${script}`);
+    expect(guest(commit)).toMatchObject({ status: 128, stdout: '', stderr: expect.stringMatching(message) });
+    expect(allText()).not.toContain('PASSWORD');
+  });
+
+  test('with signed tags', () => {
+    expect(createHost('user tag.gpgSign true').guest('git tag -m one v1').status).toBe(128);
+  });
+
+  test('with a merge driver of the user', () => {
+    const { guest } = createHost(`echo 'f merge=x' >.gitattributes; seq 9 >f; git add .; git commit -qm two
+git switch -qc side; echo last >>f; git commit -qam side; git switch -q main; sed -i 1d f; git commit -qam main
+user merge.x.driver 'cp %B %A'`);
+    expect(guest('git merge -q side')).toMatchObject({ status: 1, stdout: expect.stringContaining('CONFLICT') });
+  });
+});
+
+test('no credential is copied or passed on', () => {
+  const variables = { GIT_CONFIG_COUNT: '2', GIT_CONFIG_KEY_0: 'http.extraHeader', GIT_CONFIG_VALUE_0: 'PASSWORD' };
+  Object.assign(variables, { GIT_CONFIG_KEY_1: 'core.autoCRLF', GIT_CONFIG_VALUE_1: 'input', TOKEN: 'PASSWORD' });
+  const script = 'user credential.helper PASSWORD; user url.https://PASSWORD@x/.insteadOf x; user user.token PASSWORD';
+  const { allText, guest } = createHost(script, { variables });
+  expect(allText() + JSON.stringify(gitEnvironment(variables))).not.toContain('PASSWORD');
+  expect(guest('git config core.autocrlf').stdout).toBe('input\n');
+});
+
+test('the sources include the files that do not exist yet', () => {
+  const { home, read } = createHost('user includeIf.onbranch:x.path missing');
+  const names = ['.gitconfig', 'missing', 'share/.git/config', 'share/.git/HEAD', 'share/.git/worktrees'];
+  names.push('.config/git/config', '.config/git/ignore', '.config/git/attributes');
+  expect(read().sources).toEqual(expect.arrayContaining(names.map((name) => join(home, name))));
+});
+
+test('a host without Git still protects its worktrees', () => {
+  const { read, share } = createHost('mkdir tmp; touch tmp/.keep; git add .');
+  vi.stubEnv('PATH', '/nonexistent');
+  const [{ value }, tracked] = [read(), findTrackedEntries(share, ['tmp']).value];
+  vi.unstubAllEnvs();
+  expect(value.at(-1)).toMatchObject({ name: 'config' });
+  expect(value.at(-1).contents.toString()).toContain('worktreePruneExpire = never');
+  expect(value.map(({ contents }) => contents).join('')).not.toContain('paddock: ');
+  expect(tracked).toEqual([]);
+});
+
+describe('findTrackedEntries', () => {
+  test('finds the entries with a tracked file that exists', () => {
+    const { share } = createHost(`repository nested; repository ~/library
+mkdir -p ~/library/log tmp/cache nested/out gone '[t]mp' tmp2; touch ~/library/log/.keep tmp/.keep nested/out/a gone/a
+git -C ~/library add .; git -C ~/library commit -qm two; git submodule add -q ~/library lib/x
+git -C nested add .; git add tmp gone; rm gone/a; touch gone/b tmp/cache/a '[t]mp/.keep' tmp2/a`);
+    const tracked = ['tmp', 'nested/out', 'lib/x/log', 'lib/x', 'lib'];
+    const { value, sources } = findTrackedEntries(share, [...tracked, 'tmp/cache', 'gone', '[t]mp', 'tmp2', 'missing']);
+    expect(value).toEqual(tracked);
+    const names = ['.git/index', 'nested/.git/index', '.git/modules/lib/x/index', 'missing'];
+    expect(sources).toEqual(expect.arrayContaining(names.map((name) => join(share, name))));
+  });
+
+  test('runs no program that the repository names', () => {
+    const { share, root, host } = createHost('mkdir tmp; touch tmp/.keep; git add .');
+    host(`git config core.fsmonitor 'touch ${root}/ran #'`);
+    expect(findTrackedEntries(share, ['tmp']).value).toEqual(['tmp']);
+    expect(existsSync(join(root, 'ran'))).toBe(false);
+    host('git ls-files');
+    expect(existsSync(join(root, 'ran'))).toBe(true);
+  });
+});
