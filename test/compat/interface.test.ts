@@ -44,7 +44,7 @@ test('released manifest variables exist', async () => {
 
 test('init keeps its templates and their sizes', async () => {
   const lines: string[] = [];
-  for (const template of ['single', 'meta', 'dual', 'trio', 'full']) {
+  for (const template of ['single', 'meta', 'dual', 'trio', 'full', 'web']) {
     await json('init', template, '--image', 'u24', '-f', `${template}.yml`);
     const values = valuesOf(await json('validate', '-f', `${template}.yml`), /^\.(envelope|nodes)/u);
     lines.push(...values.map((line) => `${template}: ${line}`));

@@ -112,5 +112,13 @@ export function openRealCompatLab(options: Omit<LabOptions, 'manifest'> = {}, na
   const manifest = readFileSync(manifestPath(name), 'utf8');
   const lab = openLab({ ...options, manifest, ...(recordWith !== undefined && { script: recordWith }) });
   copyFileSync(join(import.meta.dirname, 'manifests', 'user-data.txt'), join(lab.folder, 'user-data.txt'));
-  return lab;
+  return name === 'checkout' ? withPrivateShare(lab) : lab;
+}
+
+/** `guest_dirs` creates a mount point in the share, which must not reach the real directory. Needs root. */
+function withPrivateShare(lab: Lab): Lab {
+  const directory = join(lab.folder, 'share');
+  mkdirSync(directory);
+  const script = 'mount --bind "$0" /usr/local/src && exec "$@"';
+  return lab.with({ under: ['unshare', '--mount', 'sh', '-c', script, directory] });
 }

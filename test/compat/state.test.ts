@@ -7,6 +7,8 @@ import { labPaths } from '../../src/core/state/paths.ts';
 import { decodeNodeFile, decodeStateFile, encodeNodeFile, encodeStateFile } from '../../src/core/state/serialize.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
+import type { Lab } from '../lab/open-lab.ts';
+import { writeProject } from '../lab/provision/ansible-project.ts';
 import { valuesOf } from './json-lines.ts';
 import { expectReleasedBy, fixtures, manifestPath, openCompatLab, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState, stateFile } from './state-files.ts';
@@ -35,19 +37,10 @@ test('a state keeps its snapshots, suspended node and network faults', async () 
 });
 
 test('a state with server addresses opens unchanged, and its node.json is encoded to the same bytes', async () => {
-  let recording: ReturnType<typeof recordAddresses> | undefined;
-  const record = () => (recording ??= recordAddresses());
-  const nodeFiles = await fixtures('node-addresses.json', async () => (await record()).nodeFile);
-  for (const { version, text } of await fixtures('state-addresses.json', async () => (await record()).state)) {
+  for (const { version, text, nodeFile } of await statesWithNodeFile('addresses', recordAddresses)) {
     const lines = await inspectState(text, { status: /\.observed$/u });
     await expectReleasedBy(version, 'state-addresses.txt', lines);
-
-    const nodeFile = nodeFiles.find((each) => each.version === version).text;
-    const { format: _, ...contents } = JSON.parse(nodeFile);
-    expect(decodeNodeFile(nodeFile)).toMatchObject(contents);
-    // A resumed creation recognizes its own file by its bytes.
-    const { state } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
-    expect(encodeNodeFile(state.nodes.db, contents.deploymentId)).toBe(nodeFile);
+    expectSameNodeFile(text, 'db', nodeFile);
   }
 });
 
@@ -61,12 +54,32 @@ test('a state of schema 8 keeps its SSH agent, work directory and forward to loc
     });
     const lines = await inspectState(text, { status: /\.observed$/u });
     await expectReleasedBy(version, 'state-sessions.txt', lines);
+    await expectNothingToApply(text, 'sessions');
+  }
+});
 
-    const args = ['plan', '--json', '-f', manifestPath('sessions'), '--home', homeWithState(text)];
-    expect(JSON.parse((await runCompat(lab, args)).stdout)).toMatchObject({
-      nodes: [{ outcome: 'unchanged', changes: [] }],
-      steps: [{ name: 'first', nodes: [{ status: 'done' }] }],
-    });
+test('a state of schema 9 and a node.json of format 5 keep the share of a checkout and its saved memory', async () => {
+  for (const { version, text, nodeFile } of await statesWithNodeFile('checkout', recordCheckout)) {
+    expect([JSON.parse(text).schema, JSON.parse(nodeFile).format]).toEqual([9, 5]);
+    const { value: state } = await openFileStore(homeWithState(text)).read();
+    const shares = [{ samePath: '/usr/local/src', watch: true, cache: true, guestDirs: ['node_modules'] }];
+    expect(state.lab.applied.dev.sessions).toMatchObject({ loginShell: true });
+    expect(state.nodes.dev).toMatchObject({ spec: { shares }, suspended: { memory: { shares: { specs: shares } } } });
+    const lines = await inspectState(text, { 'snapshot list': /\.(name|running|memory)$/u, status: /\.observed$/u });
+    await expectReleasedBy(version, 'state-checkout.txt', lines);
+    await expectNothingToApply(text, 'checkout');
+    expectSameNodeFile(text, 'dev', nodeFile);
+  }
+});
+
+test('a state of schema 10 keeps the lost handlers of a node and of a snapshot', async () => {
+  for (const { version, text } of await fixtures('state-lost-handlers.json', recordLostHandlers)) {
+    expect(JSON.parse(text).schema).toBe(10);
+    const { value: state } = await openFileStore(homeWithState(text)).read();
+    const lost = { provisioning: { lostHandlers: ['Reload'] } };
+    expect(state).toMatchObject({ nodes: { meta: lost }, lab: { snapshots: [{ nodes: [lost] }] } });
+    await expectReleasedBy(version, 'state-lost-handlers.txt', await inspectState(text));
+    await expectNothingToApply(text, 'one-node');
   }
 });
 
@@ -123,6 +136,37 @@ async function inspectState(text: string, commands: Record<string, RegExp> = {})
   return lines;
 }
 
+async function expectNothingToApply(text: string, manifest: string): Promise<void> {
+  const args = ['plan', '--json', '-f', manifestPath(manifest), '--home', homeWithState(text)];
+  expect(JSON.parse((await runCompat(lab, args)).stdout)).toMatchObject({
+    envelope: { drift: [] },
+    nodes: [{ outcome: 'unchanged', changes: [] }],
+    steps: [{ name: 'first', nodes: [{ status: 'done' }] }],
+  });
+}
+
+/** Pairs the state of each release with the node.json of the same recording. */
+async function statesWithNodeFile(name: string, recordBoth: () => Promise<{ state: string; nodeFile: string }>) {
+  let recording: ReturnType<typeof recordBoth> | undefined;
+  const record = () => (recording ??= recordBoth());
+  const nodeFiles = await fixtures(`node-${name}.json`, async () => (await record()).nodeFile);
+  const found = await fixtures(`state-${name}.json`, async () => (await record()).state);
+  return found.map((each) => ({ ...each, nodeFile: nodeFiles.find(({ version }) => version === each.version).text }));
+}
+
+function expectSameNodeFile(text: string, node: string, nodeFile: string): void {
+  const { format: _, ...contents } = JSON.parse(nodeFile);
+  expect(decodeNodeFile(nodeFile)).toMatchObject(contents);
+  // A resumed creation recognizes its own file by its bytes.
+  const { state } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
+  expect(encodeNodeFile(state.nodes[node], contents.deploymentId)).toBe(nodeFile);
+}
+
+function portableStateWithNodeFile(real: Lab, node: string) {
+  const nodeFile = readFileSync(join(real.home, labPaths.nodeRecord(real.state().nodes[node].folder)), 'utf8');
+  return { state: portableState(real), nodeFile: nodeFile.replaceAll(real.cache, '/cache') };
+}
+
 /** The state of a lab with a running node, a destroyed node and its retained disk. */
 async function recordRetainedDisk(): Promise<string> {
   await json('up');
@@ -147,8 +191,7 @@ async function recordAddresses() {
   const real = openRealCompatLab({ isolateNetwork: true }, 'addresses');
   onTestFinished(() => real.close());
   for (const command of ['up', 'stop web', 'suspend db']) await real.check(command, { timeoutMs: 500_000 });
-  const nodeFile = readFileSync(join(real.home, labPaths.nodeRecord(real.state().nodes.db.folder)), 'utf8');
-  return { state: portableState(real), nodeFile: nodeFile.replaceAll(real.cache, '/cache') };
+  return portableStateWithNodeFile(real, 'db');
 }
 
 /** The state of a stopped node with `vm_forward_agent`, a `workdir` share and a forward to `localhost`. */
@@ -156,5 +199,26 @@ async function recordSessions(): Promise<string> {
   const real = openRealCompatLab({ isolateNetwork: true }, 'sessions');
   onTestFinished(() => real.close());
   for (const command of ['up', 'stop']) await real.check(command, { timeoutMs: 500_000 });
+  return portableState(real);
+}
+
+/** The state of a suspended node for a checkout with a snapshot of its memory, and its node.json. */
+async function recordCheckout() {
+  const real = openRealCompatLab({ isolateNetwork: true, qemu10: true }, 'checkout');
+  onTestFinished(() => real.close());
+  for (const command of ['up', 'snapshot save warm', 'suspend']) await real.check(command, { timeoutMs: 500_000 });
+  return portableStateWithNodeFile(real, 'dev');
+}
+
+/** The state of a stopped node and its snapshot, after a playbook has notified a handler and failed. */
+async function recordLostHandlers(): Promise<string> {
+  const real = openRealCompatLab({ isolateNetwork: true }, 'one-node').with({ timeoutMs: 500_000 });
+  onTestFinished(() => real.close());
+  const tasks = [{ debug: {}, changed_when: true, notify: 'Reload' }, { fail: {} }];
+  const handlers = [{ name: 'Reload', debug: {} }];
+  writeProject(real.folder, { 'site.yml': [{ hosts: 'all', gather_facts: false, tasks, handlers }] });
+  await real.check('up');
+  await real.check('ansible-playbook site.yml', { exit: 2 });
+  for (const command of ['stop', 'snapshot save failed']) await real.check(command);
   return portableState(real);
 }

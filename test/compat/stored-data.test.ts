@@ -21,6 +21,7 @@ const manifests = [
   'list',
   'addresses',
   'sessions',
+  'checkout',
 ];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {

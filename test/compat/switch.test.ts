@@ -17,7 +17,7 @@ afterAll(close);
 const withoutCuts = ['0.2.0', '0.3.0', '0.4.0', '0.5.0'];
 const withoutBlocking = [...withoutCuts, '0.6.0', '0.7.0', '0.8.0'];
 /** The default tier takes the first release of each level. */
-const repeatedLevels = ['0.3.0', '0.5.0'];
+const repeatedLevels = ['0.3.0', '0.5.0', '0.10.0'];
 const patience = { timeout: 60_000 };
 const switchStatus = async () => ((await json('status')) as { network: { switch: { pid: number } } }).network.switch;
 

@@ -14,12 +14,17 @@ const withSessions = {
   sessions: { forwardAgent: true, workdirs: ['/src'] },
   ports: [{ guestAddress: '127.0.0.1', guestPort: 3000 }],
 };
+const withCheckout = {
+  sessions: { loginShell: true },
+  spec: { shares: [{ watch: true, cache: true, guestDirs: ['node_modules'] }] },
+};
 
 test.each([
   ['template-list.json', 'one-node', ['meta'], { schema: 5 }],
   ['template-addresses.json', 'addresses', ['db', 'web'], { schema: 6 }],
   ['template-sessions.json', 'sessions', ['dev'], { schema: 7, frozen: { nodes: [{ applied: withSessions }] } }],
   ['template-passwords.json', 'passwords', ['meta'], { schema: 7, passwords: expect.any(String) }],
+  ['template-checkout.json', 'checkout', ['dev'], { schema: 8, frozen: { nodes: [{ applied: withCheckout }] } }],
 ])('a released %s is listed as intact', async (name, manifest, nodes, contents) => {
   for (const { version, text } of await fixtures(name, () => recordTemplate(manifest))) {
     expect(JSON.parse(text), version).toMatchObject(contents);
@@ -44,7 +49,8 @@ async function recordTemplate(manifest: string): Promise<string> {
   const cache = temporaryDirectory('paddock-compat-');
   copyMiniImages(prepareMiniImage(), cache);
   // Only QEMU 10 can save the memory of a node with a virtiofs share.
-  const lab = openRealCompatLab({ cache, isolateNetwork: true, qemu10: manifest === 'sessions' }, manifest);
+  const qemu10 = ['sessions', 'checkout'].includes(manifest);
+  const lab = openRealCompatLab({ cache, isolateNetwork: true, qemu10 }, manifest);
   onTestFinished(() => lab.close());
   const tasks = [{ raw: `echo '{{ lookup("password", "creds/db") }}' >password` }];
   writeProject(lab.folder, { 'site.yml': [{ hosts: 'all', gather_facts: false, tasks }] });
