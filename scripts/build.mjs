@@ -119,7 +119,7 @@ async function build() {
   };
   // These modules are slow to load and `plan` never calls them, so the source loads them on the first call.
   const lazyExports = {
-    'node:child_process': ['spawn'],
+    'node:child_process': ['spawn', 'spawnSync'],
     'node:dgram': ['createSocket'],
     'node:net': ['connect', 'createServer'],
     'node:v8': ['setFlagsFromString'],

@@ -28,6 +28,7 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
+export { findTrackedFiles } from '../backends/shares/git-settings.ts';
 export { addJobListener, handleSignals, signalJobs } from '../host/system/signals.ts';
 export { findDependencyDirectories, readGitIdentity } from '../host/files/repository.ts';
 export { inspectShare } from '../host/files/shared-directory.ts';

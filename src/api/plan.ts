@@ -33,7 +33,12 @@ import { findMissingImages } from '../engine/preflight/images.ts';
 import { withUnverifiedLabImages } from '../engine/preflight/lab-images.ts';
 import type { LabPorts, ReadOnlyPorts } from './environment.ts';
 import { withImageUrls } from './hosted-images.ts';
-import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
+import {
+  type AppliedSpecs,
+  loadManifestOrApplied,
+  type ProtectionRequest,
+  requireUntrackedGuestDirs,
+} from './manifest.ts';
 import { loadProvisioning, readSteps } from './provisioning.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {
@@ -77,6 +82,8 @@ export async function planLab(
   const { desired, source, groups } = manifest.value;
   const selected = expandGroups(scope, groups, labState);
   if (!selected.ok) return selected;
+  const untracked = requireUntrackedGuestDirs(desired, selected.value);
+  if (!untracked.ok) return untracked;
   const provisioning = await loadProvisioning(ports, manifest.value, env);
   if (!provisioning.ok) return provisioning;
   const plan = computePlan(ports, {

@@ -60,9 +60,9 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
 }
 
 /** The default image of the presets `dev` and `web`. The others prefer the mini image, as released. */
-export function projectImage({ env }: Invocation): Result<string> {
+export function projectImage({ env }: Invocation, preferred = downloadedImage): Result<string> {
   const override = readImageOverride(env);
-  return override.ok ? ok(repeatedImage(env) ?? downloadedImage) : override;
+  return override.ok ? ok(repeatedImage(env) ?? preferred) : override;
 }
 
 /** The options outrank `preferred`, which outranks the defaults of every image except the mini image. */

@@ -1,13 +1,15 @@
 // Builds the manifest of `init dev` and `init --share`, which `up` also offers to write.
 import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
-import { directories, findDependencyDirectories, inspectShare } from '../api/compose.ts';
+import { directories, findDependencyDirectories, findTrackedFiles, inspectShare } from '../api/compose.ts';
+import { downloadedImage } from '../api/default-image.ts';
 import { noServer, requestedServer } from '../api/remote/locate.ts';
 import { findCheckout } from '../api/selection/project.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result } from '../core/errors/result.ts';
 import { guestUserName, type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
 import { variables } from '../core/manifest/variables.ts';
+import { describeOldGit, imageWithNewGit } from '../core/shares/git-formats.ts';
 import { type Invocation, usageError } from './command.ts';
 import { type NewManifest, projectImage, readSettings } from './init-settings.ts';
 
@@ -23,12 +25,15 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     return usageError(
       `${isDev ? 'the preset dev' : '--share'} writes its own manifest, so it takes no other preset and no --from`,
     );
-  const settings = await readSettings(invocation, () => projectImage(invocation), await fittingSizes(invocation));
-  if (!settings.ok) return settings;
   const shared = isDev ? await devCheckout(invocation) : sharedCheckout(invocation);
+  const extensions = isDev && shared !== null ? (await inspectShare(shared, [])).gitExtensions : [];
+  const needsNewGit = describeOldGit(downloadedImage, extensions);
+  const chooseImage = () => projectImage(invocation, needsNewGit === null ? downloadedImage : imageWithNewGit);
+  const settings = await readSettings(invocation, chooseImage, await fittingSizes(invocation));
+  if (!settings.ok) return settings;
   const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
   const user = userName();
-  const found = isDev && shared !== null ? await findDependencyDirectories(shared) : [];
+  const found = isDev && shared !== null ? await findGuestDirs(shared) : [];
   const guestDirs = found.slice(0, maxGuestDirs).sort(compareText);
   const notes = shared === null ? [unsharedNote] : [];
   if (shared !== null && shared !== findCheckout(invocation))
@@ -37,6 +42,11 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     notes.push(
       `note: guest_dirs lists ${guestDirs.length} of ${found.length} dependency directories. Add the others that you use`,
     );
+  const oldGit = describeOldGit(settings.value.image, extensions);
+  if (oldGit !== null)
+    notes.push(`note: Git will fail in the node, because ${oldGit}. Set vm_image: ${imageWithNewGit}`);
+  else if (needsNewGit !== null && settings.value.image === imageWithNewGit)
+    notes.push(`note: the image is ${imageWithNewGit}, because ${needsNewGit}`);
   if (isDev) notes.push(...userNotes(user));
   return ok({
     text: projectManifest({ ...settings.value, user, sharedDirectory, ...(isDev && { dev: { guestDirs } }) }),
@@ -45,6 +55,12 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     json: { template: isDev ? 'dev' : 'single' },
     lines: notes,
   });
+}
+
+async function findGuestDirs(checkout: string): Promise<readonly string[]> {
+  const found = await findDependencyDirectories(checkout);
+  const tracked = findTrackedFiles(checkout, found).value;
+  return found.filter((entry) => !tracked.has(entry));
 }
 
 function userNotes(user: string): readonly string[] {

@@ -510,6 +510,7 @@ export type ReasonCode =
   | 'script_unreadable'
   | 'secret_missing'
   | 'several_documents'
+  | 'share_guest_dir_tracked'
   | 'share_needs_9p'
   | 'share_needs_root'
   | 'share_no_sandbox'

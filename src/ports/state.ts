@@ -113,8 +113,8 @@ export interface NodeFiles {
   lastWritten(files: readonly string[]): Promise<ReadonlyMap<string, Instant>>;
   /** Writes the cloud-init seed volume. Replaces an existing seed only if the same node creation wrote it. */
   writeSeed(permit: Running<ActionOf<'write_seed'>>, file: string, bytes: Uint8Array): Promise<Result<void>>;
-  /** Checks that a directory can be shared and returns its identity. */
-  probeShare(source: string): Promise<ShareProbe>;
+  /** Checks that a directory can be shared and returns its identity. With `worktree`, it must be that one's repository. */
+  probeShare(source: string, worktree?: string): Promise<ShareProbe>;
   /** Rechecks the file's identity and deletes it. Idempotent. A symlink or directory fails with `foreign_file`. */
   removeFile(permit: Running<RemoveFileAction>, file: string): Promise<Result<void>>;
   /** Deletes the sockets and pid file of an exited VM. Idempotent. Other file types fail with `foreign_file`. */

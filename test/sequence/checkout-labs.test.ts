@@ -329,6 +329,48 @@ test("a worktree's shares follow when the worktree and then its repository move"
   await expectPaths(moved, store);
 });
 
+test('a worktree does not start with the repository that has taken the path of its own', async () => {
+  const root = relative(projects.at('.'), temporaryDirectory('paddock-worktrees-'));
+  const [shop, fix, old] = ['shop', 'fix', 'old'].map((name) => join(root, name));
+  await repository(
+    shop,
+    manifest('same', { vm_shares: [{ ...share().vm_shares[0], same_path: true, transport: '9p' }] }),
+  );
+  git(shop, 'worktree', 'add', '../fix');
+  await check(fix, 'up');
+  await check(fix, 'snapshot save one --disk-only');
+  await check(fix, 'suspend');
+  await projects.move(shop, old);
+  git(old, 'worktree', 'repair');
+  await repository(shop);
+  await expectRefusal(fix, 'resume', 'share_source');
+  await check(fix, 'stop --force');
+  for (const line of ['start', 'restart', 'up', 'snapshot restore one --yes']) {
+    const { exit, next, message } = await projects.run(fix, line);
+    expect([exit === 0, next.filter((each) => / (?:re)?start\b/u.test(each))], line).toEqual([false, []]);
+    expect(message, line).toContain('reload --shares');
+    expect((await check(fix, 'status')).nodes, line).toMatchObject([{ observed: 'stopped' }]);
+  }
+  await check(fix, 'reload --shares');
+  await check(fix, 'restart');
+});
+
+test('an entry of guest_dirs with a tracked file is refused, and its lab stays usable', async () => {
+  const withEntry = (entry) => manifest('tmp', { vm_shares: [{ ...share().vm_shares[0], guest_dirs: [entry] }] });
+  await repository('shop', withEntry('tmp'));
+  await check('shop', 'up');
+  await projects.write('shop/tmp/.keep', '');
+  await check('shop', 'plan');
+  git('shop', 'add', 'tmp');
+  for (const line of ['plan', 'up', 'reload --shares', 'recreate --yes'])
+    expect((await expectRefusal('shop', line, 'share_guest_dir_tracked')).message).toContain('tracks tmp/.keep');
+  for (const line of ['status', 'stop', 'start']) await check('shop', line);
+  await projects.write('shop/paddock.yml', withEntry('tmp/cache'));
+  await check('shop', 'reload --shares');
+  await projects.write('shop/paddock.yml', withEntry('tmp'));
+  await check('shop', 'destroy --yes');
+});
+
 test('outside every project, a missing lab first leads to the labs that exist', async () => {
   await repository('shop', generated);
   await check('shop', 'up');

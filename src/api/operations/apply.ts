@@ -18,7 +18,13 @@ import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { withImageUrls } from '../hosted-images.ts';
-import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
+import {
+  type AppliedSpecs,
+  loadManifest,
+  loadManifestOrApplied,
+  type ProtectionRequest,
+  requireUntrackedGuestDirs,
+} from '../manifest.ts';
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './lifecycle.ts';
 import type { NodesRequest } from './nodes.ts';
@@ -206,6 +212,8 @@ async function plannedRequest(
   const state = prefetch.state.ok ? prefetch.state.value : null;
   const scope = expandGroups(request.nodes ?? null, groups, state);
   if (!scope.ok) return scope;
+  const untracked = requireUntrackedGuestDirs(desired, scope.value);
+  if (!untracked.ok) return untracked;
   if (desired === null)
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
   for (const text of foldNotices(desired?.notices ?? [])) ports.events.emit({ kind: 'note', text });

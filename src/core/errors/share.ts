@@ -144,6 +144,14 @@ export const shareTexts = {
       'The host directory must exist and have no symbolic link in its path. A missing directory stops only the nodes that share it.',
     ],
   }),
+  /** `file` is relative to the share, like `entry`. */
+  share_guest_dir_tracked: defineError<{ node: NodeName; guest: string; entry: string; file: string }>({
+    class: 'conflict',
+    message: (f) =>
+      `node ${f.node}: guest_dirs of the share ${f.guest} has ${f.entry}, but Git tracks ${f.file}, so a commit in the node would delete that file. List a subdirectory without tracked files instead, such as ${f.entry}/cache, or untrack the file with git rm --cached`,
+    explanation:
+      "An entry of guest_dirs hides the host's files below it, so Git in the node would take the tracked ones for deleted. Narrow the entry, or untrack the files.",
+  }),
   /** `other` is one of Paddock's own directories or another share. */
   share_overlap: defineError<{ node: NodeName; source: string; other: string; isOurs: boolean }>({
     class: 'conflict',

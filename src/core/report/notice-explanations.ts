@@ -41,7 +41,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_cached:
     'The shares are cached without cache: true, because shared mmap would fail otherwise. A command that starts after a host edit reads that edit, but a program that is already running can read old or truncated contents for up to a second.',
   share_git_unusable:
-    'The share is a linked worktree or a submodule, and Git fails in the guest because its Git directory is not shared. The message names the remedy.',
+    'Git fails in the guest, because the Git directory of a linked worktree or a submodule is not shared or is read-only, or because the image has a Git that is too old for the repository. The message names the remedy.',
   share_guest_dir_skipped:
     'An entry of guest_dirs, or one of its parents, is a file or a symlink on the host. The guest sees that instead of a directory of its own.',
   share_locks_local:

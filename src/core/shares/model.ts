@@ -70,6 +70,11 @@ function inside(inner: string, outer: string): boolean {
   return inner.startsWith(outer === '/' ? '/' : `${outer}/`);
 }
 
+/** The host directory of the worktree for which Paddock has added a share. */
+export function worktreeOf({ shares }: Pick<NodeSpec, 'shares'>, { gitDirectoryOf }: ShareSpec): string | undefined {
+  return shares.find(({ guest }) => guest === gitDirectoryOf)?.host;
+}
+
 /** Output key for the server process of a share. `index` is its position in the spec. */
 export const serverOutput = (index: number): `server${string}` => `server${index}`;
 

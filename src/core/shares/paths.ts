@@ -5,12 +5,15 @@ import type { Notice } from '../manifest/diagnostics.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { findReservedDirectory, isFilePath } from '../manifest/value-readers.ts';
 import type { ShareSpec } from '../spec/spec.ts';
+import { describeOldGit, imageWithNewGit } from './git-formats.ts';
 
 /** A shared directory as it is on the host now. */
 export interface SharedDirectory {
   readonly realPath: string;
   /** Null unless `.git` is a file that names a directory outside the share. */
   readonly git: GitLink | null;
+  /** The `extensions.*` of the repository whose checkout this is, in lower case. */
+  readonly gitExtensions: readonly string[];
   /** The entries of `guestDirs` that cannot be mount points. `path` is the entry or one of its parents. */
   readonly blocked: readonly { readonly entry: string; readonly path: string; readonly kind: 'file' | 'symlink' }[];
 }
@@ -29,6 +32,7 @@ type Inspect = (share: ShareSpec) => SharedDirectory;
 interface Mount {
   readonly host: string;
   readonly guest: string;
+  readonly readonly: boolean;
 }
 
 interface Layout {
@@ -49,7 +53,7 @@ export function withSharePaths(lab: ResolvedLab, inspect: Inspect): ResolvedLab 
     const warn: Layout['warn'] = (reason, message) => {
       if (!notices.has(message)) notices.set(message, { level: 'warning', reason, at: node.at, message });
     };
-    const mounts = node.spec.shares.map((share) => ({ host: inspect(share).realPath, guest: share.guest }));
+    const mounts = node.spec.shares.map((share) => ({ ...share, host: inspect(share).realPath }));
     const layout = { user: lab.envelope.user, disks: node.spec.disks.map(({ path }) => path), mounts, warn };
     return { ...node, spec: { ...node.spec, shares: placeShares(node, inspect, layout) } };
   });
@@ -60,22 +64,35 @@ function placeShares({ spec }: ResolvedNode, inspect: Inspect, layout: Layout): 
   const placed = spec.shares.map((declared) => {
     const directory = inspect(declared);
     warnAboutGuestDirs(declared, directory, layout);
+    const oldGit = describeOldGit(spec.image, directory.gitExtensions);
+    const remedy = `Install a newer Git in the node, or set vm_image: ${imageWithNewGit}`;
+    if (oldGit !== null) warnAboutGit(declared, `${oldGit}. ${remedy}`, layout);
     return { share: placeAtHostPath(declared, directory, layout), directory, asks: declared.samePath !== undefined };
   });
   const shares = placed.map(({ share }) => share);
   // Worktrees of one repository share its Git directory, which must be writable if any of them is.
   for (const each of placed.toSorted((a, b) => Number(a.share.readonly) - Number(b.share.readonly))) {
     const { share, directory } = each;
-    if (directory.git === null || reachesGitDirectory(share, directory.git, layout.mounts)) continue;
+    if (directory.git === null) continue;
+    const shown = findGitMount(share, directory.git, layout.mounts);
+    if (shown !== null && (share.readonly || !shown.readonly)) continue;
     const found = findGitShare(each, directory.git, { ...layout, isFull: shares.length >= sharesLimit });
     if (typeof found === 'string') {
-      layout.warn('share_git_unusable', `Git cannot work in the share ${share.guest}, because ${found}`);
+      const remedy = `its Git directory is read-only in the share ${shown?.guest ?? ''}. Set readonly: false there`;
+      warnAboutGit(share, shown === null ? found : remedy, layout);
       continue;
     }
     shares.push(found);
     layout.mounts.push(found);
   }
-  return shares.sort((a, b) => compareText(a.guest, b.guest));
+  // Shares are mounted in this order, and the `same_path` of a read-only checkout would cover its writable Git directory.
+  const isLate = ({ guest, gitDirectoryOf }: ShareSpec): boolean =>
+    gitDirectoryOf !== undefined && shares.some(({ samePath }) => samePath !== undefined && contains(samePath, guest));
+  return shares.toSorted((a, b) => Number(isLate(a)) - Number(isLate(b)) || compareText(a.guest, b.guest));
+}
+
+function warnAboutGit({ guest }: ShareSpec, cause: string, { warn }: Layout): void {
+  warn('share_git_unusable', `Git cannot work in the share ${guest}, because ${cause}`);
 }
 
 function placeAtHostPath({ samePath, ...share }: ShareSpec, { realPath }: SharedDirectory, layout: Layout): ShareSpec {
@@ -86,7 +103,7 @@ function placeAtHostPath({ samePath, ...share }: ShareSpec, { realPath }: Shared
     layout.warn('share_same_path_refused', message);
     return share;
   }
-  layout.mounts.push({ host: realPath, guest: realPath });
+  layout.mounts.push({ host: realPath, guest: realPath, readonly: share.readonly });
   return { ...share, samePath: realPath };
 }
 
@@ -97,11 +114,14 @@ function warnAboutGuestDirs({ guest }: ShareSpec, { blocked, realPath }: SharedD
   }
 }
 
-/** Whether the `.git` file leads to the same directory in the guest as on the host. */
-function reachesGitDirectory({ guest, samePath }: ShareSpec, git: GitLink, mounts: readonly Mount[]): boolean {
-  const inGuest = resolvePath(samePath ?? guest, git.written);
-  if (git.kind !== 'worktree') return hostPathOf(inGuest, mounts) === git.target;
-  return hostPathOf(resolvePath(inGuest, '../..'), mounts) === git.commonDirectory;
+/** The mount through which the `.git` file leads to the same directory in the guest as on the host. */
+function findGitMount({ guest, samePath }: ShareSpec, git: GitLink, mounts: readonly Mount[]): Mount | null {
+  const [written, onHost] =
+    git.kind === 'worktree' ? [`${git.written}/../..`, git.commonDirectory] : [git.written, git.target];
+  const path = resolvePath(samePath ?? guest, written);
+  const around = mounts.filter((mount) => contains(mount.guest, path));
+  const [innermost] = around.sort((a, b) => b.guest.length - a.guest.length);
+  return innermost && `${innermost.host}${path.slice(innermost.guest.length)}` === onHost ? innermost : null;
 }
 
 /** Returns the share of a worktree's Git directory, or the reason why there is none and the remedy. */
@@ -154,13 +174,6 @@ function findConflict(path: string, { user, disks, mounts }: Layout): string | n
     if (contains(guest, path)) return `would lie inside the share ${guest}`;
   }
   return null;
-}
-
-/** The host directory that a guest path shows, or null if the path is in no share. */
-function hostPathOf(path: string, mounts: readonly Mount[]): string | null {
-  const around = mounts.filter(({ guest }) => contains(guest, path));
-  const [innermost] = around.sort((a, b) => b.guest.length - a.guest.length);
-  return innermost === undefined ? null : `${innermost.host}${path.slice(innermost.guest.length)}`;
 }
 
 function contains(outer: string, path: string): boolean {

@@ -27,6 +27,7 @@ const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
   'layer_truncated',
   'share_server_exited',
   'share_source_replaced',
+  'share_source_unusable',
   'share_watcher_disconnected',
   'share_watcher_stopped',
 ]);

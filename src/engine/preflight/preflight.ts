@@ -86,9 +86,9 @@ function emulationWarning({ isFallback, kvmProblem: problem, reason: detail }: S
 
 /** Notes the identity of each share's source directory, so that the start can detect a replaced directory. */
 async function findShareSources(ports: SourcePorts, needs: PreflightRequest): Promise<ReadonlyMap<string, string>> {
-  const found = specsToLaunch(needs).flatMap(({ name, shares }) =>
-    shares.map(async (share): Promise<readonly [string, string][]> => {
-      const source = await identifyShareSource(ports, name, share);
+  const found = specsToLaunch(needs).flatMap((spec) =>
+    spec.shares.map(async (share): Promise<readonly [string, string][]> => {
+      const source = await identifyShareSource(ports, spec, share);
       return source.ok ? [[share.host, source.value]] : [];
     }),
   );
@@ -263,7 +263,7 @@ const checkShares: Check = {
     const overlaps = shareOverlaps(needs.sharesByNode, [ports.layout.home, ports.layout.cache]);
     const sources = sharing
       .filter(({ name }) => needs.withRequiredShares.includes(name))
-      .flatMap(({ name, shares }) => shares.map((share) => identifyShareSource(ports, name, share)));
+      .flatMap((spec) => spec.shares.map((share) => identifyShareSource(ports, spec, share)));
     return [
       ...(await checkShareTransport(ports, needs)),
       ...overlaps.map((found) => failure('share_overlap', found)),

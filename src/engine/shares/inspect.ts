@@ -1,5 +1,4 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
-import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { WorkdirShare } from '../../core/guest/workdir.ts';
 import { findCatalogImage, lacksShareTransport } from '../../core/image/catalog.ts';
@@ -18,8 +17,9 @@ import {
   type ShareServer,
   shareTag,
   sourceOutput,
+  worktreeOf,
 } from '../../core/shares/model.ts';
-import type { ShareSpec } from '../../core/spec/spec.ts';
+import type { NodeSpec, ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory } from '../../core/state/saved-vm.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
@@ -183,12 +183,12 @@ export interface SourcePorts {
 /** Returns the identity of a share's source directory, or `share_source` if it is unusable. Never creates it. */
 export async function identifyShareSource(
   { nodeFiles }: SourcePorts,
-  node: NodeName,
-  { host: source }: ShareSpec,
+  spec: NodeSpec,
+  share: ShareSpec,
 ): Promise<Result<string>> {
-  const current = await nodeFiles.probeShare(source);
+  const current = await nodeFiles.probeShare(share.host, worktreeOf(spec, share));
   if (current.problem === null) return ok(current.identity);
-  return fail(failure('share_source', { node, source, problem: current.problem }));
+  return fail(failure('share_source', { node: spec.name, source: share.host, problem: current.problem }));
 }
 
 /** Warns about each share of a running VM whose server has exited. QEMU cannot reconnect, so the VM must restart. */
@@ -219,10 +219,11 @@ export async function replacedSourceWarnings(
 ): Promise<readonly Warning[]> {
   const outputs = record.shareServers?.outputs ?? {};
   const warnings = await Promise.all(
-    record.spec.shares.map(async ({ host, guest }, index) => {
+    record.spec.shares.map(async (each, index) => {
+      const { host, guest } = each;
       const servedIdentity = outputs[sourceOutput(index)];
       if (typeof servedIdentity !== 'string') return [];
-      const current = await nodeFiles.probeShare(host);
+      const current = await nodeFiles.probeShare(host, worktreeOf(record.spec, each));
       const share = { node: record.name, host, guest };
       if (current.problem !== null) return [warning('share_source_unusable', { ...share, problem: current.problem })];
       return current.identity === servedIdentity ? [] : [warning('share_source_replaced', share)];

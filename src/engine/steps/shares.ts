@@ -131,8 +131,8 @@ async function requireSameSource(
   share: ShareSpec,
   expected: string | undefined,
 ): Promise<Result<string>> {
-  const current = await identifyShareSource(context.ports, context.name, share);
-  const { phase, suspended } = getNodeRecord(context);
+  const { spec, phase, suspended } = getNodeRecord(context);
+  const current = await identifyShareSource(context.ports, spec, share);
   if (!current.ok && phase === 'committed' && suspended !== undefined)
     return fail(...current.failures.map((each) => asMemoryFailure(each, 'suspended')));
   if (!current.ok || expected === undefined || current.value === expected) return current;

@@ -83,22 +83,11 @@ export async function findDependencyDirectories(checkout: string): Promise<reado
   }
   const sorted = [...candidates].sort((a, b) => depthOf(a) - depthOf(b) || compareText(a, b)).slice(0, maxCandidates);
   const { blocked } = await inspectShare(checkout, sorted);
-  const found: string[] = [];
-  for (const path of sorted) {
-    if (blocked.every(({ entry }) => entry !== path) && !(await isTracked(join(checkout, path)))) found.push(path);
-  }
-  return found;
+  return sorted.filter((path) => blocked.every(({ entry }) => entry !== path));
 }
 
 function depthOf(path: string): number {
   return path.split('/').length - 1;
-}
-
-/** Git runs beside the directory, which may be in a submodule. */
-async function isTracked(directory: string): Promise<boolean> {
-  return (
-    existsSync(directory) && (await gitLines(dirname(directory), ['ls-tree', 'HEAD', basename(directory)])).length > 0
-  );
 }
 
 async function gitLines(

@@ -7,12 +7,36 @@ import type { GitLink, SharedDirectory } from '../../core/shares/paths.ts';
 import { readBounded } from './fs.ts';
 
 const maxPointerBytes = 8192;
+const maxConfigBytes = 1024 * 1024;
 
 /** A directory that cannot be read is described as an ordinary one, and preflight reports it. */
 export async function inspectShare(directory: string, guestDirs: readonly string[]): Promise<SharedDirectory> {
   const realPath = await realpath(directory).catch(() => directory);
   const blocked = await Promise.all(guestDirs.map((entry) => findObstacle(realPath, entry)));
-  return { realPath, git: await readGitLink(realPath), blocked: blocked.filter((each) => each !== null) };
+  const git = await readGitLink(realPath);
+  const gitDirectory = git?.kind === 'worktree' ? git.commonDirectory : (git?.target ?? join(realPath, '.git'));
+  const gitExtensions = await readExtensions(join(gitDirectory, 'config'));
+  return { realPath, git, gitExtensions, blocked: blocked.filter((each) => each !== null) };
+}
+
+/** Whether a worktree no longer belongs to `gitDirectory`. A missing worktree fails as a share of its own. */
+export async function hasLeftRepository(worktree: string, gitDirectory: string): Promise<boolean> {
+  if ((await statOrNull(worktree)) === null) return false;
+  const git = await readGitLink(worktree);
+  return git?.kind !== 'worktree' || git.commonDirectory !== gitDirectory;
+}
+
+/** Git also reads them from this one file, without includes. */
+async function readExtensions(config: string): Promise<readonly string[]> {
+  const lines = (await readText(config, maxConfigBytes)).toLowerCase().split('\n');
+  const names: string[] = [];
+  let section = '';
+  for (const line of lines) {
+    const [, header = section, name] = /^\s*(?:\[([^\]]*)\]\s*)?(\w+)?/u.exec(line) ?? [];
+    section = header;
+    if (section === 'extensions' && name !== undefined) names.push(name);
+  }
+  return names;
 }
 
 async function findObstacle(root: string, entry: string): Promise<SharedDirectory['blocked'][number] | null> {
@@ -64,10 +88,14 @@ async function findEnclosingCheckout(directory: string): Promise<string | null> 
 
 /** Reads a regular file that holds one path. The result is safe to print. */
 async function readPointer(file: string, prefix = ''): Promise<string | null> {
-  const read = await readBounded(file, maxPointerBytes);
-  const text = read.kind === 'read' ? Buffer.from(read.bytes).toString('utf8') : '';
+  const text = await readText(file, maxPointerBytes);
   const path = text.slice(prefix.length).replace(/\r?\n$/u, '');
   return text.startsWith(prefix) && path !== '' && isFilePath(path) ? path : null;
+}
+
+async function readText(file: string, limitBytes: number): Promise<string> {
+  const read = await readBounded(file, limitBytes);
+  return read.kind === 'read' ? Buffer.from(read.bytes).toString('utf8') : '';
 }
 
 function statOrNull(path: string): Promise<Stats | null> {

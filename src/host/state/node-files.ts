@@ -22,6 +22,7 @@ import {
   removeIfKind,
   listDirectory,
 } from '../files/fs.ts';
+import { hasLeftRepository } from '../files/shared-directory.ts';
 import { ensureKeyPair } from '../ssh/keys.ts';
 
 const maxNodeJsonBytes = 4 * 1024 * 1024;
@@ -192,8 +193,10 @@ export async function findMissingFiles(files: readonly string[]): Promise<Result
 }
 
 /** Inspects a share source on behalf of the current user. */
-export function inspectShareAsCurrentUser(source: string): Promise<ShareProbe> {
-  return inspectShare(source, process.getuid?.() ?? 0);
+export async function inspectShareAsCurrentUser(source: string, worktree?: string): Promise<ShareProbe> {
+  const probe = await inspectShare(source, process.getuid?.() ?? 0);
+  if (probe.problem !== null || worktree === undefined || !(await hasLeftRepository(worktree, source))) return probe;
+  return { problem: `is not the repository of the worktree ${worktree}` };
 }
 
 /** Checks that `uid` may share a directory and returns its device and inode. `source` must be absolute and normalized. */

@@ -19,7 +19,7 @@ function project(files?: Record<string, string>) {
   const home = realpathSync(temporaryDirectory('paddock-init-'));
   const shop = createRepository(join(home, 'shop'), files);
   const init = async (cwd = shop, argument = 'dev') => {
-    const { exit, stdout } = await runInProcess(['init', argument], home, { cwd });
+    const { exit, stdout } = await runInProcess(['init', ...argument.split(' ')], home, { cwd });
     expect(exit).toBe(0);
     const { nodes, notices } = await deploymentIn(cwd);
     const text = readFileSync(join(cwd, 'paddock.yml'), 'utf8');
@@ -85,6 +85,22 @@ test('in a nested submodule, init dev shares the outermost superproject', async 
     shares: [{ host: shop, guestDirs: ['library/core/node_modules'] }],
     notices: [],
     stdout: expect.stringContaining('superproject'),
+  });
+});
+
+test('init dev picks an image whose Git accepts the repository, or else suggests one', async () => {
+  const initWith = (argument) => {
+    const { shop, init } = project();
+    git(shop, 'config', 'extensions.relativeWorktrees', 'true');
+    return init(shop, argument);
+  };
+  expect((await project().init()).vars.vm_image).toBe('u24');
+  const stdout = expect.stringMatching(/Git 2\.48/u);
+  expect(await initWith('dev')).toMatchObject({ vars: { vm_image: 'u26' }, notices: [], stdout });
+  expect(await initWith('dev --image d13')).toMatchObject({
+    vars: { vm_image: 'd13' },
+    notices: [{ reason: 'share_git_unusable' }],
+    stdout: expect.stringContaining('vm_image: u26'),
   });
 });
 

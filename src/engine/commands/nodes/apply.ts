@@ -217,6 +217,14 @@ function suggestStart(
   const excluded = nodes
     .filter((node) => hasChange(node, 'internet_closed') || mustResume(node))
     .map(({ name }) => name);
+  // `start` refuses a Git directory that is no longer the worktree's.
+  for (const { name, spec } of records) {
+    const wanted = nodes.find((node) => node.name === name)?.desired?.spec.shares ?? spec.shares;
+    const isStale = spec.shares.some(
+      (old) => old.gitDirectoryOf !== undefined && wanted.every(({ host }) => host !== old.host),
+    );
+    if (isStale) excluded.push(name);
+  }
   const stopped = records.filter(
     (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !excluded.includes(record.name),
   );

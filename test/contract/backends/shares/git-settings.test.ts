@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { findGitDirectories } from '../../../../src/backends/shares/contents.ts';
 import { findTrackedEntries, gitEnvironment, readGitFiles } from '../../../../src/backends/shares/git-settings.ts';
+import { gitDefaults } from '../../../../src/core/guest/job.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const functions = `repository() { git init -q -b main "$1"; git -C "$1" commit -q --allow-empty -m one; }
@@ -174,6 +175,16 @@ test('no credential is copied or passed on', () => {
   const { allText, guest } = createHost(script, { variables });
   expect(allText() + JSON.stringify(gitEnvironment(variables))).not.toContain('PASSWORD');
   expect(guest('git config core.autocrlf').stdout).toBe('input\n');
+});
+
+test("a session's identity applies outside the shared repositories, and yields to theirs", () => {
+  const { guest, root } = createHost('');
+  const session = gitDefaults({ email: 'session@example.invalid' });
+  writeFileSync(join(root, 'session'), session.replace('/etc/gitconfig', join(root, 'etc/config')));
+  const { stdout } = guest('git config user.email; git -C / config user.email', {
+    GIT_CONFIG_SYSTEM: join(root, 'session'),
+  });
+  expect(stdout).toBe('a@example.invalid\nsession@example.invalid\n');
 });
 
 test('the sources include the files that do not exist yet', () => {

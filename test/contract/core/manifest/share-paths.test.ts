@@ -108,9 +108,23 @@ describe('the Git directory of a linked worktree', () => {
 
   test('is not needed if another share shows it at that path', async () => {
     const { main, feature, gitDirectory } = checkoutWithWorktree();
-    for (const other of [source(main, { guest: '/main' }), { host: gitDirectory, guest: gitDirectory }])
+    for (const other of [
+      source(main, { guest: '/main' }),
+      { host: gitDirectory, guest: gitDirectory, readonly: false },
+    ])
       expect(await load([source(feature), other])).toMatchObject({ derived: [], reasons: [] });
     expect((await load([source(feature), { host: main, guest: '/main' }])).derived).toHaveLength(1);
+  });
+
+  test('is writable although a read-only share shows it, and is mounted after that share', async () => {
+    const { main, feature, gitDirectory } = checkoutWithWorktree();
+    for (const guest of ['/a', '/z', main]) {
+      const { shares, reasons, overlaps } = await load([source(feature), source(main, { guest, readonly: true })]);
+      const inMain = shares.filter(({ host }) => host !== feature).map(({ host, readonly }) => [host, readonly]);
+      expect([inMain.flat(), reasons, overlaps]).toEqual([[main, true, gitDirectory, false], [], []]);
+    }
+    const readers = [source(feature, { readonly: true }), source(main, { guest: '/main', readonly: true })];
+    expect(await load(readers)).toMatchObject({ derived: [], reasons: [] });
   });
 
   test('counts toward the limit of shares', async () => {
@@ -189,6 +203,31 @@ describe('where Git cannot work in the guest, a warning names the remedy', () =>
     expect((await load([source(moved)])).message).toContain('git worktree repair');
     git(moved, 'worktree', 'repair');
     expect(await load([source(moved)])).toMatchObject({ shares: [{ samePath: moved }, {}], reasons: [] });
+  });
+
+  test('for a writable worktree whose Git directory is itself a read-only share', async () => {
+    const { feature, gitDirectory } = checkoutWithWorktree();
+    const { reasons, message } = await load([source(feature), { host: gitDirectory, guest: gitDirectory }]);
+    expect([reasons, message]).toEqual([['share_git_unusable'], expect.stringContaining('readonly: false')]);
+  });
+
+  test.each([
+    ['refStorage', 'u24', true],
+    ['refStorage', 'd13', false],
+    ['relativeWorktrees', 'debian:13', true],
+    ['relativeWorktrees', 'u26', false],
+    ['relativeWorktrees', 'local-mini', false],
+    ['worktreeConfig', 'u24', false],
+  ])('for the extension %s in the image %s: %s', async (extension, image, warns) => {
+    const { main, feature, gitDirectory } = checkoutWithWorktree();
+    git(main, 'config', 'other.relativeWorktrees', 'true');
+    git(main, 'config', '-f', join(gitDirectory, 'config'), `extensions.${extension}`, 'true');
+    for (const checkout of [main, feature]) {
+      const hosts = { '10.10.10.10': { vm_image: image, vm_shares: [source(checkout)] } };
+      const { notices } = await deploymentIn(directoryWith({ 'paddock.yml': JSON.stringify({ all: { hosts } }) }));
+      const warning = { reason: 'share_git_unusable', message: expect.stringContaining('vm_image: u26') };
+      expect(notices).toMatchObject(warns ? [warning] : []);
+    }
   });
 
   test('for a submodule without its superproject', async () => {

@@ -21,7 +21,7 @@ function worktreeOf(commonDirectory: string) {
 }
 
 function place(shares: object[], { vars = {}, git = null } = {}) {
-  const inspect = ({ host }) => ({ realPath: host, git, blocked: [] });
+  const inspect = ({ host }) => ({ realPath: host, git, gitExtensions: [], blocked: [] });
   const { nodes, notices } = withSharePaths(readText(manifestOf(shares, vars)).value, inspect);
   return { paths: nodes[0].spec.shares.map(({ samePath }) => samePath), reasons: notices.map(({ reason }) => reason) };
 }
@@ -140,7 +140,7 @@ test('a share that moves gets its new path', async () => {
 });
 
 function worktreeLab(vars = {}) {
-  const inspect = ({ host }) => ({ realPath: host, git: worktreeOf('/srv/main/.git'), blocked: [] });
+  const inspect = ({ host }) => ({ realPath: host, git: worktreeOf('/srv/main/.git'), gitExtensions: [], blocked: [] });
   return withSharePaths(readText(manifestOf([source('/srv/app')], vars)).value, inspect);
 }
 
