@@ -13,6 +13,7 @@ stage_shares() {
   detect_share_type
   type=$REPLY
   remount_shares </dev/null >"$WORK_DIR/remount" 2>&1
+  [ "$type" != 9p ] || remove_9p_cache </dev/null >>"$WORK_DIR/remount" 2>&1
   remove_old_binds "$WORK_DIR/shares.input" </dev/null
   while read -r keyword tag mode path; do
     case $keyword in
@@ -39,14 +40,21 @@ detect_share_type() {
 # share_options TYPE ro|rw: sets $REPLY to the mount options.
 share_options() {
   local type="$1" options="$2"
-  # cache=mmap allows the shared, writable mappings that SQLite's WAL mode needs. From Linux 6.4 it also caches reads and
-  # writes, which directio prevents. Older kernels ignore that option, so one fstab entry fits every kernel. Recent
-  # kernels append at the size that they last saw, which can be out of date while the guest has the file open.
-  [ "$type" != 9p ] || options=$options,trans=virtio,version=9p2000.L,msize=262144,cache=mmap,directio
+  # No cache mode is safe. With cache=mmap, recent kernels append at the size that they last saw, over the host's appends.
+  [ "$type" != 9p ] || options=$options,trans=virtio,version=9p2000.L,msize=262144
   # Host files have no usable labels. The policy has booleans that open nfs_t to confined services.
   if has_selinux; then options=$options,context=system_u:object_r:nfs_t:s0; fi
   REPLY=$options
 }
+
+# A boot mounts the shares from an fstab that may be older than these options, and a remount cannot change the cache mode.
+remove_9p_cache() {
+  has_9p_cache || return 0
+  unmount_shares && sed -i -E 's/,(cache=[^, ]*|mmap|directio)//g' "$GUARD_DIR/shares"
+  remount_shares
+}
+
+has_9p_cache() { grep -qE '^paddock-share-[0-9]+ [^ ]+ 9p [^ ]*,(cache=|mmap)' /proc/self/mounts; }
 
 load_share_driver() {
   local type="$1"
@@ -72,6 +80,9 @@ prepare_share() {
     # Store the effective mode, because write access is not checked at boot.
     share_options "$type" "$REPLY"
     options=$REPLY
+    if [ "$type" = 9p ] && has_9p_cache; then
+      warn_about_usable_mount "$path" "is in use, so it keeps a cache that can overwrite the host's appends until the node restarts"
+    fi
     if [ "$type" = 9p ] && has_systemd; then
       # Linux loads the transport on demand only since 5.16.
       install_file /etc/modules-load.d/paddock.conf 644 "9pnet_virtio$NL" ||

@@ -66,6 +66,8 @@ export interface LabView {
 
 /** Raise it when the fstab entries or mount.paddock change, so that existing guests get them at their next setup. */
 const mountFilesRevision = 'revision 3';
+/** The same for the mount options of shares alone. */
+const shareOptionsRevision = 'options 2';
 
 /** Derives the setup of a guest without probing the host or the guest. */
 export function desiredSetup(record: NodeRecord, context: SetupContext): DesiredSetup {
@@ -102,7 +104,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const hashed = { ...lines };
   if (nics.length > 0) hashed.address = [...lines.address, nicFilesRevision];
   if (lines.disks.length > 0) hashed.disks = [...lines.disks, mountFilesRevision];
-  if (lines.shares.length > 0) hashed.shares = [...lines.shares, mountFilesRevision];
+  if (lines.shares.length > 0) hashed.shares = [...lines.shares, mountFilesRevision, shareOptionsRevision];
   const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(hashed[stage], sha256) }]);
   return {
     uuid: instanceIdOf(record),
