@@ -286,6 +286,8 @@ export interface HostResources {
   canPing(): boolean;
   /** The user who runs Paddock. */
   uid(): number;
+  /** That user's primary group. */
+  gid(): number;
   arch(): 'amd64' | 'arm64';
   /** A loopback TCP port that nothing listens on, avoiding `taken`. */
   freeLoopbackPort(taken: readonly number[]): Promise<Result<number>>;

@@ -148,6 +148,7 @@ function modelResources(host: ModelHost): EnginePorts['resources'] {
     memory: () => ({ totalBytes: bytes, availableBytes: bytes }),
     cpus: () => 4,
     uid: () => 501,
+    gid: () => 20,
     arch: () => 'amd64',
     canPing: () => true,
     freeLoopbackPort: (taken) => Promise.resolve(ok(Math.max(40_000, ...taken) + 1)),

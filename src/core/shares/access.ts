@@ -105,8 +105,8 @@ export function customLoginIds({ seed, guestSetup, origin, labSettings }: NodeRe
   // A rebuilt state has only the IDs that the guest has reported since.
   const { loginUid: uid = guestSetup.outputs.loginUid ?? null } = seed.outputs;
   if (uid === null || uid === loginUid({ user: labSettings.envelope.user }, null)) return undefined;
-  // The seed of a copy has no gid.
-  const gid = seed.outputs.loginGid ?? (origin && guestSetup.outputs.loginGid) ?? null;
+  // The seed of a copy has no gid, or only the expected one.
+  const gid = (origin && guestSetup.outputs.loginGid) ?? seed.outputs.loginGid ?? null;
   return { uid, ...(gid !== null && { gid }) };
 }
 

@@ -13,7 +13,7 @@ import {
 } from '../../core/shares/access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
-import { instanceIdOf } from '../../core/state/origin.ts';
+import { instanceIdOf, type Origin } from '../../core/state/origin.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { selectShareTransport } from '../shares/inspect.ts';
@@ -100,7 +100,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   if (!hostKey.ok) return hostKey;
   const userData = await readUserData(context, record);
   if (!userData.ok) return userData;
-  const ids = origin === undefined ? await newLoginIds(context, record) : { uid: origin.loginUid };
+  const ids = origin === undefined ? await newLoginIds(context, record) : copiedLoginIds(context, record, origin);
   const { sha256 } = context.ports.identifiers;
   const { state } = context.session;
   const lines = nicLines(record, { labId: getLab(context).id, sha256 });
@@ -131,14 +131,27 @@ async function newLoginIds(
   const { spec } = record;
   const { envelope } = record.labSettings;
   const owner = customLoginIds(record);
+  // Git rereads every file whose gid differs from the one in the index. The files on a kept disk keep their group.
+  const takesHostGid = envelope.uid === 'host' && resources.uid() !== 0;
+  const group = owner ?? (takesHostGid ? { gid: resources.gid() } : {});
   if (mayTakeHostIds(envelope, spec)) {
     const server = serverForNewNode(await shareServers.find(), envelope, spec, owner);
     const transport = selectShareTransport(server, host?.features ?? null, { spec, record: null });
     const ids = writerIds(transport.ok ? transport.value.kind : 'virtiofs', server, resources.uid());
-    if (ids !== null && canTakeHostIds(envelope, spec, ids, owner)) return { ...owner, ...ids };
+    if (ids !== null && canTakeHostIds(envelope, spec, ids, owner)) return { ...group, ...ids };
   }
   if (owner !== undefined && envelope.uid === undefined) return owner;
-  return { ...owner, uid: loginUid(envelope, resources.uid()) };
+  return { ...group, uid: loginUid(envelope, resources.uid()) };
+}
+
+/** A copy records no gid, which the servers of its first boot must map. The guest reports the true one afterwards. */
+function copiedLoginIds(
+  { ports: { resources } }: NodeContext,
+  { labSettings }: NodeRecord,
+  { loginUid: uid, memory }: Origin,
+): Pick<GuestSeed['login'], 'uid' | 'gid'> {
+  if (labSettings.envelope.uid !== 'host' || uid !== resources.uid()) return { uid };
+  return { uid, gid: memory?.saved.shares?.login?.gid ?? resources.gid() };
 }
 
 async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {

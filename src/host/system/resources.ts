@@ -22,6 +22,7 @@ export function createHostResources(): HostResources {
     cpuIdentity,
     canPing: () => system.canPing(),
     uid: () => process.getuid?.() ?? 0,
+    gid: () => process.getgid?.() ?? 0,
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),
     freeLoopbackPort,
     checkPort: probePort,

@@ -50,7 +50,7 @@ export function withProbedInputs({ version, resources }: EnginePorts, values: re
     ...probed,
     // An accelerated guest has seen the features of the host's CPU.
     'the host CPU or kernel': probed['the accelerator'] === 'tcg' ? resources.arch() : resources.cpuIdentity(),
-    'the host user': String(resources.uid()),
+    'the host user': `${resources.uid()}:${resources.gid()}`,
   };
 }
 

@@ -16,6 +16,7 @@ const mapping: ShareServer = {
   kind: 'rust',
   supportsMigration: false,
   supportsReadonly: true,
+  supportsUncachedMmap: false,
   asRoot: true,
   user: { uid: 0, gid: 0 },
   mapping: { kind: 'translate' },
@@ -50,9 +51,10 @@ it.each([
 ])('%s maps uid %i at every start', async (line, uid) => {
   const { ports, logins } = await startLab(withVariable(sharing, line));
   valueOf(await restart(ports, stateRequest()));
+  const gid = line.endsWith('host') ? 20 : 1000;
   expect(logins).toEqual([
-    { uid, gid: 1000 },
-    { uid, gid: 1000 },
+    { uid, gid },
+    { uid, gid },
   ]);
 });
 
