@@ -14,9 +14,9 @@ import { operationNote } from '../core/report/history.ts';
 import { hasWritableShare } from '../core/shares/access.ts';
 import type { ShareTransport } from '../core/spec/devices.ts';
 import {
-  cacheNotices,
   ignoredCacheNotices,
   lockNotices,
+  mmapNotices,
   sandboxNotices,
   type SharingNode,
 } from '../core/shares/semantics.ts';
@@ -176,11 +176,11 @@ async function shareLimitNotices(
       const transport = selectShareTransport(server, { nineP: true }, node);
       return transport.ok && transport.value.kind === kind;
     });
-  const notices = [...lockNotices(nodes), ...ignoredCacheNotices(using('9p'))];
+  const notices = [...lockNotices(nodes), ...ignoredCacheNotices(using('9p')), ...mmapNotices(using('9p'), null)];
   notices.push(...watchNotices(using('9p'), '9p'), ...watchNotices(using('virtiofs'), 'virtiofs'));
   if (!server.ok) return notices;
   const served = using('virtiofs');
-  return [...sandboxNotices(served, server.value), ...notices, ...cacheNotices(served, server.value)];
+  return [...sandboxNotices(served, server.value), ...notices, ...mmapNotices(served, server.value)];
 }
 
 /** Reads the state, and fails if the history shows that it is an outdated copy. */

@@ -271,7 +271,7 @@ export type PrivateTransport =
 
 /** A shared host directory. virtiofs needs a separate server, while QEMU serves 9p itself. */
 export type VmShare =
-  | { readonly transport: 'virtiofs'; readonly tag: string; readonly socket: string }
+  | { readonly transport: 'virtiofs'; readonly tag: string; readonly socket: string; readonly isTwin?: boolean }
   | { readonly transport: '9p'; readonly tag: string; readonly source: string; readonly readonly: boolean };
 
 export interface HotplugRequest extends Pick<NodeSpec, 'cpus' | 'memoryBytes'> {

@@ -24,8 +24,10 @@ export interface ShareServers {
   ): Promise<Result<void>>;
   /** Returns the sockets that have a running server. */
   served(sockets: readonly string[]): readonly string[];
-  /** Whether the share server with this command line lets its guest trust names and sizes for a second. */
+  /** Whether the share server with this command line lets its guest cache. */
   isCaching(argv: readonly string[]): boolean;
+  /** Whether a directory is a Git directory, or lies in one. */
+  isInGitDirectory(source: string): boolean;
   /** Returns the Git directories among about the first `limit` directories of a share. */
   findGitDirectories(source: string, limit: number): readonly GitDirectory[];
   /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */

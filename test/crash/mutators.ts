@@ -85,6 +85,7 @@ const changes = {
     stop: true,
     served: false,
     isCaching: false,
+    isInGitDirectory: false,
     findGitDirectories: false,
     createMountPoints: false,
   },

@@ -53,6 +53,7 @@ export function modelShareServers(host: ModelHost): ShareServers {
       return Promise.resolve(ok(undefined));
     },
     isCaching: () => false,
+    isInGitDirectory: (source) => source.split('/').includes('.git'),
     findGitDirectories: () => [],
     createMountPoints: () => [],
     served: (sockets) => sockets.filter((socket) => host.files.has(socket)),

@@ -1,9 +1,12 @@
 // Assembles the share servers. The contract of each method is documented in ports/shares.ts.
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { ShareServers } from '../../ports/shares.ts';
 import type { QemuHost } from '../qemu/files.ts';
 import { createMountPoints, findGitDirectories } from './contents.ts';
 import { findShareProcesses, launchShareServer, stopShareServers } from './virtiofsd.ts';
+import { isCachingCommand } from './virtiofsd-args.ts';
 import { findShareServer } from './virtiofsd-probe.ts';
 
 export function createShareServers(host: QemuHost): ShareServers {
@@ -12,8 +15,14 @@ export function createShareServers(host: QemuHost): ShareServers {
     launch: (permit, share) => runIfLockHeld(permit, () => launchShareServer(share, host)),
     stop: (permit, sockets) => runIfLockHeld(permit, () => stopShareServers(sockets, host.processes)),
     served: (sockets) => sockets.filter((socket) => findShareProcesses(socket, host.processes).length > 0),
-    isCaching: (argv) => !argv.some((word) => word === '--cache=never' || word.startsWith('timeout=0')),
+    isCaching: isCachingCommand,
+    isInGitDirectory,
     findGitDirectories,
     createMountPoints,
   };
+}
+
+function isInGitDirectory(path: string): boolean {
+  if (existsSync(join(path, 'HEAD')) && existsSync(join(path, 'objects'))) return true;
+  return path !== dirname(path) && isInGitDirectory(dirname(path));
 }

@@ -74,12 +74,15 @@ function serverArgv(share: ShareProcess, listen: string, options: readonly strin
  * guest also remembers every file that it has seen, and each costs the server a descriptor. Disabling that cache solves
  * both problems.
  */
-function cacheOptions({ server, uncached, cache = false }: ShareProcess): readonly string[] {
-  // The page cache remains, and with it shared mmap. READDIRPLUS would fetch attributes that have already expired.
-  if (server.kind === 'c') return ['-o', cache ? 'timeout=1' : 'timeout=0,no_readdirplus'];
-  // The Rust server has no separate timeout.
-  if (uncached && !cache) return ['--cache=never', '--allow-mmap'];
+function cacheOptions({ server, cache }: ShareProcess): readonly string[] {
+  // With only a timeout of 0, a program that holds a file open would miss an edit that keeps its size and time.
+  if (server.kind === 'c') return ['-o', cache ? 'timeout=1' : 'cache=none'];
+  if (!cache) return ['--cache=never', ...(server.supportsUncachedMmap ? ['--allow-mmap'] : [])];
   return usesFileHandles(server) ? ['--inode-file-handles=prefer'] : [];
+}
+
+export function isCachingCommand(argv: readonly string[]): boolean {
+  return !argv.includes('--cache=never') && !argv.includes('cache=none');
 }
 
 /** In a sandbox, the server sees the host user as ID 0. An ordinary user has one ID, so every guest user writes as it. */

@@ -2,6 +2,7 @@
 // with QEMU and the standalone Rust version.
 import { once } from 'node:events';
 import { chmodSync, renameSync, rmSync } from 'node:fs';
+import { unlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -84,6 +85,8 @@ async function waitUntilReady(child: DetachedProcess, isReady: () => Promise<boo
 /** Terminates all servers of these sockets, including those left by an interrupted command. */
 export async function stopShareServers(sockets: readonly string[], processes: Processes): Promise<Result<void>> {
   const terminated = await Promise.all(sockets.map((socket) => terminateServers(socket, processes)));
+  // The Rust server leaves this file behind.
+  await Promise.allSettled(sockets.map((socket) => unlink(`${socket}.pid`)));
   const remaining = sockets.filter((_, index) => terminated[index] !== true);
   return remaining.length === 0 ? ok(undefined) : fail(failure('share_server_left', { sockets: remaining }));
 }

@@ -133,7 +133,7 @@ export const savedVmTexts = {
     details: [
       'A 9p share is unmounted during the save. End the program that the error names, or make it leave the share.',
       'virtiofs shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. Restart a node that older versions started.',
-      'A program with a shared, writable mmap of a shared file could later write pages of old data over newer data. Stop that program first.',
+      'A program that has a shared file open for writing, or mapped with a shared, writable mmap, could overwrite newer data after a load. Stop that program first. A file that is open only for appending, as with >>, is safe.',
       'suspend checks all nodes before it suspends any.',
     ],
   }),

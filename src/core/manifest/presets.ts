@@ -114,7 +114,6 @@ function devShareVars(directory: string, guestDirs: readonly string[]): readonly
     commented('    workdir: true', 'ssh and exec start in your current directory'),
     commented('    same_path: true', 'also at its host path, so paths and Git worktrees work'),
     commented('    watch: true', 'your edits raise file events in the node'),
-    commented('    cache: true', 'faster reads with virtiofs'),
     ...list,
   ];
 }

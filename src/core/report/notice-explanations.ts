@@ -38,14 +38,14 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     "A variable is below a vars key that has no effect there. Put it directly under the host, or in the group's variables.",
   share_cache_ignored:
     'The manifest selects 9p, so the shares of the node stay uncached. cache: true applies only to virtiofs.',
-  share_cached:
-    'The shares are cached without cache: true, because shared mmap would fail otherwise. A command that starts after a host edit reads that edit, but a program that is already running can read old or truncated contents for up to a second.',
   share_git_unusable:
     'Git fails in the guest, because the Git directory of a linked worktree or a submodule is not shared or is read-only, or because the image has a Git that is too old for the repository. The message names the remedy.',
   share_guest_dir_skipped:
     'An entry of guest_dirs, or one of its parents, is a file or a symlink on the host. The guest sees that instead of a directory of its own.',
   share_locks_local:
     'Several nodes write to one directory, but a file lock on a share applies only inside its own node. Do not rely on such locks between nodes, or with the host.',
+  share_mmap_unavailable:
+    "A program cannot map a file of an uncached share with MAP_SHARED, as SQLite's WAL mode and LMDB do. That needs virtiofsd 1.13 and a guest with Linux 6.6. Keep such files in guest_dirs. With virtiofs, cache: true also works, but a running program can then read old contents for a second.",
   share_no_sandbox:
     'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Install newuidmap or allow user namespaces on the host, as the message says, or share only with guests that you trust.',
   share_same_path_refused:

@@ -176,10 +176,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The login user cannot create files in a share, because virtiofsd cannot map its IDs to yours. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab.',
   share_ids_not_mapped:
     "The share's server does not map the login user's current IDs to yours. To map them, run paddock restart NODE.",
-  share_mmap_unavailable:
-    "The guest's kernel needs a cache for a shared mmap of a file in a share. To enable the cache, run paddock restart NODE.",
-  share_cache_unneeded:
-    'The guest caches shared files, which can hide a host edit from a running program for a second, although its kernel does not need that. To disable the cache, run paddock restart NODE.',
+  share_cached:
+    'An earlier release started the node with a cache that can hide host edits from a running program, also in a Git directory. Run paddock restart NODE.',
   share_open_file_limit:
     "The share's server is near its limit of open files, or that limit is low for a cached share. Raise the hard limit of your shell with sudo prlimit --pid $$ --nofile=:524288, then run paddock restart NODE.",
   share_server_exited:

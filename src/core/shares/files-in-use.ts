@@ -4,8 +4,12 @@
 /** The command has printed the path of a file that is in use. Status 0 means that there is none. */
 export const shareInUseStatus = 3;
 
-/** Reads mount tables, then links and mappings. A mount whose root is not `/` is a bind mount of a part of a share. */
+/**
+ * Reads mount tables, then links and mappings. A mount whose root is not `/` is a bind mount of a part of a share.
+ * Those of a twin are Paddock's own, and lie inside the share.
+ */
 const findUse = String.raw`
+/ - virtiofs paddock-git-/ { next }
 / - virtiofs / { gsub(/\\040/, " ", $5); if ($4 == "/") { mounts[$5]; next } print $5; exit ${shareInUseStatus} }
 / - / && $3 ~ /^[0-9]+:[0-9]+$/ { next }
 { for (mount in mounts) if (at = index($0, " " mount "/")) { print substr($0, at + 1); exit ${shareInUseStatus} } }`;

@@ -2,6 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { parseJson } from '../base/schema.ts';
 import type { Failure } from '../errors/result.ts';
+import { sharesLimit } from '../manifest/device-readers.ts';
 import { type NodeRecord } from '../state/model.ts';
 import { type ProcessIdentity, processIdentitySchema } from '../state/process-identity.ts';
 import type { ShareTransport } from '../spec/devices.ts';
@@ -16,10 +17,8 @@ export interface ShareProcess {
   readonly readonly: boolean;
   /** The guest IDs that stand for the host user. Null passes IDs through unchanged. */
   readonly login: LoginIds | null;
-  /** Bypasses the guest's cache. Applies only to a server with `supportsUncachedMmap`. */
-  readonly uncached: boolean;
-  /** The manifest lets the guest cache for one second. Overrides `uncached`, and applies to every server. */
-  readonly cache?: boolean;
+  /** Lets the guest trust names, sizes and pages for one second. */
+  readonly cache: boolean;
   readonly socket: string;
   readonly logFile: string;
 }
@@ -75,14 +74,39 @@ export function worktreeOf({ shares }: Pick<NodeSpec, 'shares'>, { gitDirectoryO
   return shares.find(({ guest }) => guest === gitDirectoryOf)?.host;
 }
 
-/** Output key for the server process of a share. `index` is its position in the spec. */
-export const serverOutput = (index: number): `server${string}` => `server${index}`;
+/** One virtiofsd of a node. A cached share has a twin: an uncached server of the same directory, for its Git directories. */
+export interface NodeServer {
+  readonly share: ShareSpec;
+  /** Numbers its socket and its output. That is the share's position in the spec, or `twinSlot` of it. */
+  readonly slot: number;
+  readonly tag: string;
+  readonly isTwin: boolean;
+}
+
+/** Above the position of every share, so that an output never changes its meaning when the shares change. */
+export const twinSlot = (index: number): number => sharesLimit + index;
+
+/** The servers of the node's last start. 9p has none. */
+export function nodeServers(record: NodeRecord): readonly NodeServer[] {
+  if (recordedShareTransport(record) === '9p') return [];
+  const servers: NodeServer[] = [];
+  for (const [index, share] of record.spec.shares.entries()) {
+    const number = (record.firstShareTag ?? 0) + index;
+    servers.push({ share, slot: index, tag: shareTag(number), isTwin: false });
+    if (recordedServer(record, twinSlot(index)) !== null)
+      servers.push({ share, slot: twinSlot(index), tag: `paddock-git-${number}`, isTwin: true });
+  }
+  return servers;
+}
+
+/** Output key for the process of a server. */
+export const serverOutput = (slot: number): `server${string}` => `server${slot}`;
 
 /** Output key for the identity of the shared directory. */
 export const sourceOutput = (index: number): `source${string}` => `source${index}`;
 
-export function recordedServer(record: Pick<NodeRecord, 'shareServers'>, index: number): ProcessIdentity | null {
-  const recorded = record.shareServers?.outputs[serverOutput(index)];
+export function recordedServer(record: Pick<NodeRecord, 'shareServers'>, slot: number): ProcessIdentity | null {
+  const recorded = record.shareServers?.outputs[serverOutput(slot)];
   if (typeof recorded !== 'string') return null;
   return processIdentitySchema.safeParse(parseJson(recorded)).data ?? null;
 }
@@ -93,7 +117,7 @@ export interface ShareServer {
   readonly kind: 'c' | 'rust';
   /** Supports read-only mode. Otherwise the server needs a read-only mount. */
   readonly supportsReadonly: boolean;
-  /** Can disable the guest's cache and still allow shared mmap, if the guest kernel supports that too. */
+  /** Allows shared mmap on an uncached share, if the guest kernel supports that too. */
   readonly supportsUncachedMmap: boolean;
   /** Can track files without holding a descriptor for each. */
   readonly supportsFileHandles: boolean;
@@ -166,10 +190,10 @@ export function hasUnmappedShares(record: NodeRecord): boolean {
 }
 
 /** Returns the server socket, next to the monitor socket of the VM. */
-export function shareSocket({ monitor }: Pick<VmSockets, 'monitor'>, index: number): string {
+export function shareSocket({ monitor }: Pick<VmSockets, 'monitor'>, slot: number): string {
   const slash = monitor.lastIndexOf('/') + 1;
   const stem = monitor.slice(slash).split('.')[0] ?? '';
-  return `${monitor.slice(0, slash)}${stem}.fs${index}`;
+  return `${monitor.slice(0, slash)}${stem}.fs${slot}`;
 }
 
 /** Returns the mount tag. Shares are numbered from the `firstShareTag` of their instance. */

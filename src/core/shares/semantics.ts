@@ -1,4 +1,4 @@
-// Decides when a guest may cache the files of a share, and describes where shares differ from a local file system.
+// Describes where shares differ from a local file system.
 import { describeFailure, plainCommand } from '../errors/catalog.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
@@ -6,7 +6,7 @@ import type { Notice } from '../manifest/diagnostics.ts';
 import type { NodeRecord } from '../state/model.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { requestedShareTransport, type ShareServer, usesFileHandles } from './model.ts';
-import type { NodeSpec } from '../spec/spec.ts';
+import type { NodeSpec, ShareSpec } from '../spec/spec.ts';
 
 /** The catalog's families whose kernel is older than Linux 6.6. */
 const oldKernelFamilies: ReadonlySet<string> = new Set([
@@ -21,20 +21,15 @@ const oldKernelFamilies: ReadonlySet<string> = new Set([
   'cs9',
 ]);
 
-/**
- * Whether shared mmap works on an uncached share, which needs Linux 6.6. Until the guest reports its kernel, a new node
- * is assumed to have a current kernel, because a failed mmap is visible and a truncated read is not.
- */
-export function canMapUncached(spec: Pick<NodeSpec, 'image'>, record: NodeRecord | null): boolean {
-  const { kernel = null, instanceId = null } = record === null ? {} : record.guestSetup.outputs;
-  if (kernel !== null) {
-    const [major = 0, minor = 0] = kernel.split('.').map(Number);
-    return major > 6 || (major === 6 && minor >= 6);
-  }
-  const family = findCatalogImage(spec.image)?.family.name;
-  // A guest that an earlier release set up may already rely on shared mmap.
-  return family === undefined ? instanceId === null : !oldKernelFamilies.has(family);
+/** Whether the guest has Linux 6.6 or newer. Until it reports its kernel, the catalog decides. */
+function canMapUncached({ spec, record }: UnplacedNode): boolean {
+  const kernel = record?.guestSetup.outputs.kernel ?? null;
+  if (kernel === null) return !oldKernelFamilies.has(findCatalogImage(spec.image)?.family.name ?? '');
+  const [major = 0, minor = 0] = kernel.split('.').map(Number);
+  return major > 6 || (major === 6 && minor >= 6);
 }
+
+type UnplacedNode = Omit<SharingNode, 'at'>;
 
 export interface SharingNode {
   readonly spec: Pick<NodeSpec, 'name' | 'image' | 'shares'>;
@@ -61,42 +56,41 @@ export function lockNotices(nodes: readonly SharingNode[]): readonly Notice[] {
   return notices;
 }
 
-/** Notes the nodes that keep their cache, because this server could not disable it without breaking shared mmap. */
-export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer): readonly Notice[] {
-  const cached = nodes.filter((node) => !cachesAllShares(node.spec) && needsCache(node, server));
-  const [first] = cached;
-  if (first === undefined) return [];
-  const cause = server.supportsUncachedMmap
-    ? '. To prevent that, use an image with Linux 6.6 or newer'
-    : ', because this virtiofsd caches every share';
-  const message = `a program that is already running in ${listNames(cached)} can read old or truncated contents for up to a second after a host edit${cause}`;
-  return [{ level: 'note', reason: 'share_cached', at: first.at, message }];
+/** Describes the nodes that have a writable share without shared mmap. `server` is null for 9p. */
+export function describeMissingMmap(
+  nodes: readonly UnplacedNode[],
+  server: Pick<ShareServer, 'supportsUncachedMmap'> | null,
+): string | null {
+  const isUncached = ({ readonly, cache, gitDirectoryOf }: ShareSpec): boolean =>
+    !readonly && gitDirectoryOf === undefined && (server === null || cache !== true);
+  const lacking = nodes.filter(
+    (node) => node.spec.shares.some(isUncached) && !(server?.supportsUncachedMmap === true && canMapUncached(node)),
+  );
+  if (lacking.length === 0) return null;
+  const oldPart = server?.supportsUncachedMmap === true ? 'a guest kernel before Linux 6.6' : 'this virtiofsd';
+  const remedy = server === null ? 'guest_dirs' : 'guest_dirs or cache: true';
+  return `SQLite's WAL mode needs ${remedy} in the shares of ${listNames(lacking)}, because ${server === null ? '9p' : oldPart} has no shared mmap without a cache`;
 }
 
-function needsCache({ spec, record }: Omit<SharingNode, 'at'>, server: ShareServer): boolean {
-  return server.kind !== 'c' && !(server.supportsUncachedMmap && canMapUncached(spec, record));
+export function mmapNotices(nodes: readonly SharingNode[], server: ShareServer | null): readonly Notice[] {
+  const message = describeMissingMmap(nodes, server);
+  const at = nodes.find((node) => describeMissingMmap([node], server) !== null)?.at;
+  return message === null || at === undefined ? [] : [{ level: 'note', reason: 'share_mmap_unavailable', at, message }];
 }
 
 /** A checkout with its dependencies has tens of thousands of files. Desktops allow 524,288, and many servers 65,535. */
 const sufficientOpenFiles = 50_000;
 
 /** Warns if the server can open too few files for these nodes. It holds each file that a caching guest has seen. */
-export function lowOpenFileWarnings(
-  nodes: readonly Omit<SharingNode, 'at'>[],
-  server: ShareServer,
-): readonly Warning[] {
+export function lowOpenFileWarnings(nodes: readonly UnplacedNode[], server: ShareServer): readonly Warning[] {
   const { openFileLimit: limit } = server;
   if (limit === null || limit >= sufficientOpenFiles || usesFileHandles(server)) return [];
-  const cached = nodes.filter(
-    (node) => needsCache(node, server) || node.spec.shares.some(({ cache }) => cache === true),
-  );
-  if (cached.length === 0) return [];
-  const isCacheOptional = !cached.some((node) => needsCache(node, server));
-  return [warning('share_open_file_limit', { nodes: cached.map(({ spec }) => spec.name), limit, isCacheOptional })];
+  const cached = nodes.filter(asksForCache).map(({ spec }) => spec.name);
+  return cached.length === 0 ? [] : [warning('share_open_file_limit', { nodes: cached, limit })];
 }
 
-export function cachesAllShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
-  return shares.every(({ cache }) => cache === true);
+function asksForCache({ spec }: UnplacedNode): boolean {
+  return spec.shares.some(({ cache }) => cache === true);
 }
 
 /**
@@ -104,9 +98,7 @@ export function cachesAllShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
  * A manifest that leaves the transport open is right for other hosts, and gets no warning.
  */
 export function ignoredCacheNotices(nodesWith9p: readonly SharingNode[]): readonly Notice[] {
-  const asking = nodesWith9p.filter(
-    ({ spec }) => requestedShareTransport(spec) === '9p' && spec.shares.some(({ cache }) => cache === true),
-  );
+  const asking = nodesWith9p.filter((node) => requestedShareTransport(node.spec) === '9p' && asksForCache(node));
   const [first] = asking;
   if (first === undefined) return [];
   const message = `cache: true has no effect on the shares of ${listNames(asking)}, which use 9p. Only virtiofs has a cache that expires`;
@@ -133,7 +125,7 @@ export function missingSandbox({ executable: server, sandbox }: ShareServer): Fa
   return failure('share_no_sandbox', { server, appArmor, ...(lacksHelper && { lacksHelper }) });
 }
 
-function listNames(nodes: readonly SharingNode[]): string {
+function listNames(nodes: readonly UnplacedNode[]): string {
   const shown = nodes.slice(0, 5).map(({ spec }) => spec.name);
   const more = nodes.length - shown.length;
   return `${shown.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;

@@ -1,17 +1,22 @@
-// Finds the files of shares that a guest has mapped for writing. The guest writes such a file back in whole pages, so
-// loaded memory would overwrite newer host data with old contents.
+// Finds the files of shares that a guest could overwrite after a load of its memory. A descriptor keeps its offset unless
+// it appends, and a mapping is written back in whole pages. The host may have changed the file by then.
 
-/** The command has printed the path of a mapped file. Status 0 means that there is none. */
-export const mappingFoundStatus = 3;
+/** The command has printed a program and its file. Status 0 means that there is none. */
+export const writerFoundStatus = 3;
 
-/** mountinfo gives device numbers in decimal, and maps in hexadecimal. */
-const findMapping = `
-NR == FNR { if (/ - virtiofs /) { split($3, n, ":"); shares[sprintf("%02x:%02x", n[1], n[2])] } next }
-$2 ~ /^.w.s$/ && $4 in shares { print substr($0, index($0, "/")); exit ${mappingFoundStatus} }`;
+/**
+ * Each line starts with its file's path. mountinfo gives device numbers in decimal, and maps in hexadecimal. The flags
+ * of a descriptor are octal: the last digit is the access mode, and 2000 is O_APPEND.
+ */
+const findWriter = String.raw`
+function found(use, file) { getline name <("/proc/" at[3] "/comm"); print name " (pid " at[3] ") has " file " " use; exit ${writerFoundStatus} }
+{ split($1, at, "[/:]") }
+at[4] == "mountinfo" { mounts[at[5]]; split($3, n, ":"); devices[sprintf("%02x:%02x", n[1], n[2])] }
+at[4] == "maps" && $4 in devices { found("mapped", substr($0, index($0, " /") + 1)) }
+at[6] == "flags" { overwrites = $2 ~ /[12]$/ && $2 !~ /[2367]...$/ }
+at[6] == "mnt_id" && overwrites && $2 in mounts { ("readlink /proc/" at[3] "/fd/" at[5]) | getline file; found("open", file) }`;
 
-/** Uses cat, because awk would stop at a process that has just exited. */
-export const sharedMappingCommand: readonly string[] = [
-  ...['sudo', '-n', 'sh', '-c'],
-  'cat /proc/[0-9]*/maps 2>/dev/null | awk "$0" /proc/self/mountinfo -',
-  findMapping,
-];
+/** grep, unlike awk, continues after a process that has just exited. A container has its own mount IDs. */
+const listFiles = `grep -rsHE ' - virtiofs |^[^ ]+ .w.s |^(flags|mnt_id):' /proc/[0-9]*/mountinfo /proc/[0-9]*/maps /proc/[0-9]*/fdinfo`;
+
+export const findWriterCommand: readonly string[] = ['sudo', '-n', 'sh', '-c', `${listFiles} | awk "$0"`, findWriter];

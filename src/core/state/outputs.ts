@@ -12,7 +12,7 @@ export type DiskOutputs = Outputs<typeof diskOutputs>;
 export type VmOutputs = Outputs<typeof vmOutputs>;
 export type GuestOutputs = Outputs<typeof guestOutputs>;
 export type ShareOutputs = Outputs<typeof shareOutputs> & {
-  /** By share index: the ProcessIdentity of the server as JSON, and the identity of the shared directory. */
+  /** By slot, the ProcessIdentity of a server as JSON. By share index, the identity of the shared directory. */
   readonly [name: `${'server' | 'source'}${string}`]: string | null;
 };
 
@@ -104,8 +104,8 @@ const shareOutputs = {
   ...loginOutputs,
   /** The transport of the node's shares. */
   transport: z.enum(['virtiofs', '9p']),
-  /** Whether the servers bypass the guest's cache. Null if that choice does not depend on the guest kernel. */
-  uncached: flag,
+  /** The servers allow shared mmap on an uncached share. */
+  allowsMmap: flag,
   /** The servers were started with the options that make it safe to save their state. */
   savable: flag,
   /** The servers map no IDs, so `loginUid` and `loginGid` are those of the host user. */

@@ -46,8 +46,9 @@ const savedSharesSchema = z.strictObject({
   firstTag: nonNegativeInt,
   /** Absent for virtiofs. The guest has unmounted its 9p shares, so their memory loads with any directories. */
   transport: z.literal('9p').exactOptional(),
-  /** The durable identity of each host directory. */
+  /** The durable identity of each share's directory, and then of each share's twin. Null or absent if it has no twin. */
   directories: z.array(text.nullable()),
+  /** Only earlier releases read it. Memory loads with either cache mode. */
   uncached: flag.nullable(),
   login: z.strictObject({ uid: nonNegativeInt, gid: nonNegativeInt }).nullable(),
 });

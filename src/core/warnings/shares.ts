@@ -12,8 +12,6 @@ interface OnShare extends OnNode {
 interface LowLimit {
   readonly nodes: readonly string[];
   readonly limit: number;
-  /** The shares are cached only because the manifest says so. */
-  readonly isCacheOptional: boolean;
 }
 
 /** The open files of a running server. */
@@ -42,15 +40,12 @@ export const shareWarningTexts = {
     `shares: the login user cannot create files, because it has the IDs ${f.login.uid}:${f.login.gid}, and virtiofsd cannot map them to yours (${f.host.uid}:${f.host.gid}) on this host. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab`,
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
     `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
-  share_mmap_unavailable: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
-    `shares: shared mmap fails, because Linux ${f.kernel} needs a cache for it. To enable the cache, which can hide a host edit from a running program for a second, run ${run(['restart', f.node])}`,
-  share_cache_unneeded: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
-    `shares: the guest's cache can hide a host edit from a running program for a second, and Linux ${f.kernel} does not need it. To disable the cache, run ${run(['restart', f.node])}`,
+  share_cached: (f: OnNode, run: CommandFormatter) =>
+    `shares: an earlier release started the node with a cache that can hide host edits, so Git in the node can lose commits. To end that, run ${run(['restart', f.node])}`,
   share_open_file_limit(f: LowLimit | NearLimit, run: CommandFormatter) {
     if (!('nodes' in f))
       return `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". ${raiseLimit(f.limit)}, and then ${run(['restart', f.node])}`;
-    const alternative = f.isCacheOptional ? ', or else remove cache: true from the share' : '';
-    return `a cached share of ${f.nodes.join(', ')} fails with "Too many open files" once the guest has seen about ${f.limit} of its files, which is your limit (ulimit -Hn). ${raiseLimit(f.limit)}${alternative}. A node that is already running then needs ${run(['restart', ...f.nodes])}`;
+    return `a cached share of ${f.nodes.join(', ')} fails with "Too many open files" once the guest has seen about ${f.limit} of its files, which is your limit (ulimit -Hn). ${raiseLimit(f.limit)}, or else remove cache: true from the share. A node that is already running then needs ${run(['restart', ...f.nodes])}`;
   },
   share_server_exited: (f: OnShare, run: CommandFormatter) =>
     `share ${f.guest}: its server on the host has exited, so access from the guest hangs. To restore it, run ${run(['restart', f.node])}`,

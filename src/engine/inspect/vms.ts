@@ -15,7 +15,7 @@ import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findDeletedDisks, deletedDiskWarnings } from './disks.ts';
 import {
-  cacheModeWarnings,
+  oldCacheWarnings,
   openFileWarnings,
   replacedSourceWarnings,
   shareServerWarnings,
@@ -92,7 +92,7 @@ export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Pro
     : [
         ...(await replacedSourceWarnings(ports, record)),
         ...staleMappingWarnings(record),
-        ...cacheModeWarnings(record),
+        ...oldCacheWarnings(ports, record),
         ...openFileWarnings(ports, record),
       ];
 }

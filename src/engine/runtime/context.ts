@@ -8,7 +8,7 @@ import type { ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
-import { shareSocket } from '../../core/shares/model.ts';
+import { shareSocket, twinSlot } from '../../core/shares/model.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord } from '../../core/state/model.ts';
@@ -152,10 +152,11 @@ export function sshEndpoint(record: NodeRecord): Result<GuestTarget> {
   });
 }
 
-/** Returns the virtiofsd socket of each share, in spec order. */
+/** Returns the socket of each virtiofsd that the node can have, whether or not a start has recorded it. */
 export function shareSockets(layout: Layout, { uuid, spec }: Pick<NodeRecord, 'uuid' | 'spec'>): readonly string[] {
   const sockets = layout.sockets(uuid);
-  return spec.shares.map((_share, index) => shareSocket(sockets, index));
+  const slots = spec.shares.flatMap(({ cache }, index) => (cache === true ? [index, twinSlot(index)] : [index]));
+  return slots.map((slot) => shareSocket(sockets, slot));
 }
 
 /** Wraps the guest port so that each call with side effects first checks that this command still holds the lock. */

@@ -7,16 +7,20 @@ import { wasNeverStarted } from '../../core/plan/step-sequences.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
 import { isWorkdir, type WithSessions } from '../../core/spec/sessions.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/shares/access.ts';
-import { cachesAllShares, canMapUncached, type SharingNode } from '../../core/shares/semantics.ts';
+import { describeMissingMmap, type SharingNode } from '../../core/shares/semantics.ts';
 import {
   has9pShares,
   loginIds,
+  type NodeServer,
+  nodeServers,
   recordedServer,
   recordedShareTransport,
   requestedShareTransport,
   type ShareServer,
+  shareSocket,
   shareTag,
   sourceOutput,
+  twinSlot,
   worktreeOf,
 } from '../../core/shares/model.ts';
 import type { NodeSpec, ShareSpec } from '../../core/spec/spec.ts';
@@ -24,7 +28,6 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory } from '../../core/state/saved-vm.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
-import { shareSockets } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 export type SelectedTransport =
@@ -65,7 +68,7 @@ export function selectShareTransport(
 }
 
 /** The next start of a copy attaches the memory of its source, after the shares have been prepared. */
-function memoryToLoad(record: NodeRecord): SavedMemory | undefined {
+export function memoryToLoad(record: NodeRecord): SavedMemory | undefined {
   return record.suspended?.memory ?? (wasNeverStarted(record) ? record.origin?.memory?.saved : undefined);
 }
 
@@ -121,33 +124,44 @@ export function runningCache(
   record: NodeRecord,
   index: number,
 ): { readonly gitTag: string | null } | null {
-  if (has9pShares(record)) return null;
-  const recorded = recordedServer(record, index);
-  const server = recorded === null ? null : processes.inspect(recorded.pid);
-  return server?.kind !== 'present' || shareServers.isCaching(server.argv) ? { gitTag: null } : null;
+  const twin = nodeServers(record).find(({ slot }) => slot === twinSlot(index));
+  if (twin !== undefined) return { gitTag: twin.tag };
+  // An earlier release may have started the server.
+  const argv = has9pShares(record) ? null : serverArgv(processes, record, index);
+  return argv !== null && shareServers.isCaching(argv) ? { gitTag: null } : null;
 }
 
-/** Warns if the guest reports another kernel than the cache mode of the running servers was chosen for. */
-export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
-  const { uncached = null } = record.shareServers?.outputs ?? {};
-  const { kernel = null } = record.guestSetup.outputs;
-  if (cachesAllShares(record.spec) || recordedShareTransport(record) === '9p') return [];
-  if (uncached === null || kernel === null || uncached === canMapUncached(record.spec, record)) return [];
-  return [warning(uncached ? 'share_mmap_unavailable' : 'share_cache_unneeded', { node: record.name, kernel })];
+/** Null unless the recorded server is running. */
+function serverArgv(processes: EnginePorts['processes'], record: NodeRecord, slot: number): readonly string[] | null {
+  const recorded = recordedServer(record, slot);
+  if (recorded === null || processes.checkLiveness(recorded) !== 'alive') return null;
+  const server = processes.inspect(recorded.pid);
+  return server.kind === 'present' ? server.argv : null;
 }
 
-/** The warnings that follow from what a guest has just reported, and that its record did not already cause. */
-export function reportedGuestWarnings(
+export function oldCacheWarnings(ports: EnginePorts, record: NodeRecord): readonly Warning[] {
+  const lacksTwin = record.spec.shares.some((_share, index) => runningCache(ports, record, index)?.gitTag === null);
+  return lacksTwin ? [warning('share_cached', { node: record.name })] : [];
+}
+
+/** Says what follows from the IDs and the kernel that a guest has just reported, unless its record already showed it. */
+export function announceGuestReport(
+  { events }: Pick<EnginePorts, 'events'>,
   record: NodeRecord,
   reported: NodeRecord['guestSetup']['outputs'],
-): readonly Warning[] {
-  const warningsOf = (each: NodeRecord): readonly Warning[] => [
-    ...staleMappingWarnings(each),
-    ...cacheModeWarnings(each),
-  ];
-  const known = warningsOf(record).map(({ reason }) => reason);
+): void {
   const guestSetup = { ...record.guestSetup, outputs: { ...record.guestSetup.outputs, ...reported } };
-  return warningsOf({ ...record, guestSetup }).filter(({ reason }) => !known.includes(reason));
+  const updated = { ...record, guestSetup };
+  if (staleMappingWarnings(record).length === 0)
+    for (const each of staleMappingWarnings(updated))
+      events.emit({ kind: 'warning', node: record.name, warning: each });
+  const server = has9pShares(record)
+    ? null
+    : { supportsUncachedMmap: record.shareServers?.outputs.allowsMmap === true };
+  const [known, text] = [record, updated].map((each) =>
+    describeMissingMmap([{ spec: each.spec, record: each }], server),
+  );
+  if (known === null && typeof text === 'string') events.emit({ kind: 'note', text });
 }
 
 /** The Rust server keeps about this many descriptors for itself, and refuses the guest before it reaches its limit. */
@@ -158,16 +172,14 @@ export function openFileWarnings(
   { processes }: Pick<EnginePorts, 'processes'>,
   record: NodeRecord,
 ): readonly Warning[] {
-  if (recordedShareTransport(record) === '9p') return [];
   const warnings: Warning[] = [];
-  for (const [index, { host, guest }] of record.spec.shares.entries()) {
-    const recorded = recordedServer(record, index);
-    if (recorded === null || processes.checkLiveness(recorded) !== 'alive') continue;
-    const server = processes.inspect(recorded.pid);
-    if (server.kind !== 'present') continue;
+  for (const { share, slot } of nodeServers(record)) {
+    const { host, guest } = share;
+    const argv = serverArgv(processes, record, slot);
+    if (argv === null) continue;
     // A server in a sandbox works in a child process, which has the same arguments.
     const usage = processes
-      .findByArguments(server.argv)
+      .findByArguments(argv)
       .map(({ identity }) => processes.descriptorUsage(identity.pid))
       .find((each) => each !== null && each.open > Math.max(each.limit / 4, each.limit * 0.9 - reservedDescriptors));
     if (usage === undefined || usage === null) continue;
@@ -196,19 +208,15 @@ export function shareServerWarnings(
   { layout, processes, shareServers }: Pick<EnginePorts, 'layout' | 'processes' | 'shareServers'>,
   record: NodeRecord,
 ): readonly Extract<Warning, { reason: 'share_server_exited' }>[] {
-  const sockets = shareSockets(layout, record);
-  // 9p shares have no separate server.
-  if (sockets.length === 0 || recordedShareTransport(record) === '9p') return [];
-  let served: readonly string[] | undefined;
-  const isServed = (index: number): boolean => {
+  const hasExited = ({ slot }: NodeServer): boolean => {
     // The recorded process is quicker to check, and the socket path changes when the lab directory is moved.
-    const server = recordedServer(record, index);
-    if (server !== null && processes.checkLiveness(server) === 'alive') return true;
-    served ??= shareServers.served(sockets);
-    return served.includes(sockets[index] ?? '');
+    const server = recordedServer(record, slot);
+    if (server !== null && processes.checkLiveness(server) === 'alive') return false;
+    return shareServers.served([shareSocket(layout.sockets(record.uuid), slot)]).length === 0;
   };
+  const exited = nodeServers(record).filter(hasExited);
   return record.spec.shares
-    .filter((_share, index) => !isServed(index))
+    .filter((share) => exited.some((server) => server.share === share))
     .map(({ host, guest }) => ({ reason: 'share_server_exited', node: record.name, host, guest }));
 }
 

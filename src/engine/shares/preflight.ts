@@ -10,7 +10,7 @@ import {
   type WriterIds,
   writerIds,
 } from '../../core/shares/access.ts';
-import { lowOpenFileWarnings } from '../../core/shares/semantics.ts';
+import { describeMissingMmap, lowOpenFileWarnings } from '../../core/shares/semantics.ts';
 import { loginIds, recordedShareTransport } from '../../core/shares/model.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -65,6 +65,12 @@ export async function checkShareTransport(
   const lowLimit = server.ok ? lowOpenFileWarnings(served, server.value) : [];
   for (const each of [...takenUidWarnings(writers, request), ...keptUidWarnings(writers, request), ...lowLimit])
     ports.events.emit({ kind: 'warning', node: null, warning: each });
+  const created = nodes.filter(({ record }) => record === null);
+  for (const usedServer of server.ok ? [server.value, null] : [null]) {
+    const using = created.filter((node) => served.includes(node) === (usedServer !== null));
+    const text = describeMissingMmap(using, usedServer);
+    if (text !== null && failures.length === 0) ports.events.emit({ kind: 'note', text });
+  }
   return failures;
 }
 

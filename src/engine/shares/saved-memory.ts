@@ -5,10 +5,10 @@ import type { Miss } from '../../core/copy/templates.ts';
 import { describeFailures } from '../../core/errors/catalog.ts';
 import type { Failure } from '../../core/errors/result.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/shares/files-in-use.ts';
-import { mappingFoundStatus, sharedMappingCommand } from '../../core/shares/writers.ts';
+import { findWriterCommand, writerFoundStatus } from '../../core/shares/writers.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { hasWritableShare } from '../../core/shares/access.ts';
-import { has9pShares, loginIds } from '../../core/shares/model.ts';
+import { has9pShares, loginIds, recordedServer, twinSlot } from '../../core/shares/model.ts';
 import type { SharingNode } from '../../core/shares/semantics.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
@@ -16,7 +16,13 @@ import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { askGuest } from '../inspect/ask-guest.ts';
 import { runShareScript } from './unmount-script.ts';
-import { imageHas9p, replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './inspect.ts';
+import {
+  imageHas9p,
+  replacedSourceWarnings,
+  runningCache,
+  selectShareTransport,
+  shareServerWarnings,
+} from './inspect.ts';
 
 /** Returns why this host cannot save the memory of new nodes with these shares, or null. */
 export async function findShareObstacle(ports: EnginePorts, nodes: readonly ResolvedNode[]): Promise<Miss | null> {
@@ -90,7 +96,7 @@ export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): 
   // An interrupted save has passed the guest's check, and must be repeatable although it left the guest paused.
   const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
   if (vm.kind === 'running' && vm.paused) return null;
-  return uses9p ? findUnmountBlocker(ports, record) : findMappingBlocker(ports, record);
+  return uses9p ? findUnmountBlocker(ports, record) : findWriterBlocker(ports, record);
 }
 
 /** Only a new node takes the uid that writing through 9p needs. */
@@ -108,14 +114,14 @@ async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promi
   return `the guest could not be asked to unmount its shares (${detail})`;
 }
 
-async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+async function findWriterBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
   const target = guestTarget(record);
   if (!target.ok || record.spec.shares.every(({ readonly }) => readonly)) return null;
-  const { status, detail } = await askGuest(ports, target.value, sharedMappingCommand);
+  const { status, detail } = await askGuest(ports, target.value, findWriterCommand);
   if (status === 0) return null;
-  return status === mappingFoundStatus
-    ? `a program has mapped the shared file ${detail} for writing, and could later overwrite newer data with old pages`
-    : `the guest could not be checked for mapped files on its shares (${detail})`;
+  return status === writerFoundStatus
+    ? `${detail} for writing, and could overwrite newer data of the host after a load. Stop that program, or let it append, as >> does`
+    : `the guest could not be checked for open files on its shares (${detail})`;
 }
 
 /** Makes a guest finish its writes to its shares. Returns why a template of it could differ from a fresh node, or null. */
@@ -124,7 +130,7 @@ export async function settleShares(ports: EnginePorts, record: NodeRecord): Prom
   if (has9pShares(record)) return null;
   const target = guestTarget(record);
   if (!target.ok) return 'it has no SSH address';
-  const isCached = record.shareServers?.outputs.uncached !== true;
+  const isCached = record.spec.shares.some((_share, index) => runningCache(ports, record, index) !== null);
   const { status, detail } = await askGuest(ports, target.value, settleSharesCommand({ isCached }));
   if (status === 0) return null;
   return status === shareInUseStatus
@@ -138,12 +144,14 @@ export async function describeShares(ports: EnginePorts, record: NodeRecord): Pr
   if (specs.length === 0) return undefined;
   const firstTag = record.firstShareTag ?? 0;
   if (has9pShares(record)) return { specs, firstTag, transport: '9p', directories: [], uncached: null, login: null };
-  const { uncached = null, loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
+  const { loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
+  const directories = await Promise.all(specs.map(({ host }) => durableIdentity(ports, host)));
+  const twins = directories.map((identity, index) => recordedServer(record, twinSlot(index)) && identity);
   return {
     specs,
     firstTag,
-    directories: await Promise.all(specs.map(({ host }) => durableIdentity(ports, host))),
-    uncached,
+    directories: [...directories, ...twins],
+    uncached: true,
     login: uid === null || gid === null ? null : { uid, gid },
   };
 }

@@ -41,7 +41,7 @@ import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, Scrip
 import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { finishShareSetup } from '../shares/upkeep.ts';
-import { reportedGuestWarnings, shareServerWarnings } from '../shares/inspect.ts';
+import { announceGuestReport, shareServerWarnings } from '../shares/inspect.ts';
 import { findUnwritableAfterErrors } from '../inspect/unwritable.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { wakeShares } from '../shares/wake.ts';
@@ -110,8 +110,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const recordOutcome = recordSetup(context, result.value);
   const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
   const reported = { ...login, ...(kernel !== undefined && { kernel }) };
-  for (const each of reportedGuestWarnings(record, reported))
-    context.ports.events.emit({ kind: 'warning', node: context.name, warning: each });
+  announceGuestReport(context.ports, record, reported);
   return ok({
     outputs: {
       instanceId,

@@ -4,21 +4,28 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
 import { needsHostIds, serverForNode } from '../../core/shares/access.ts';
-import { canMapUncached } from '../../core/shares/semantics.ts';
-import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/shares/model.ts';
+import {
+  hasUnmappedShares,
+  type LoginIds,
+  loginIds,
+  serverOutput,
+  type ShareServer,
+  shareSocket,
+  sourceOutput,
+  twinSlot,
+} from '../../core/shares/model.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
-import type { SavedShares } from '../../core/state/saved-vm.ts';
 import { asMemoryFailure } from '../shares/saved-memory.ts';
-import { identifyShareSource, selectShareTransport } from '../shares/inspect.ts';
+import { identifyShareSource, memoryToLoad, selectShareTransport } from '../shares/inspect.ts';
 import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
 
 /**
- * Prepares the shares of a stopped VM: starts one virtiofsd per share, or selects 9p. If a server fails to start, the
+ * Prepares the shares of a stopped VM: starts their servers, or selects 9p. If a server fails to start, the
  * others are stopped. The servers of a running VM are left alone.
  */
 const startShares: Effect<'start_shares'> = async (context, permit, record) => {
@@ -76,25 +83,28 @@ async function startShareServers(
 ): Promise<Result<void>> {
   const server = serverForNode(found, getNodeRecord(context));
   const { layout, shareServers } = context.ports;
-  const { spec, folder } = getNodeRecord(context);
-  const sockets = shareSockets(layout, getNodeRecord(context));
-  const { login, uncached } = serverSettings(getNodeRecord(context), server);
+  const { spec, folder, uuid } = getNodeRecord(context);
+  const login = mappedIds(getNodeRecord(context), server);
   const fixedIds = needsHostIds(server);
   const owner = fixedIds ? server.user : login;
   const mapped = owner === null ? {} : { loginUid: owner.uid, loginGid: owner.gid, fixedIds };
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;
-    const launched = await shareServers.launch(permit, {
-      server,
-      login,
-      source: share.host,
-      readonly: share.readonly,
-      uncached: uncached === true,
-      cache: share.cache === true,
-      socket: sockets[index] ?? '',
-      logFile: layout.absolute(labPaths.qemuLog(folder)),
-    });
+    const launch = (slot: number, cache: boolean) =>
+      shareServers.launch(permit, {
+        server,
+        login,
+        source: share.host,
+        readonly: share.readonly,
+        cache,
+        socket: shareSocket(layout.sockets(uuid), slot),
+        logFile: layout.absolute(labPaths.qemuLog(folder)),
+      });
+    const isCached = mayCache(context, share, index);
+    const twin = isCached ? await launch(twinSlot(index), false) : ok(null);
+    if (!twin.ok) return twin;
+    const launched = await launch(index, isCached);
     if (!launched.ok) return launched;
     // Check again, because the directory may have been replaced before the server opened it.
     const served = await requireSameSource(context, share, source.value);
@@ -102,9 +112,10 @@ async function startShareServers(
     const recorded = await record({
       outputs: {
         ...mapped,
-        uncached,
+        allowsMmap: server.supportsUncachedMmap,
         savable: server.supportsMigration,
         [serverOutput(index)]: JSON.stringify(launched.value),
+        [serverOutput(twinSlot(index))]: twin.value && JSON.stringify(twin.value),
         [sourceOutput(index)]: served.value,
       },
     });
@@ -113,16 +124,21 @@ async function startShareServers(
   return ok(undefined);
 }
 
-/** A guest with saved memory has already negotiated its settings. */
-function serverSettings(record: NodeRecord, server: ShareServer): Pick<SavedShares, 'login' | 'uncached'> {
+/** A Git directory is never cached, so a cache needs a twin. A guest with saved memory finds no device that is new. */
+function mayCache(context: NodeContext, { cache, host, gitDirectoryOf }: ShareSpec, index: number): boolean {
+  if (cache !== true || gitDirectoryOf !== undefined) return false;
+  const saved = memoryToLoad(getNodeRecord(context))?.shares;
+  if (saved === undefined) return !context.ports.shareServers.isInGitDirectory(host);
+  return typeof saved.directories[saved.specs.length + index] === 'string';
+}
+
+/** A guest with saved memory has already seen the owners of its files. */
+function mappedIds(record: NodeRecord, server: ShareServer): LoginIds | null {
   const saved = record.suspended?.memory.shares;
-  if (saved !== undefined) return saved;
+  if (saved !== undefined) return saved.login;
   // Mapping would take away the files that the login user has created under its own IDs, which only root can store.
   const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(record));
-  return {
-    login: keepsGuestIds ? null : loginIds(record),
-    uncached: server.supportsUncachedMmap ? canMapUncached(record.spec, record) : null,
-  };
+  return keepsGuestIds ? null : loginIds(record);
 }
 
 /** Returns the identity of the share's source directory. Fails if it differs from `expected`. */

@@ -5,7 +5,7 @@ import { isIpv6 } from '../../core/spec/addresses.ts';
 import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { hasRawDisk } from '../../core/spec/disks.ts';
 import { compareAccess, withoutAccess } from '../../core/spec/nics.ts';
-import { shareTag, recordedShareTransport } from '../../core/shares/model.ts';
+import { nodeServers, recordedShareTransport, shareSocket, shareTag } from '../../core/shares/model.ts';
 import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -16,7 +16,7 @@ import { selectFirmware } from '../inspect/firmware.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import { forwardLogin, wantedSshRoute } from '../inspect/forwards.ts';
 import { readNodeFile } from '../inspect/node-file.ts';
-import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
+import { getLab, type NodeContext, macOf } from '../runtime/context.ts';
 
 /** Combines a node's state with the preflight results. */
 export async function buildVmConfig(context: NodeContext, record: NodeRecord): Promise<Result<VmConfig>> {
@@ -141,13 +141,22 @@ function buildTransport(
 
 /** Uses the transport that the `start_shares` step recorded. */
 function buildShares({ ports: { layout } }: NodeContext, record: NodeRecord): VmConfig['shares'] {
-  const sockets = shareSockets(layout, record);
-  const firstTag = record.firstShareTag ?? 0;
-  return record.spec.shares.map(({ host: source, readonly }, index) =>
-    recordedShareTransport(record) === '9p'
-      ? { transport: '9p', tag: shareTag(firstTag + index), source, readonly }
-      : { transport: 'virtiofs', tag: shareTag(firstTag + index), socket: sockets[index] ?? '' },
-  );
+  if (recordedShareTransport(record) === '9p') {
+    const tag = (index: number): string => shareTag((record.firstShareTag ?? 0) + index);
+    return record.spec.shares.map(({ host, readonly }, index) => ({
+      transport: '9p',
+      tag: tag(index),
+      source: host,
+      readonly,
+    }));
+  }
+  const socket = (slot: number): string => shareSocket(layout.sockets(record.uuid), slot);
+  return nodeServers(record).map(({ tag, slot, isTwin }) => ({
+    transport: 'virtiofs',
+    tag,
+    socket: socket(slot),
+    isTwin,
+  }));
 }
 
 function buildDataDisks(context: NodeContext, record: NodeRecord): VmConfig['dataDisks'] {

@@ -32,7 +32,7 @@ test('init dev writes a share that works like the checkout, and init --share a p
   const plain = { host: '.', guest: '/src', readonly: false, workdir: true };
   const dev = await project(emptyFiles('package.json')).init();
   expect(dev.vars).toMatchObject({ node_admin_uid: 'host', vm_login_shell: true });
-  const fields = { same_path: true, watch: true, cache: true, guest_dirs: ['node_modules'] };
+  const fields = { same_path: true, watch: true, guest_dirs: ['node_modules'] };
   expect([dev.vars.vm_shares, dev.notices]).toEqual([[{ ...plain, ...fields }], []]);
 
   const { vars } = await project(emptyFiles('package.json')).init(undefined, '--share');

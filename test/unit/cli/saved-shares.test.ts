@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
-import { mappingFoundStatus } from '../../../src/core/shares/writers.ts';
+import { writerFoundStatus } from '../../../src/core/shares/writers.ts';
 import { twoNodes } from '../engine/lab.ts';
 import { contents, runningLab, succeed, write } from './snapshot-lab.ts';
 
@@ -50,7 +50,7 @@ it.each([[['snapshot save again']], [['snapshot restore base --yes']], [['suspen
 const unstableDirectory = { problem: null, identity: 'folder /srv/a', durableIdentity: null };
 
 it.each([
-  ['a writable mapping', (cli) => (cli.ports.guest.capture = async () => ok(mappingFoundStatus))],
+  ['a file that is open for writing', (cli) => (cli.ports.guest.capture = async () => ok(writerFoundStatus))],
   ['a guest that does not answer', (cli) => (cli.ports.guest.capture = async () => ok(255))],
   ['a replaced directory', (cli) => cli.host.files.set('/srv/a', 'folder new')],
   ['unstable file handles', (cli) => (cli.ports.nodeFiles.probeShare = async () => unstableDirectory)],

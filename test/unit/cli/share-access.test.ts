@@ -38,7 +38,7 @@ it.each([
   ['a read-only mode', current, readOnly, ['share_no_sandbox'], 'virtiofs'],
   ['no translation', older, writable, ['share_takes_host_uid', 'share_no_sandbox'], 'virtiofs'],
   ['no read-only mode', older, readOnly, [], '9p'],
-  ['9p selected', current, nineP, ['share_takes_host_uid'], '9p'],
+  ['9p selected', current, nineP, ['share_takes_host_uid', 'share_mmap_unavailable'], '9p'],
   [
     '9p selected on one share',
     current,
@@ -51,15 +51,33 @@ it.each([
     'a cache on 9p',
     current,
     writableWith('transport: 9p, cache: true'),
-    ['share_takes_host_uid', 'share_cache_ignored'],
+    ['share_takes_host_uid', 'share_cache_ignored', 'share_mmap_unavailable'],
     '9p',
   ],
-  ['a cache on the fallback', null, writableWith('cache: true'), ['share_takes_host_uid'], '9p'],
+  [
+    'a cache on the fallback',
+    null,
+    writableWith('cache: true'),
+    ['share_takes_host_uid', 'share_mmap_unavailable'],
+    '9p',
+  ],
 ])('a server with %s', async (_, server, shares, notices, transport) => {
   const lab = await sharingLab(server, [shares]);
   expect(await lab.notices()).toEqual(notices);
   expect(await lab.run('up')).toMatchObject({ exit: 0 });
   expect(lab.transport()).toBe(transport);
+});
+
+it.each([
+  [{ supportsUncachedMmap: false }, writable, ['needs guest_dirs or cache: true in']],
+  [{ supportsUncachedMmap: false }, writableWith('cache: true'), []],
+  [{}, writable, []],
+  [{}, writableWith('transport: 9p, cache: true'), ['needs guest_dirs in']],
+])('only the first up notes that shared mmap is missing (%#)', async (server, shares, remedies) => {
+  const lab = await sharingLab(server, [shares]);
+  for (const line of ['up', 'up', 'restart']) expect(await lab.run(line)).toMatchObject({ exit: 0 });
+  const notes = lab.ports.seen.filter(({ text }) => text?.includes('WAL')).map(({ text }) => text);
+  expect(notes).toEqual(remedies.map((remedy) => expect.stringContaining(remedy)));
 });
 
 it('refuses a read-only share that neither virtiofsd nor QEMU can enforce', async () => {
@@ -81,7 +99,9 @@ it.each([
   [null, [readOnly], [88, undefined]],
   [older, [], [88, undefined]],
   [current, [writable], [88, undefined]],
-  [current, [writable, 'node_admin_uid: host'], [501, undefined]],
+  [current, [writable, 'node_admin_uid: host'], [501, 20]],
+  [current, [nineP, 'node_admin_uid: host'], [501, 20]],
+  [subordinate, [writable, 'node_admin_uid: host', persistent], [501, 20]],
 ])("the login user takes the host user's IDs only if it needs them (%#)", async (server, variables, ids) => {
   const lab = await sharingLab(server, variables);
   expect(await lab.run('up')).toMatchObject({ exit: 0 });
@@ -127,7 +147,7 @@ it.each([
 
 it.each([
   ['a cached share', { openFileLimit: 20_000 }, 'cache: true', true],
-  ['a server that caches every share', { openFileLimit: 4096, supportsUncachedMmap: false }, 'cache: false', true],
+  ['an uncached share of an old server', { openFileLimit: 4096, supportsUncachedMmap: false }, 'cache: false', false],
   ['an uncached share', { openFileLimit: 20_000 }, 'cache: false', false],
   ['9p', { openFileLimit: 20_000 }, 'cache: true, transport: 9p', false],
   ['the limit of a desktop', { openFileLimit: 524_288 }, 'cache: true', false],
@@ -186,7 +206,7 @@ it.each([
 ])('warns if a new node with 9p keeps another uid (%#)', async (server, variables, hostUid, uid) => {
   const lab = await sharingLab(server, [nineP, ...variables]);
   lab.ports.resources.uid = () => hostUid;
-  expect(await lab.notices()).toEqual(['share_needs_host_uid']);
+  expect(await lab.notices()).toEqual(['share_needs_host_uid', 'share_mmap_unavailable']);
   expect(await lab.run('up')).toMatchObject({ exit: 0 });
   expect(lab.record().seed.outputs.loginUid).toBe(uid);
 });
@@ -207,7 +227,7 @@ it('an existing node changes to 9p with its disks and uid, and takes the host ui
   lab.manifests.set('paddock.yml', original.replace(writable, writableWith('cache: false')));
   expect(await lab.run('plan --exit-code')).toMatchObject({ exit: 0 });
   lab.manifests.set('paddock.yml', original.replace(writable, nineP));
-  expect(await lab.notices()).toEqual(['share_needs_host_uid']);
+  expect(await lab.notices()).toEqual(['share_needs_host_uid', 'share_mmap_unavailable']);
   expect(await lab.run('reload --shares')).toMatchObject({ exit: 0 });
   expect([lab.transport(), lab.record().uuid, lab.record().seed.outputs.loginUid]).toEqual(['9p', uuid, 88]);
   expect(await lab.run('recreate meta --yes')).toMatchObject({ exit: 0 });

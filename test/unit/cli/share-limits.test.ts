@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { canMapUncached } from '../../../src/core/shares/semantics.ts';
-import { cacheModeWarnings, openFileWarnings, reportedGuestWarnings } from '../../../src/engine/shares/inspect.ts';
+import { describeMissingMmap } from '../../../src/core/shares/semantics.ts';
+import { announceGuestReport, openFileWarnings } from '../../../src/engine/shares/inspect.ts';
 import { fakeIdentity } from '../../fakes/fake-processes.ts';
 import { modelCli } from './model-cli.ts';
 
@@ -19,8 +19,10 @@ it.each([
   ['two nodes write to one directory', [writes('/srv/a'), writes('/srv/a')], 'local-mini', ['share_locks_local']],
   ['only one node writes to a directory', [writes('/srv/a'), 'host: /srv/a'], 'local-mini', []],
   ['two nodes write to their own directories', [writes('/srv/a'), writes('/srv/b')], 'local-mini', []],
-  ['a kernel needs the cache for mmap', ['host: /srv/a'], 'd12', ['share_cached']],
-  ['a kernel needs no cache', ['host: /srv/a'], 'u24', []],
+  ['a kernel needs the cache for mmap', [writes('/srv/a'), writes('/srv/b')], 'd12', ['share_mmap_unavailable']],
+  ['such a kernel has the cache', [`${writes('/srv/a')}, cache: true`], 'd12', []],
+  ['such a kernel only reads', ['host: /srv/a'], 'd12', []],
+  ['a kernel needs no cache', [writes('/srv/a')], 'u24', []],
 ])('the notes of plan if %s', async (_, nodes, image, reasons) => {
   const { answer } = await sharingLab(nodes, image).run('plan');
   const noted = (answer.notices ?? []).map(({ reason }) => reason).filter((reason) => reason.startsWith('share_'));
@@ -30,16 +32,16 @@ it.each([
 it.each([
   ['d12', {}, false],
   ['debian:12', {}, false],
-  ['u24', { instanceId: 'set up by an earlier release' }, true],
+  ['u24', {}, true],
   ['local-own', {}, true],
-  ['local-own', { instanceId: 'set up by an earlier release' }, false],
   ['d12', { kernel: '6.12' }, true],
   ['local-own', { kernel: '6.6' }, true],
   ['local-own', { kernel: '7.0' }, true],
   ['u24', { kernel: '6.5' }, false],
   ['local-own', { kernel: '5.15' }, false],
 ])('%s with the guest outputs %j can map uncached files: %s', (image, outputs, expected) => {
-  expect(canMapUncached({ image }, { guestSetup: { outputs } })).toBe(expected);
+  const node = { spec: { name: 'meta', image, shares: [{ readonly: false }] }, record: { guestSetup: { outputs } } };
+  expect(describeMissingMmap([node], { supportsUncachedMmap: true }) === null).toBe(expected);
 });
 
 async function runningNode() {
@@ -49,22 +51,19 @@ async function runningNode() {
 }
 
 it.each([
-  [true, '6.1', ['share_mmap_unavailable']],
-  [false, '6.12', ['share_cache_unneeded']],
-  [true, '6.12', []],
-  [false, '6.1', []],
-  [null, '6.1', []],
-])('servers with uncached = %s and Linux %s warn with %j', async (uncached, kernel, reasons) => {
-  const resources = { shareServers: { outputs: { uncached } }, guestSetup: { outputs: { kernel } } };
-  expect(cacheModeWarnings({ ...(await runningNode()), ...resources }).map(({ reason }) => reason)).toEqual(reasons);
-});
-
-it('warns once when a guest first reports a kernel that needs the other cache mode', async () => {
-  const node = { ...(await runningNode()), shareServers: { outputs: { uncached: true } } };
-  const reasons = (outputs) =>
-    reportedGuestWarnings({ ...node, guestSetup: { outputs } }, { kernel: '6.1' }).map(({ reason }) => reason);
-  expect([reasons({}), reasons({ kernel: '6.1' })]).toEqual([['share_mmap_unavailable'], []]);
-});
+  [true, {}, 1],
+  [true, { kernel: '6.1' }, 0],
+  // Preflight has already noted this server.
+  [false, {}, 0],
+])(
+  'with allowsMmap = %s and the outputs %j, a report of an old kernel gives %i notes',
+  async (allowsMmap, outputs, count) => {
+    const node = { ...(await runningNode()), shareServers: { outputs: { allowsMmap } }, guestSetup: { outputs } };
+    const seen = [];
+    announceGuestReport({ events: { emit: ({ kind }) => seen.push(kind) } }, node, { kernel: '6.1' });
+    expect(seen).toEqual(Array(count).fill('note'));
+  },
+);
 
 it.each([
   [4090, 4096, true],

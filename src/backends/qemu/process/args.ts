@@ -79,7 +79,7 @@ export function vmArgv(
     ...rootShellArgv(config),
     ...displayArgv(config),
     ...memoryDeviceArgv(config),
-    ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`, config)),
+    ...sharesArgv(config),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
     // Raw disks precede the seed, so that they are /dev/vdb, /dev/vdc and so on.
     ...dataDisksArgv(config, { raw: true }),
@@ -345,13 +345,34 @@ function nicArgv(netdev: string, mac: string, slot: object = {}): readonly strin
   return jsonOption('-device', { driver: 'virtio-net-pci', id: `nic-${netdev}`, netdev, mac, romfile: '', ...slot });
 }
 
+/** Like the added NICs, the twins of cached shares are behind a bridge, so they move no other device. */
+function sharesArgv(config: VmConfig): readonly string[] {
+  const twins = config.shares.filter((share) => share.transport === 'virtiofs' && share.isTwin === true);
+  const shares = config.shares.filter((share) => !twins.includes(share));
+  const bridge = { driver: 'pci-bridge', id: 'twins', addr: '3.4', chassis_nr: 2, shpc: false };
+  return [
+    ...shares.flatMap((share, index) => shareArgv(share, `share${index}`, config)),
+    ...(twins.length === 0 ? [] : jsonOption('-device', bridge)),
+    ...twins.flatMap((twin, index) =>
+      shareArgv(twin, `twin${index}`, config, { bus: 'twins', addr: `${index + 1}.0` }),
+    ),
+  ];
+}
+
 /** A virtiofs server must already be listening, or QEMU fails to start. */
-function shareArgv(share: VmShare, id: string, { awaitsMemory }: VmConfig): readonly string[] {
+function shareArgv(share: VmShare, id: string, { awaitsMemory }: VmConfig, slot: object = {}): readonly string[] {
   if (share.transport === 'virtiofs') {
     // virtiofsd can lose a notification during a pause, and a guest that uses the event index would never send another.
     // Loaded memory keeps the features that its guest chose at boot, and QEMU refuses it unless they are all offered.
     const features = awaitsMemory === true ? {} : { event_idx: false };
-    const device = { driver: 'vhost-user-fs-pci', id: `device-${id}`, chardev: id, tag: share.tag, ...features };
+    const device = {
+      driver: 'vhost-user-fs-pci',
+      id: `device-${id}`,
+      chardev: id,
+      tag: share.tag,
+      ...features,
+      ...slot,
+    };
     return ['-chardev', `socket,id=${id},path=${escapeOption(share.socket)}`, ...jsonOption('-device', device)];
   }
   // security_model=none creates real symlinks, and files owned by the user who runs QEMU.

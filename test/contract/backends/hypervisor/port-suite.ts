@@ -102,7 +102,7 @@ export function shareContract(kind: string, make: () => BackendFixture): void {
         source: folder,
         readonly: false,
         login: server.asRoot ? null : { uid: 1000, gid: 1000 },
-        uncached: false,
+        cache: false,
         logFile: spec.logFile,
       };
       must(await shareServers.launch(running, share));

@@ -50,3 +50,16 @@ it('changes nothing for a node without shares', () => {
 it('puts share sockets next to the VM sockets', () => {
   expect(shareSocket({ monitor: '/run/p/8f14e45f.qmp' }, 3)).toBe('/run/p/8f14e45f.fs3');
 });
+
+it('puts twins behind a bridge, and leaves the other devices as they are', () => {
+  const twin = { transport: 'virtiofs', tag: 'paddock-git-0', socket: '/run/p/a.fs8', isTwin: true } as const;
+  const second = { ...shares[0], tag: shareTag(1) };
+  const devices = (all) =>
+    vmArgv({ ...sampleVm, shares: all }, machineProfiles.amd64).filter((word) => word.startsWith('{'));
+  const [before, after] = [devices([...shares, second]), devices([...shares, twin, second])];
+  expect(after.filter((word) => before.includes(word))).toEqual(before);
+  expect(after.filter((word) => !before.includes(word)).map((word) => JSON.parse(word))).toMatchObject([
+    { driver: 'pci-bridge', id: 'twins', addr: '3.4' },
+    { tag: 'paddock-git-0', bus: 'twins', addr: '1.0' },
+  ]);
+});

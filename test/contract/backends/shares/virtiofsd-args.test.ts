@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { shareCommand } from '../../../../src/backends/shares/virtiofsd-args.ts';
+import { isCachingCommand, shareCommand } from '../../../../src/backends/shares/virtiofsd-args.ts';
 import { readShareServer } from '../../../../src/backends/shares/virtiofsd-probe.ts';
 import type { ShareProcess } from '../../../../src/core/shares/model.ts';
 
@@ -21,6 +21,7 @@ function share(changes: Partial<ShareProcess>): ShareProcess {
     login: null,
     source: '/srv/a',
     readonly: false,
+    cache: false,
     socket: '/run/p/x.fs0',
     logFile: '/l',
     ...changes,
@@ -35,7 +36,7 @@ it('detects both virtiofsd implementations and their capabilities', () => {
 it('keeps a comma and a backslash in a path', () => {
   expect(shareCommand(share({ source: '/srv/a,b\\c' }))).toEqual({
     executable: '/usr/lib/qemu/virtiofsd',
-    argv: ['-f', '--socket-path=/run/p/x.fs0', '-o', 'source=/srv/a\\,b\\\\c', '-o', 'timeout=0,no_readdirplus'],
+    argv: ['-f', '--socket-path=/run/p/x.fs0', '-o', 'source=/srv/a\\,b\\\\c', '-o', 'cache=none'],
   });
 });
 
@@ -52,7 +53,7 @@ it('uses a read-only mount if virtiofsd lacks a read-only mode, passing the path
     '-o',
     'source=/srv/$(a) b',
     '-o',
-    'timeout=0,no_readdirplus',
+    'cache=none',
   ]);
 });
 
@@ -60,28 +61,37 @@ it('uses the native read-only mode without requiring a namespace', () => {
   expect(shareCommand(share({ server: inRust, readonly: true })).argv).toEqual([
     '--socket-path=/run/p/x.fs0',
     '--shared-dir=/srv/a',
+    '--cache=never',
     '--sandbox=none',
     '--readonly',
   ]);
   expect(shareCommand(share({ server: { ...inRust, asRoot: true } })).argv).toEqual([
     '--socket-path=/run/p/x.fs0',
     '--shared-dir=/srv/a',
+    '--cache=never',
   ]);
 });
 
 it.each([
-  [{ uncached: true, supportsFileHandles: true, kind: 'translate' }, ['--cache=never', '--allow-mmap']],
-  [{ uncached: false, supportsFileHandles: true, kind: 'translate' }, ['--inode-file-handles=prefer']],
-  [{ uncached: false, supportsFileHandles: true, kind: 'namespace' }, []],
-  [{ uncached: false, supportsFileHandles: false, kind: 'translate' }, []],
-])('selects the cache options of the Rust server for %j', ({ uncached, supportsFileHandles, kind }, options) => {
-  const server = { ...inRust, asRoot: true, supportsFileHandles, mapping: { kind } };
-  expect(shareCommand(share({ server, uncached })).argv.slice(2)).toEqual(options);
+  [{ cache: false, supportsUncachedMmap: true }, ['--cache=never', '--allow-mmap']],
+  [{ cache: false, supportsUncachedMmap: false }, ['--cache=never']],
+  [{ cache: true }, ['--inode-file-handles=prefer']],
+  [{ cache: true, mapping: { kind: 'namespace' } }, []],
+  [{ cache: true, supportsFileHandles: false }, []],
+])('selects the cache options of the Rust server for %j', ({ cache, ...features }, options) => {
+  const server = { ...inRust, asRoot: true, supportsFileHandles: true, mapping: { kind: 'translate' }, ...features };
+  const { argv } = shareCommand(share({ server, cache }));
+  expect([argv.slice(2), isCachingCommand(argv)]).toEqual([options, cache]);
 });
 
-it('lets the guest cache a share for one second if the manifest asks for that', () => {
-  expect(shareCommand(share({ cache: true })).argv.slice(-2)).toEqual(['-o', 'timeout=1']);
-  const server = { ...inRust, asRoot: true, supportsUncachedMmap: true };
-  expect(shareCommand(share({ server, uncached: true })).argv).toContain('--cache=never');
-  expect(shareCommand(share({ server, uncached: true, cache: true })).argv).not.toContain('--cache=never');
+it.each([
+  [true, 'timeout=1'],
+  [false, 'cache=none'],
+])('selects the cache option of the C server for cache: %s', (cache, option) => {
+  const { argv } = shareCommand(share({ cache }));
+  expect([argv.slice(-2), isCachingCommand(argv)]).toEqual([['-o', option], cache]);
+});
+
+it('counts the page cache of a C server that an earlier release started', () => {
+  expect(isCachingCommand(['virtiofsd', '-o', 'timeout=0,no_readdirplus'])).toBe(true);
 });

@@ -62,7 +62,7 @@ async function findServer(
   );
 }
 
-const share = { source: '/srv', socket: '/run/x.fs0', login: { uid: 88, gid: 88 }, readonly: false, uncached: true };
+const share = { source: '/srv', socket: '/run/x.fs0', login: { uid: 88, gid: 88 }, readonly: false, cache: false };
 
 it('starts the server directly if it can create its own namespace', async () => {
   const command = shareCommand({ ...share, server: await findServer([executable]) });
@@ -108,7 +108,7 @@ it.each([
 ])('an older server that cannot map IDs keeps its sandbox if it can (%j)', async (allowed, options) => {
   const server = await findServer(allowed, olderHelp);
   expect(server.mapping.kind).toBe('none');
-  expect(shareCommand({ ...share, login: null, uncached: false, server }).argv.slice(2)).toEqual(options);
+  expect(shareCommand({ ...share, login: null, cache: true, server }).argv.slice(2)).toEqual(options);
 });
 
 it.each([

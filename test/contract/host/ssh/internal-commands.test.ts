@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { launchOfJob, scriptsOfJob, signalCommand } from '../../../../src/core/guest/job.ts';
 import { settleSharesCommand } from '../../../../src/core/shares/files-in-use.ts';
-import { sharedMappingCommand } from '../../../../src/core/shares/writers.ts';
+import { findWriterCommand } from '../../../../src/core/shares/writers.ts';
 import { remoteCommand, userCommand } from '../../../../src/core/guest/ssh.ts';
 import { writeProbeCommand } from '../../../../src/core/guest/unwritable.ts';
 import { enterWorkdir } from '../../../../src/core/guest/workdir.ts';
@@ -56,7 +56,7 @@ const cases = {
   'run with the upkeep of a few shares': (guest) => guest.run(withUpkeep(3), ['true'], { terminal: 'never', signal }),
   'run with the upkeep of many worktrees': (guest) =>
     guest.run(withUpkeep(80), ['true'], { terminal: 'never', signal }),
-  'capture of shared mappings': capture(sharedMappingCommand),
+  'capture of open shared files': capture(findWriterCommand),
   'capture that settles shares': capture(settleSharesCommand({ isCached: true })),
   'capture of a write probe': capture(writeProbeCommand(Array(8).fill(longPath))),
   'capture of failed units': async (guest) =>
