@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import type { ShareSpec } from '../../core/spec/spec.ts';
 
 type Env = { readonly [name: string]: string | undefined };
 
@@ -33,8 +34,7 @@ type Settings = readonly Setting[] | null;
 
 interface Reading {
   readonly env: Env;
-  /** The outermost directory of each repository. */
-  readonly checkouts: readonly { readonly host: string; readonly guests: readonly string[] }[];
+  readonly shares: readonly ShareSpec[];
   readonly sources: Set<string>;
   readonly files: Map<string, string | Buffer>;
 }
@@ -69,16 +69,16 @@ export function gitEnvironment(env: Env): Record<string, string> {
   return selected;
 }
 
-/** The files of /etc/paddock/git in the guest. The entry point `config` comes last, because it names the others. */
+/**
+ * The files of /etc/paddock/git in the guest. The entry point `config` comes last, because it names the others.
+ * `shares` are all shares of the node, which decide the host files that it can see and write.
+ */
 export function readGitFiles(
   repositories: readonly SharedRepository[],
   env: Env,
+  shares: readonly ShareSpec[],
 ): Sourced<readonly { readonly name: string; readonly contents: Buffer }[]> {
-  const checkouts = repositories.map(({ gitDirectory, guestPaths }) => {
-    const top = basename(gitDirectory) === '.git' ? dirname : (path: string): string => path;
-    return { host: realPath(top(gitDirectory)), guests: guestPaths.map((path) => top(path)) };
-  });
-  const reading: Reading = { env: gitEnvironment(env), checkouts, sources: new Set(), files: new Map() };
+  const reading: Reading = { env: gitEnvironment(env), shares, sources: new Set(), files: new Map() };
   let config = '[gc]\n\tworktreePruneExpire = never\n';
   const include = (name: string, settings: Settings, patterns: readonly string[]): void => {
     reading.files.set(name, configText(translate(name, settings, reading)));
@@ -86,8 +86,8 @@ export function readGitFiles(
   };
   // These also serve a repository that appears later. A condition can only add settings to them.
   const common = repositories.length === 0 ? [] : listSettings('/dev/null', reading);
-  const trees = checkouts.flatMap(({ guests }) => guests.map(escapeGlob));
-  if (trees.length > 0) include('common', common, [...trees, ...trees.map((tree) => `${tree}/`)]);
+  const trees = shares.flatMap(({ guest, samePath = guest }) => [...new Set([guest, samePath])].map(escapeGlob));
+  if (repositories.length > 0) include('common', common, [...trees, ...trees.map((tree) => `${tree}/`)]);
   const hasConditions = common?.some(({ key }) => key.startsWith('includeif.')) === true;
   for (const { gitDirectory, guestPaths } of repositories) {
     const records = join(gitDirectory, 'worktrees');
@@ -163,8 +163,7 @@ function translate(name: string, settings: Settings, reading: Reading): Readonly
     const path = expandHome(value, reading.env);
     // A relative path starts at the working tree.
     const inGuest = /^(?:\/(?!dev\/null$)|~|%\(|\.\.\/)/u.test(path) ? guestPathOf(path, reading) : path;
-    const isTrusted =
-      scope === 'user' && isAbsolute(path) && ![file, path].some((each) => crossesCheckout(each, reading));
+    const isTrusted = scope === 'user' && isAbsolute(path) && ![file, path].some((each) => crossesShare(each, reading));
     if (inGuest !== null && (scope === 'user' || inGuest === value)) result.set(key, inGuest);
     else if (isTrusted) copy(key, kind, readSource(path, reading));
     else return refuse(`${key} names a host file that the node cannot have. Set it in ~/.gitconfig, outside the share`);
@@ -178,22 +177,20 @@ function translate(name: string, settings: Settings, reading: Reading): Readonly
   return result;
 }
 
-/** Where the guest has a file of a shared checkout. The host's own path is preferred. */
-function guestPathOf(path: string, { checkouts }: Reading): string | null {
+/** Where the guest has a host file. Null if it is in no share. */
+function guestPathOf(path: string, { shares }: Reading): string | null {
   const real = realPath(path);
-  const checkout = checkouts.find(({ host }) => isAbsolute(path) && real.startsWith(`${host}/`));
-  if (checkout === undefined) return null;
-  const { host, guests } = checkout;
-  return guests.includes(host) ? real : join(guests[0] ?? host, relative(host, real));
+  const share = shares.find(({ host }) => isAbsolute(path) && real.startsWith(`${host}/`));
+  return share === undefined ? null : join(share.samePath ?? share.guest, relative(share.host, real));
 }
 
-/** Whether a guest can change where a path leads, because the path or one of its links passes through a checkout. */
-function crossesCheckout(path: string, reading: Reading, linksLeft = 8): boolean {
+/** Whether a guest can change where a path leads, because the path or one of its links passes through a writable share. */
+function crossesShare(path: string, reading: Reading, linksLeft = 8): boolean {
   for (let part = path; part !== dirname(part); part = dirname(part)) {
     const parent = realPath(dirname(part));
-    if (reading.checkouts.some(({ host }) => `${parent}/`.startsWith(`${host}/`))) return true;
+    if (reading.shares.some(({ host, readonly }) => !readonly && `${parent}/`.startsWith(`${host}/`))) return true;
     const target = attempt(() => readlinkSync(part));
-    if (target !== null && (linksLeft === 0 || crossesCheckout(resolve(parent, target), reading, linksLeft - 1)))
+    if (target !== null && (linksLeft === 0 || crossesShare(resolve(parent, target), reading, linksLeft - 1)))
       return true;
   }
   return false;
@@ -294,8 +291,10 @@ function listDirectory(path: string): readonly string[] {
   return attempt(() => readdirSync(path)) ?? [];
 }
 
+/** The last components need not exist. */
 function realPath(path: string): string {
-  return attempt(() => realpathSync(path)) ?? path;
+  if (path === dirname(path)) return path;
+  return attempt(() => realpathSync(path)) ?? join(realPath(dirname(path)), basename(path));
 }
 
 function attempt<T>(action: () => T): T | null {

@@ -33,6 +33,10 @@ function createHost(script, { samePath = false, variables = {} } = {}) {
         guestPaths: [join(guestShare, path)],
       })),
       env,
+      [
+        { host: share, guest: guestShare, readonly: false },
+        { host: join(home, 'data'), guest: '/data', readonly: false },
+      ],
     );
   const guest = (text, more = {}) => {
     rmSync(etc, { recursive: true, force: true });
@@ -62,6 +66,10 @@ describe('a commit in the guest equals that of the host', () => {
     ['a relative core.excludesFile', 'echo .env >rules; user core.excludesFile rules'],
     ['a local relative core.excludesFile', 'echo .env >.git/rules; git config core.excludesFile .git/rules'],
     ['an ignore file that links into the share', 'echo .env >rules; ln -s ~/share/rules ~/.config/git/ignore'],
+    [
+      'a directory of settings in the share',
+      'mkdir dot; echo .env >dot/ignore; rmdir ~/.config/git; ln -s ~/share/dot ~/.config/git',
+    ],
     ['core.autocrlf', 'user core.autocrlf input'],
     ['the default attributes file', `echo '*.txt text' >~/.config/git/attributes`],
     ['core.attributesFile', `echo '*.txt text' >~/rules; user core.attributesFile ~/rules`],
@@ -144,6 +152,11 @@ describe('Git in the guest refuses, and the host keeps its secrets', () => {
       `${secret}; git config -f more core.excludesFile ~/secret; user include.path share/more`,
       /paddock: /u,
     ],
+    [
+      'a link out of another share',
+      `${secret}; mkdir ~/data; ln -s ~/secret ~/data/r; user core.excludesFile ~/data/r`,
+      /paddock: /u,
+    ],
     ['a link out of the share', `${secret}; ln -s ~/secret r; ln -s ~/share/r ~/.config/git/ignore`, /paddock: /u],
     [
       'a local include that overrides the repository',
@@ -166,6 +179,14 @@ git switch -qc side; echo last >>f; git commit -qam side; git switch -q main; se
 user merge.x.driver 'cp %B %A'`);
     expect(guest('git merge -q side')).toMatchObject({ status: 1, stdout: expect.stringContaining('CONFLICT') });
   });
+});
+
+test("the node of a worktree gets the user's rules from the main checkout, which it does not have", () => {
+  const { home, share } = createHost('echo .env >rules; ln -s ~/share/rules ~/.config/git/ignore');
+  const host = join(share, '.git');
+  const repositories = [{ gitDirectory: host, guestPaths: [host] }];
+  const { value } = readGitFiles(repositories, { HOME: home }, [{ host, guest: host, readonly: false }]);
+  expect(value.find(({ name }) => name === 'common.ignore').contents.toString()).toBe('.env\n');
 });
 
 test('no credential is copied or passed on', () => {
@@ -218,12 +239,19 @@ git -C nested add .; git add tmp gone; rm gone/a; touch gone/b tmp/cache/a '[t]m
     expect(sources).toEqual(expect.arrayContaining(names.map((name) => join(share, name))));
   });
 
-  test('runs no program that the repository names', () => {
-    const { share, root, host } = createHost('mkdir tmp; touch tmp/.keep; git add .');
-    host(`git config core.fsmonitor 'touch ${root}/ran #'`);
-    expect(findTrackedEntries(share, ['tmp']).value).toEqual(['tmp']);
-    expect(existsSync(join(root, 'ran'))).toBe(false);
-    host('git ls-files');
-    expect(existsSync(join(root, 'ran'))).toBe(true);
+  test.each([
+    ['a file monitor', `git config core.fsmonitor "touch $HOME/ran #"`],
+    [
+      'the remote of a missing tree',
+      `git sparse-checkout set --sparse-index other; mkdir tmp; touch tmp/new
+rm -f .git/objects/$(git rev-parse HEAD:tmp | sed 's|..|&/|'); git config remote.origin.promisor true
+git config remote.origin.url ~; git config remote.origin.uploadpack "touch $HOME/ran #"`,
+    ],
+  ])('runs no program that the repository names as %s', (_, script) => {
+    const { share, home, host } = createHost(`mkdir tmp; touch tmp/.keep; git add .; git commit -qm two; ${script}`);
+    findTrackedEntries(share, ['tmp']);
+    expect(existsSync(join(home, 'ran'))).toBe(false);
+    host('git ls-files tmp');
+    expect(existsSync(join(home, 'ran'))).toBe(true);
   });
 });
