@@ -76,6 +76,7 @@ need_test_packages() {
   need acl setfacl
   need busybox busybox
   need mksh lksh
+  need entr entr
   need openssh-sftp-server /usr/lib/openssh/sftp-server
   need btrfs-progs mkfs.btrfs
   need postgresql-client psql

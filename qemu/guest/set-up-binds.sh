@@ -1,7 +1,6 @@
 # shellcheck shell=dash
 # The bind mounts of a share: `same_path`, and the directories of `guest_dirs`.
 # Global SHARE_PATH: the mount point of the share that these binds belong to.
-# Global STORE: set by is_done.
 
 # remove_old_binds INPUT: unmounts the binds of fstab that the stage's input no longer has. A guest boots once more with
 # its old fstab after its shares have changed.
@@ -28,8 +27,8 @@ prepare_guest_dir() {
   local path="$1" user="$2"
   if [ ! -d "$path" ] || [ -L "$path" ] || [ "$(readlink -f "$path")" != "$(readlink -f "$SHARE_PATH")${path#"$SHARE_PATH"}" ]; then
     warn "$path: is not a directory on the host, so guest_dirs does not apply to it"
-  elif is_done dir "$path" || do_task dir "$path" "$user" >"$WORK_DIR/output" 2>&1; then
-    print_bind_entry "$STORE" "$path" bind
+  elif mount_guest_dir "$user" "$path" >"$WORK_DIR/output" 2>&1; then
+    print_bind_entry "$GUEST_DIRS$path" "$path" bind
   else
     warn "$path: the directory of guest_dirs is not mounted ($(last_error))"
   fi

@@ -133,7 +133,7 @@ stage_time() {
   local seconds
   read -r _ seconds
   [ "$seconds" -ne 0 ] || return 0
-  if step_clock "$seconds"; then
+  if step_clock $((seconds * 1000)); then
     repair "the clock was moved by $seconds s"
   else
     warn "the clock is off by $((-seconds)) s and cannot be set"

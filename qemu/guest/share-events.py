@@ -1,21 +1,26 @@
 """Serves the requests that share-events.sh describes. The argument is the state directory. Needs Python 3.6."""
 import os
 import select
+import struct
 import sys
 import time
 
 try:
     import ctypes
+    import mmap
 except ImportError:
     sys.exit(3)
 
 AT_FDCWD = -100
-AT_SYMLINK_NOFOLLOW = 0x100
 AT_STATX_FORCE_SYNC = 0x2000
 STATX_BASIC_STATS = 0x7FF
 UTIME_NOW = (1 << 30) - 1
 UTIME_OMIT = (1 << 30) - 2
-SECOND_NS = 10**9
+IN_MODIFY = 2
+IO_URING_SETUP = 425
+IO_URING_ENTER = 426
+IORING_OP_WRITE = 23
+IORING_OFF_SQES = 0x10000000
 IDLE_SECONDS = 0.08
 FANOTIFY = "anon_inode:[fanotify]"
 MAX_HELD = 100
@@ -28,8 +33,9 @@ libc = ctypes.CDLL(None)
 def main(state_directory: str) -> None:
     write_file(state_directory + "/pid", b"%d" % os.getpid())
     root = None
-    missed = []
-    former_inodes = FormerInodes()
+    outcomes = []
+    events = Events(state_directory + "/probe")
+    former_inodes = FormerInodes(events)
     watches = Watches()
     for line in sys.stdin.buffer:
         verb, _, rest = line[:-1].partition(b" ")
@@ -38,30 +44,30 @@ def main(state_directory: str) -> None:
         elif verb == b"refresh" and root:
             refresh(root, unescape(rest))
         elif verb == b"raise" and root:
-            number, mtime, name = rest.split(b" ", 2)
+            number, may_open, may_chown, name = rest.split(b" ", 3)
             path = root + b"/" + unescape(name)
-            seconds, nanoseconds = mtime.split(b".")
-            if watches.cover(path) and not raise_event(path, int(seconds) * SECOND_NS + int(nanoseconds)):
-                missed.append(number)
+            if watches.cover(path):
+                outcomes.append(number + b":" + events.raise_event(path, may_open == b"1", may_chown == b"1"))
             former_inodes.note_edit(path)
         elif verb == b"replaced" and root:
             inode, name = rest.split(b" ", 1)
             former_inodes.add(root, root + b"/" + unescape(name), int(inode))
         elif verb == b"finish":
-            reply(b" ".join(missed))
-            missed = []
+            reply(b" ".join(outcomes))
+            outcomes = []
             watches.end_batch()
         elif verb == b"time":
-            reply(b"%d" % (time.time() * 1000))
+            reply(b"%d %f" % (time.time() * 1000, time.monotonic()))
             if rest:
                 write_file(state_directory + "/seen-until", rest)
-        elif verb == b"step":
-            time.clock_settime(time.CLOCK_REALTIME, time.time() + int(rest) / 1000)
-            reply(b"")
+        elif verb == b"mounts":
+            reply(b"%d" % hash(tuple(read_lines("/proc/self/mountinfo"))))
         elif verb == b"run":
-            reply(b"%d" % os.system(unescape(rest)))
+            write_file(state_directory + "/run.sh", unescape(rest))
+            os.system("cd %s; . ./functions.sh; . ./run.sh </dev/null >output 2>/dev/null" % state_directory)
+            reply(b"".join(read_lines(state_directory + "/output")))
         # The search of /proc is slow, so it waits until the host has nothing more to send.
-        has_replied = verb in (b"finish", b"time", b"step", b"run")
+        has_replied = verb in (b"finish", b"time", b"mounts", b"run")
         if has_replied and former_inodes.has_work() and not select.select([0], [], [], IDLE_SECONDS)[0]:
             former_inodes.raise_events()
 
@@ -88,23 +94,58 @@ def refresh(root: bytes, name: bytes) -> None:
         libc.link(b"/dev/null", root + b"/" + name)
 
 
-def raise_event(path: bytes, expected_ns: int) -> bool:
-    """The cached time is as old as the batch, and the host may have set another since."""
-    libc.link(b"/dev/null", path)
-    try:
-        return os.lstat(path).st_mtime_ns == expected_ns and set_mtime(path, expected_ns, AT_SYMLINK_NOFOLLOW)
-    except OSError:
-        return False
+class Events:
+    """Raises events without setting a time, which could overwrite a time that the host has just given the file.
 
+    An empty write through io_uring raises MODIFY, and the close raises CLOSE_WRITE. Neither changes the file. Where that is
+    impossible, giving the file its own owner raises ATTRIB, and changes only the ctime.
+    """
 
-def set_mtime(path: bytes, mtime_ns: int, flags: int) -> bool:
-    """Setting only the modification time raises MODIFY. os.utime sets both times, which raises ATTRIB."""
-    times = (ctypes.c_long * 4)(0, UTIME_OMIT, *divmod(mtime_ns, SECOND_NS))
-    return bool(libc.utimensat(AT_FDCWD, path, times, flags) == 0)
+    def __init__(self, probe: str) -> None:
+        parameters = ctypes.create_string_buffer(120)
+        self.ring = libc.syscall(IO_URING_SETUP, 1, parameters)
+        self.raises_modify = False
+        if self.ring < 0:
+            return
+        # The offsets of sq_off.tail and cq_off.head in struct io_uring_params.
+        self.counters = struct.unpack_from("44xI32xI", parameters)
+        self.queues = mmap.mmap(self.ring, mmap.PAGESIZE)
+        self.entry = mmap.mmap(self.ring, mmap.PAGESIZE, offset=IORING_OFF_SQES)
+        self.count = 0
+        # Kernels before 5.15 raise no event.
+        descriptor = os.open(probe, os.O_WRONLY | os.O_CREAT)
+        inotify = libc.inotify_init()
+        libc.inotify_add_watch(inotify, probe.encode(), IN_MODIFY)
+        self.write_nothing(descriptor)
+        self.raises_modify = inotify < 0 or bool(select.select([inotify], [], [], 0)[0])
+        for each in (descriptor, inotify):
+            libc.close(each)
+
+    def raise_event(self, path: bytes, may_open: bool, may_chown: bool, follows: bool = False) -> bytes:
+        flags = os.O_WRONLY | os.O_NONBLOCK | (0 if follows else os.O_NOFOLLOW)
+        descriptor = libc.open(path, flags) if may_open else -1
+        if descriptor >= 0:
+            if self.raises_modify:
+                self.write_nothing(descriptor)
+            libc.close(descriptor)
+            if self.raises_modify:
+                return b"done"
+        status = attempt(os.stat if follows else os.lstat, path) if may_chown else None
+        chown = libc.chown if follows else libc.lchown
+        return b"echo" if status and chown(path, status.st_uid, -1) == 0 else b"missed"
+
+    def write_nothing(self, descriptor: int) -> None:
+        tail, head = self.counters
+        struct.pack_into("BxxxI", self.entry, 0, IORING_OP_WRITE, descriptor)
+        self.count = (self.count + 1) % 2**32
+        struct.pack_into("I", self.queues, tail, self.count)
+        # Submits one request, and waits for its completion.
+        libc.syscall(IO_URING_ENTER, self.ring, 1, 1, 1, None, ctypes.c_long(0))
+        struct.pack_into("I", self.queues, head, self.count)
 
 
 class Watches:
-    """Finds out whether a program would get an event. Raising one changes the ctime, which makes a running tar fail.
+    """Finds out whether a program would get an event. Watchers on the host can see it too, so none is raised in vain.
 
     The search of /proc is slow. A recent search can prove a watch, but only a new one can prove that there is none.
     """
@@ -135,7 +176,8 @@ class FormerInodes:
     `node --watch` would not watch the path again. So it stays open, and gets the later events of the path too.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, events: Events) -> None:
+        self.events = events
         self.replaced = []
         self.edited = set()
         self.held = []
@@ -173,14 +215,13 @@ class FormerInodes:
         self.release_at = time.monotonic() + RELEASE_SECONDS
 
     def wake(self, path: bytes, _key: tuple, descriptor: int) -> None:
-        status = attempt(os.fstat, descriptor) if path in self.edited else None
-        if status:
-            set_mtime(b"/proc/self/fd/%d" % descriptor, status.st_mtime_ns, 0)
+        if path in self.edited:
+            self.events.raise_event(b"/proc/self/fd/%d" % descriptor, True, True, follows=True)
 
 
 def watch_key(inode: int, device: int) -> tuple:
     """The words of fdinfo that name an inode of a share."""
-    return ("ino:%x" % inode, "sdev:%x" % os.minor(device))
+    return ("ino:%x" % inode, "sdev:%x" % (os.major(device) << 20 | os.minor(device)))
 
 
 def read_watch_handles() -> dict:
@@ -194,8 +235,8 @@ def read_watch_handles() -> dict:
             if target != "anon_inode:inotify":
                 continue
             for line in attempt(read_lines, "/proc/%s/fdinfo/%s" % (pid, descriptor)) or ():
-                if line.startswith("inotify "):
-                    handles[tuple(line.split(" ", 4)[2:4])] = line
+                if line.startswith(b"inotify "):
+                    handles[tuple(line.decode().split(" ", 4)[2:4])] = line.decode()
     return handles
 
 
@@ -222,7 +263,7 @@ def open_deleted(root: bytes, watch: str):
 
 
 def read_lines(path: str) -> list:
-    with open(path) as file:
+    with open(path, "rb") as file:
         return file.readlines()
 
 

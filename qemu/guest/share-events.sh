@@ -1,30 +1,31 @@
 # shellcheck shell=dash
-# The guest's side of `watch`. It runs as root for as long as the watcher on the host stays connected.
-# The first line of stdin is share-events.py, which serves the requests without starting a process for each. Without
-# Python, this script serves them. Each further line is a request. Paths and the program are escaped as for `printf %b`.
+# The guest's side of the watcher. It runs as root for as long as the watcher on the host stays connected.
+# The first line of stdin has the functions that `run` may call. The second is share-events.py, which serves the requests
+# without starting a process for each. Without Python, this script serves them. Each further line is a request. Paths and
+# programs are escaped as for `printf %b`.
 #
-#   hello                   Replies BOOT_ID UPTIME IS_WATCHED SEEN_UNTIL. IS_WATCHED: a program watches a share.
-#   root PATH               Selects a share. The paths below are relative to it, and are skipped unless it is mounted.
-#   refresh PATH            Drops the cached name and attributes.
-#   raise ID MTIME PATH     Raises a MODIFY event, if a program may get it and the file still has this modification time.
-#   replaced INODE PATH     Says that PATH no longer leads to INODE, which a program may still watch. Needs Python.
-#   finish                  Replies with the IDs for which `raise` has failed.
-#   time [SEEN_UNTIL]       Stores SEEN_UNTIL for `hello`, and replies with the time in milliseconds.
-#   step MILLISECONDS       Steps the clock, and replies.
-#   run SCRIPT              Runs a script that uses none of its streams, and replies with 0 if it succeeds.
+#   hello                     Replies BOOT_ID UPTIME IS_WATCHED SEEN_UNTIL. IS_WATCHED: a program watches a share.
+#   root PATH                 Selects a share. The paths below are relative to it, and are skipped unless it is mounted.
+#   refresh PATH              Drops the cached name and attributes.
+#   raise ID OPEN CHOWN PATH  Raises an event, if a program may get it. OPEN and CHOWN are 1 if those means are harmless.
+#   replaced INODE PATH       Says that PATH no longer leads to INODE, which a program may still watch. Needs Python.
+#   finish                    Replies with `ID:missed` for each failed `raise`, and `ID:echo` for each that changed a ctime.
+#   time [SEEN_UNTIL]         Stores SEEN_UNTIL for `hello`. Replies with the time in milliseconds, and with the uptime.
+#   mounts                    Replies with a checksum of the mount table.
+#   run SCRIPT                Replies with the script's output, which must have no line break.
 # Global REPLY: the result of a function whose comment says so.
 set -u
-umask 077
+umask 022
 export LC_ALL=C TZ=UTC0 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 STATE_DIR=/run/paddock-share-events
 PYTHON_UNUSABLE=3
 
 main() {
-  local program python status
+  local functions program python status
   cd / && mkdir -p "$STATE_DIR" || exit
   end_earlier_session
-  IFS= read -r program && read -r _ || exit
-  printf %b "$program" >"$STATE_DIR/serve.py" || exit
+  IFS= read -r functions && IFS= read -r program && read -r _ || exit
+  printf %b "$functions" >"$STATE_DIR/functions.sh" && printf %b "$program" >"$STATE_DIR/serve.py" || exit
   greet
   for python in /usr/bin/python3 /usr/libexec/platform-python; do
     [ -x "$python" ] || continue
@@ -33,6 +34,8 @@ main() {
     [ "$status" -eq "$PYTHON_UNUSABLE" ] || exit "$status"
   done
   echo $$ >"$STATE_DIR/pid"
+  # shellcheck disable=SC1091
+  . "$STATE_DIR/functions.sh"
   serve
 }
 
@@ -61,7 +64,7 @@ has_watches() {
 
 # The search for watches is slow, so a result that has found one lasts until the next check of the clock.
 serve() {
-  local line rest root='' missed='' is_watched=''
+  local line rest root='' outcomes='' is_watched='' uptime
   while IFS= read -r line; do
     rest=${line#* }
     case $line in
@@ -73,26 +76,24 @@ serve() {
       'refresh '*) [ -z "$root" ] || refresh "$root" "$rest" ;;
       'raise '*)
         [ -n "$is_watched" ] || if has_watches; then is_watched=yes; else is_watched=no; fi
-        [ -z "$root" ] || [ "$is_watched" = no ] || raise "$root" "${rest#* }" || missed="$missed ${rest%% *}"
+        if [ -z "$root" ] || [ "$is_watched" = no ]; then continue; fi
+        if raise "$root" "${rest#* }"; then outcomes="$outcomes ${rest%% *}:echo"; else outcomes="$outcomes ${rest%% *}:missed"; fi
         ;;
       finish)
-        reply "${missed# }"
-        missed='' is_watched=${is_watched#no}
+        reply "${outcomes# }"
+        outcomes='' is_watched=${is_watched#no}
         ;;
       'time '*)
         is_watched=''
         read_clock
-        reply "$REPLY"
+        read -r uptime _ </proc/uptime
+        reply "$REPLY $uptime"
         [ -z "$rest" ] || echo "$rest" >"$STATE_DIR/seen-until"
         ;;
-      'step '*)
-        step_clock "$rest"
-        reply ''
-        ;;
+      mounts) reply "$(sha256sum </proc/self/mountinfo)" ;;
       'run '*)
         unescape "$rest"
-        sh -c "$REPLY"
-        reply $?
+        reply "$(eval "$REPLY" </dev/null 2>/dev/null)"
         ;;
     esac
   done
@@ -115,38 +116,14 @@ refresh() {
   if [ "$REPLY" = . ]; then touch -c -a "$1"; else link /dev/null "$1/$REPLY"; fi
 } 2>/dev/null
 
-# raise ROOT 'MTIME PATH': setting only the modification time raises MODIFY. Setting both times would raise ATTRIB.
+# raise ROOT 'OPEN CHOWN PATH': works like raise_event in share-events.py, without io_uring. The shell would create a
+# missing file, so it opens the file through a descriptor.
 raise() {
-  local expected="${2%% *}" path found
-  unescape "${2#* }"
+  local path
+  unescape "${2#* * }"
   path=$1/$REPLY
-  link /dev/null "$path"
-  found=$(stat -c '%Y %y' "$path") || return
-  case $found in "${expected%.*} "*".${expected#*.} "*) touch -c -h -m -r "$path" "$path" ;; *) return 1 ;; esac
+  case $2 in 1*) { true >>/proc/self/fd/3; } 3<"$path" ;; esac
+  case $2 in ?' 1'*) chown -h "$(stat -c %u "$path")" "$path" ;; *) false ;; esac
 } 2>/dev/null
-
-# Sets $REPLY to the time in milliseconds. The date of BusyBox has only seconds.
-read_clock() {
-  local name value seconds=''
-  while read -r name value; do
-    case $name in
-      time.tv_sec:) seconds=$value ;;
-      time.tv_usec:) REPLY=$((seconds * 1000 + value / 1000)) ;;
-    esac
-  done <<END
-$(busybox adjtimex 2>/dev/null)
-END
-  [ -n "$seconds" ] || REPLY=$(($(date +%s%N) / 1000000))
-}
-
-# date sets whole seconds, so this waits until the right time is a whole second.
-step_clock() {
-  local wait_ms
-  read_clock
-  REPLY=$((REPLY + $1))
-  wait_ms=$((1999 - REPLY % 1000))
-  sleep "0.${wait_ms#1}"
-  date -s "@$((REPLY / 1000 + 1))" >/dev/null
-}
 
 main

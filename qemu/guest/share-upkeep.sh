@@ -1,97 +1,97 @@
 # shellcheck shell=dash
-# Keeps the shares of a guest usable while the host changes them. src/core/shares/upkeep.ts describes the tasks.
-# The text is part of a command line, so comments are removed and the rest is short. Most tasks are already done, and
-# builtins find that out.
-# Global STORE: the directory on the root disk that the latest `dir` task has named.
+# Keeps the shares of a guest usable while the host changes them. src/core/shares/upkeep.ts describes the tasks, and
+# calls these functions as root. Each is safe to repeat.
 
 PLACEHOLDERS=/var/lib/paddock/placeholders
-GIT_STAMP=/var/lib/paddock/git-configured
-
-# is_done KIND PATH
-is_done() {
-  [ "$1" != dir ] || STORE=/var/lib/paddock/guest-dirs$2
-  # shellcheck disable=SC3013  # dash and BusyBox have -ef
-  case $1 in
-    dir | same) [ "$2" -ef "$STORE" ] ;;
-    place) [ -e "$2" ] ;;
-    git) [ -e "$GIT_STAMP" ] ;;
-    *) false ;;
-  esac
-}
-
-# A link to another file system always fails, but only after the kernel has looked up the name again.
-look_up() { link /dev/null "$1" 2>/dev/null; }
-
-# A remount forgets every name and size, apart from those of the files that are in use.
-look_up_open_files() {
-  local path
-  # shellcheck disable=SC2012  # ls reads all links in one process
-  ls -l /proc/[0-9]*/exe /proc/[0-9]*/fd/ 2>/dev/null | BELOW=$1/ awk '
-    { sub(/.* -> /, "") } index($0, ENVIRON["BELOW"]) == 1 && !seen[$0]++' | {
-    for _ in 1 2 3 4 5 6 7 8 9; do
-      IFS= read -r path || return 0
-      look_up "$path"
-    done
-    sleep 1
-  }
-}
+GUEST_DIRS=/var/lib/paddock/guest-dirs
+GIT_SETTINGS=/etc/paddock/git
 
 # make_directory PATH USER LIST: appends the new directories to LIST.
 make_directory() {
   [ -d "$1/" ] || { make_directory "${1%/*}" "$2" "$3" && mkdir -p "$1" && chown "$2:" "$1" && printf '%s\n' "$1" >>"$3"; }
 }
 
-# A mount can follow a directory that the host has renamed.
-unmount_renamed() {
+# bind_directory SOURCE TARGET...: prints `mounted` for each new mount. A mount can propagate from one target to the next.
+bind_directory() {
+  local source="$1" target
+  shift
+  for target; do
+    # shellcheck disable=SC3013  # dash and BusyBox have -ef
+    [ "$target" -ef "$source" ] || { mount --bind "$source" "$target" && printf 'mounted '; } || return
+  done
+}
+
+# mount_guest_dir USER PATH [OTHER_PATH]
+mount_guest_dir() {
+  make_directory "$GUEST_DIRS$2" "$1" /dev/null && shift && bind_directory "$GUEST_DIRS$1" "$@"
+}
+
+# mount_git_directory TAG RELATIVE_PATH TARGET...: TAG is that of the share's uncached server.
+mount_git_directory() {
+  local tag="$1" path="$2" options=defaults
+  shift 2
+  [ ! -e /sys/fs/selinux/enforce ] || options=context=system_u:object_r:nfs_t:s0
+  if ! grep -q "^$tag /run/paddock-git/$tag " /proc/self/mounts; then
+    mkdir -p "/run/paddock-git/$tag" && mount -t virtiofs -o "$options" "$tag" "/run/paddock-git/$tag" || return
+  fi
+  bind_directory "/run/paddock-git/$tag/$path" "$@"
+}
+
+# unmount_others TAG KEPT: unmounts the binds of the two functions above from a share, unless KEPT has their path as a
+# line, escaped as in the mount table. A mount can follow a directory that the host has renamed.
+unmount_others() {
   local path
-  STORE=$STORE awk '{ share[$1] = / paddock-share-/; gsub(/\\040/, " ", $4); gsub(/\\040/, " ", $5) }
-    share[$2] && (at = index($4, "/paddock/guest-dirs/")) && "/var/lib" substr($4, at) == ENVIRON["STORE"] { print $5 }' /proc/self/mountinfo |
-    while IFS= read -r path; do umount -l "$path" 2>/dev/null; done
+  KEPT=$2 awk -v tag="$1" '
+    BEGIN { for (n = split(ENVIRON["KEPT"], lines, "\n"); n > 0; n--) kept[lines[n]] }
+    $(NF - 1) == tag && $4 == "/" { share[$1] = $5 }
+    index($4, "/paddock/guest-dirs/") || $(NF - 1) ~ /^paddock-git-/ { parent[$5] = $2 }
+    END { for (path in parent) if (parent[path] in share && !(substr(path, length(share[parent[path]]) + 2) in kept)) print path }
+  ' /proc/self/mountinfo | sed 's/\\/\\0/g' | while IFS= read -r path; do umount -l "$(printf %b "$path")" || :; done
 }
 
-# do_task KIND PATH USER
-do_task() {
-  case $1 in
-    fresh) mount -no remount "$2" || sleep 1 ;;
-    open) look_up_open_files "$2" ;;
-    look) look_up "$2" || : ;;
-    dir) unmount_renamed; make_directory "$STORE" "$3" /dev/null && mount --bind "$STORE" "$2" ;;
-    same) mount --bind "$STORE" "$2" ;;
-    place) make_directory "${2%/*}" "$3" "$PLACEHOLDERS" && printf '%s\n' "$2" >>"$PLACEHOLDERS" && printf '' >"$2" ;;
-    git) printf '\n[gc]\n\tworktreePruneExpire = never\n[core]\n\tcheckStat = minimal\n' >>/etc/gitconfig && printf '' >"$GIT_STAMP" ;;
-  esac
+# create_placeholder USER PATH
+create_placeholder() {
+  [ -e "$2" ] || { make_directory "${2%/*}" "$1" "$PLACEHOLDERS" && printf '%s\n' "$2" >>"$PLACEHOLDERS" && printf '' >"$2"; }
 }
 
-# Usage: upkeep USER KIND:PATH...
-# Runs as root. Prints the path of each task that fails.
-upkeep() {
-  local user="$1" task
+# prune_placeholders PATH...: keeps these placeholders with their directories, and everything below a PATH that ends in /.
+# Directories precede their contents in the list. Whatever the user has filled stays, and leaves the list.
+prune_placeholders() {
+  local path other paths='' kept='' newline='
+'
+  [ -s "$PLACEHOLDERS" ] || return 0
+  while IFS= read -r path; do paths=$path$newline$paths; done <"$PLACEHOLDERS"
+  while IFS= read -r path; do
+    for other; do
+      case $other/ in "$path"/*) kept=$path$newline$kept && continue 2 ;; esac
+      case $other:$path/ in */:"$other"*) kept=$path$newline$kept && continue 2 ;; esac
+    done
+    if [ -d "$path" ]; then rmdir "$path"; elif [ ! -s "$path" ]; then rm -f "$path"; fi
+  done <<EOF
+${paths%"$newline"}
+EOF
+  printf %s "$kept" >"$PLACEHOLDERS"
+}
+
+# write_git_settings DIGEST [NAME CONTENTS]...: CONTENTS are escaped as for `printf %b`. Git never misses a file that it
+# needs, because each is replaced by a rename, and the obsolete ones go last.
+write_git_settings() {
+  local stamp="$GIT_SETTINGS/.$1" names=/ file
   shift
-  umask 022
-  for task; do
-    is_done "${task%%:*}" "${task#*:}" || do_task "${task%%:*}" "${task#*:}" "$user" || printf '%s\n' "${task#*:}"
-  done
-}
-
-# Usage: upkeep_as_user TEXT KIND:PATH...
-# Starts sudo only if a task is due. TEXT is that of this file. Without a terminal, sudo takes none of the user's input.
-# A share whose server is stuck must not block the command, so the work has a time limit and none of the session's streams.
-upkeep_as_user() {
-  local text="$1" task launcher=
-  shift
-  for task; do
-    is_done "${task%%:*}" "${task#*:}" || break
-    task=
-  done
-  [ -n "$task" ] || return 0
-  command -v setsid >/dev/null && launcher=setsid
-  # The cache expires by itself.
-  # shellcheck disable=SC2016  # for the inner shell
-  $launcher sudo -n timeout 15 sh -c 'eval "$0"; upkeep "$SUDO_USER" "$@"' "$text" "$@" </dev/null >/dev/null 2>&1 ||
-    case " $*" in *' fresh:'*) sleep 1 ;; esac
-  for task; do
-    case $task in dir:* | place:*) ;; *) continue ;; esac
-    is_done "${task%%:*}" "${task#*:}" ||
-      printf 'paddock: warning: %s is not protected. guest_dirs and Git worktrees need sudo and a writable root disk\n' "${task#*:}" >&2
-  done
+  if [ ! -e "$stamp" ]; then
+    mkdir -p "$GIT_SETTINGS" && rm -f "$GIT_SETTINGS"/.[0-9a-f]* || return
+    while [ $# -gt 0 ]; do
+      printf %b "$2" >"$GIT_SETTINGS/new-$$" && mv "$GIT_SETTINGS/new-$$" "$GIT_SETTINGS/$1" || return
+      names=$names$1/
+      shift 2
+    done
+    for file in "$GIT_SETTINGS"/*; do case $names in */"${file##*/}"/*) ;; *) rm -f "$file" ;; esac; done
+    printf '' >"$stamp"
+  fi
+  # Paddock 0.10 has added a setting with which Git misses edits.
+  if [ -e /var/lib/paddock/git-configured ]; then
+    sed -i '/^[[:space:]]checkStat = minimal$/d' /etc/gitconfig
+    rm /var/lib/paddock/git-configured
+  fi
+  grep -qsF "$GIT_SETTINGS/config" /etc/gitconfig || printf '\n[include]\n\tpath = %s/config\n' "$GIT_SETTINGS" >>/etc/gitconfig
 }

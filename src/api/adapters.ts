@@ -75,7 +75,7 @@ export function createAdapters(
       script: join(packageRoot(), 'dist', 'switch.cjs'),
     }),
     shareServers: createShareServers(qemuHost),
-    shareWatchers: createShareWatchers({ processes, bundles: join(packageRoot(), 'dist') }),
+    shareWatchers: createShareWatchers({ processes, env, bundles: join(packageRoot(), 'dist') }),
     images: createImageStore({
       env,
       folder: layout.cache,

@@ -7,7 +7,6 @@ import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
-import type { UpkeepTask } from '../core/shares/upkeep.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 
@@ -146,8 +145,6 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
     readonly loginShell?: boolean;
     readonly workdirs: readonly WorkdirShare[];
   };
-  /** The work on the node's shares that precedes a user's command, shell or script. */
-  readonly upkeep?: readonly UpkeepTask[];
   /** Puts `vm_login_shell` into effect. */
   readonly login?: SessionDefaults | undefined;
   /** Present for a closed node. */

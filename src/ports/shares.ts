@@ -1,9 +1,8 @@
 import type { Result } from '../core/errors/result.ts';
 import type { ActionOf } from '../core/plan/actions.ts';
 import type { ShareProcess, ShareServer } from '../core/shares/model.ts';
-import type { GitDirectory, MountPoint, UpkeepTask } from '../core/shares/upkeep.ts';
-import type { WatchedShare } from '../core/shares/watch.ts';
-import type { ShareSpec } from '../core/spec/spec.ts';
+import type { UpkeepProblem } from '../core/shares/upkeep.ts';
+import type { KeptShare } from '../core/shares/watch.ts';
 import type { Running } from '../core/state/permits.ts';
 import type { ProcessIdentity } from '../core/state/process-identity.ts';
 import type { ForwardLogin, VmTarget } from './backend.ts';
@@ -28,41 +27,45 @@ export interface ShareServers {
   isCaching(argv: readonly string[]): boolean;
   /** Whether a directory is a Git directory, or lies in one. */
   isInGitDirectory(source: string): boolean;
-  /** Returns the Git directories among about the first `limit` directories of a share. */
-  findGitDirectories(source: string, limit: number): readonly GitDirectory[];
-  /** Creates the missing directories of `guest_dirs`, and returns those that now exist. Follows no link. */
-  createMountPoints(
-    source: string,
-    paths: readonly string[],
-    options: { readonly withParents: boolean },
-  ): readonly MountPoint[];
 }
 
 /**
- * A node with `watch` has a watcher: a process on the host that raises file events in the guest, and keeps the guest's
- * clock in step. It exits with its VM. Only `start` and `stop` fail, so the other methods accept a missing watcher.
+ * A watcher is a process on the host that raises file events in the guest, and repeats the upkeep of its shares. It exits
+ * with its VM. Only `start` and `stop` fail, so the other methods accept a missing watcher.
  */
 export interface ShareWatchers {
   /** Starts the watcher unless it is running. Ends a hold, and clears the recorded problems. Does not wait for the guest. */
   start(target: VmTarget, config: WatcherConfig): Promise<Result<void>>;
   /** Keeps the watcher away from the guest's shares and clock, until the next `start` or the end of this process. */
   hold(target: VmTarget): Promise<void>;
-  /** Waits briefly until the guest has seen all edits so far. */
-  flush(target: VmTarget): Promise<void>;
-  /** Returns true if the watcher's session has done every task. */
-  runUpkeep(target: VmTarget, tasks: readonly UpkeepTask[]): Promise<boolean>;
+  /** Makes the guest see all edits so far, and does the upkeep. Null if the watcher is not running, or cannot do that now. */
+  prepare(target: VmTarget): Promise<readonly UpkeepProblem[] | null>;
+  /** Does the upkeep without a watcher. `runInGuest` runs a script as root after share-upkeep.sh, and returns its output. */
+  runUpkeep(
+    target: VmTarget,
+    config: UpkeepConfig,
+    occasion: 'command' | 'setup',
+    runInGuest: (script: string) => Promise<string>,
+  ): Promise<readonly UpkeepProblem[]>;
+  /** Creates the missing directories of `guest_dirs`. Follows no link, and never creates the share itself. */
+  createMountPoints(source: string, paths: readonly string[]): void;
+  /** The variables that select the user's Git configuration. */
+  readonly gitEnvironment: UpkeepConfig['gitEnvironment'];
   /** Null if the watcher is not running, or does not answer. */
   inspect(target: VmTarget): Promise<WatcherReport | null>;
   /** The VM must be proven gone. */
   stop(target: VmTarget): Promise<void>;
 }
 
-export interface WatcherConfig {
+export interface UpkeepConfig {
+  readonly login: Pick<ForwardLogin, 'user'>;
+  readonly shares: readonly KeptShare[];
+  readonly gitEnvironment: { readonly [name: string]: string };
+}
+
+export interface WatcherConfig extends UpkeepConfig {
   readonly vmPid: number;
   readonly login: ForwardLogin;
-  readonly shares: readonly WatchedShare[];
-  /** All shares of the node, whose mount points and worktrees the watcher follows. */
-  readonly nodeShares: readonly ShareSpec[];
   /** Present if the guest keeps its own time. With a boot ID, that ends at a reboot. */
   readonly keptClock?: { readonly bootId: string | null } | undefined;
 }
@@ -76,4 +79,13 @@ export interface WatcherReport {
   readonly hasOverflowed: boolean;
   /** The edits for which the guest could not raise an event, with the host path of the last. */
   readonly refused: { readonly count: number; readonly path: string } | null;
+  readonly upkeep: readonly UpkeepProblem[];
+  readonly unwatched: readonly UnwatchedDirectory[];
+}
+
+/** A program in the guest that watches the parent of a new directory, but not that directory. */
+export interface UnwatchedDirectory {
+  readonly path: string;
+  readonly pid: number;
+  readonly program: string;
 }

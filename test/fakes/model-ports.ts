@@ -81,9 +81,18 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     shareWatchers: {
       start: async () => ok(undefined),
       hold: async () => undefined,
-      flush: async () => undefined,
-      runUpkeep: async () => true,
-      inspect: async () => ({ loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null }),
+      prepare: async () => [],
+      runUpkeep: async () => [],
+      createMountPoints: () => undefined,
+      gitEnvironment: {},
+      inspect: async () => ({
+        loginProblem: null,
+        exhaustedLimit: null,
+        hasOverflowed: false,
+        refused: null,
+        upkeep: [],
+        unwatched: [],
+      }),
       stop: async () => undefined,
     },
     hostNetwork: {

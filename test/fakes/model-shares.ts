@@ -54,8 +54,6 @@ export function modelShareServers(host: ModelHost): ShareServers {
     },
     isCaching: () => false,
     isInGitDirectory: (source) => source.split('/').includes('.git'),
-    findGitDirectories: () => [],
-    createMountPoints: () => [],
     served: (sockets) => sockets.filter((socket) => host.files.has(socket)),
   };
 }

@@ -5,6 +5,8 @@ export interface RunOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Standard input. Empty if null or omitted. */
   readonly stdin?: string;
+  /** Leaves standard input to the caller. */
+  readonly keepsStdinOpen?: boolean;
   /** The timeout after which the process group is killed and the test fails. */
   readonly timeoutMs?: number;
 }
@@ -34,7 +36,8 @@ export function spawnCommand(words: readonly [string, ...string[]], options: Run
   const [executable, ...rest] = words;
   const began = performance.now();
   const child = spawn(executable, rest, { cwd: options.cwd, env: options.env, detached: true, stdio: 'pipe' });
-  child.stdin.on('error', () => undefined).end(options.stdin ?? '');
+  child.stdin.on('error', () => undefined);
+  if (options.keepsStdinOpen !== true) child.stdin.end(options.stdin ?? '');
   const written = { stdout: '', stderr: '' };
   child.stdout.setEncoding('utf8').on('data', (text: string) => (written.stdout += text));
   child.stderr.setEncoding('utf8').on('data', (text: string) => (written.stderr += text));

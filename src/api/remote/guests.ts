@@ -38,7 +38,7 @@ export async function withRemoteGuests<T>(
       // A session needs no worker, and sshd allows only a few on one connection.
       connection.close();
       if (!inheritedKey.ok) return inheritedKey;
-      const { name, instanceId, internet, sessions, upkeep } = guest.value;
+      const { name, instanceId, internet, sessions } = guest.value;
       const forwardAgent =
         sessions?.forwardAgent === true && (await nodesWithAgent(lab.record.server, context)).includes(name);
       return ok({
@@ -46,7 +46,6 @@ export async function withRemoteGuests<T>(
         ...throughServer(lab, guest.value),
         // The shares are directories of the server.
         sessions: { forwardAgent, loginShell: sessions?.loginShell === true, workdirs: [] },
-        ...(upkeep && { upkeep }),
         ...(instanceId !== undefined && { instanceId }),
         ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),

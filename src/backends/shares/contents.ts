@@ -1,18 +1,17 @@
 // Finds the Git directories of a share, and creates its mount points. It runs before each command in a node, so it uses
 // the synchronous calls, which are several times as fast.
-import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { type BigIntStats, type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { GitDirectory, MountPoint, WorktreeRecord } from '../../core/shares/upkeep.ts';
+import type { GitDirectory } from '../../core/shares/upkeep.ts';
 
-/** Longer than a guest's cache lasts, also on a busy host. */
-const newForMs = 5000;
 const maxRecordBytes = 4096;
 /** Reading this many entries takes about as long as opening a directory. */
 const entriesPerDirectory = 50;
+const maxSearchedEntries = 10_000;
 
 /** Searches level by level, and follows no link. Stops after `limit` directories, of which a large one counts as several. */
-export function findGitDirectories(root: string, limit: number): readonly GitDirectory[] {
-  const found: GitDirectory[] = [];
+export function findGitDirectories(root: string, limit: number): readonly string[] {
+  const found: string[] = [];
   const queue = [''];
   for (let count = 0; count < limit || queue[0]?.endsWith('.git') === true; count += 1) {
     const path = queue.shift();
@@ -20,8 +19,8 @@ export function findGitDirectories(root: string, limit: number): readonly GitDir
     const entries = listDirectory(join(root, path));
     count += Math.floor(entries.length / entriesPerDirectory);
     const directories = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-    if (directories.includes('objects') && entries.some(({ name }) => name === 'HEAD')) {
-      found.push({ path, worktrees: directories.includes('worktrees') ? readWorktrees(join(root, path)) : [] });
+    if (isGitDirectory(entries.map(({ name }) => name))) {
+      found.push(path);
       // The repositories of submodules.
       if (directories.includes('modules')) queue.unshift(join(path, 'modules'));
       continue;
@@ -34,9 +33,13 @@ export function findGitDirectories(root: string, limit: number): readonly GitDir
   return found;
 }
 
+export function isGitDirectory(names: readonly string[]): boolean {
+  return names.includes('HEAD') && names.includes('objects');
+}
+
 /** Omits a worktree that Git on the host would prune too, such as one that the guest has created on its own disk. */
-function readWorktrees(gitDirectory: string): readonly WorktreeRecord[] {
-  const records: WorktreeRecord[] = [];
+export function readWorktrees(gitDirectory: string): GitDirectory['worktrees'] {
+  const records = [];
   for (const { name } of listDirectory(join(gitDirectory, 'worktrees')).filter((entry) => entry.isDirectory())) {
     const directory = join(gitDirectory, 'worktrees', name);
     const gitFile = readRecord(join(directory, 'gitdir'));
@@ -63,31 +66,50 @@ function listDirectory(path: string): readonly Dirent[] {
   }
 }
 
-/** Returns the paths that are now directories. A path through a link is never one. */
-export function createMountPoints(
-  root: string,
-  paths: readonly string[],
-  { withParents }: { readonly withParents: boolean },
-): readonly MountPoint[] {
-  const points: MountPoint[] = [];
+/** Creates the directories of `guest_dirs` with their parents, but never the share itself, and nothing through a link. */
+export function createMountPoints(root: string, paths: readonly string[]): void {
   for (const path of paths) {
-    const names = path.split('/');
-    let changedMs: number | null = null;
-    for (let depth = 1; depth <= names.length; depth += 1) {
-      changedMs = ensureDirectory(join(root, ...names.slice(0, depth)), withParents || depth === names.length);
-      if (changedMs === null) break;
+    for (
+      let { missing } = inspectMountPoint(root, path);
+      missing !== null;
+      { missing } = inspectMountPoint(root, path)
+    ) {
+      try {
+        mkdirSync(missing);
+      } catch {
+        break;
+      }
     }
-    if (changedMs !== null) points.push({ path, isNew: Date.now() - changedMs < newForMs });
   }
-  return points;
 }
 
-/** Returns the time of the directory's last change, or null if the path is no directory. */
-function ensureDirectory(path: string, mayCreate: boolean): number | null {
+/** Has the status of the directory, or else the first part of its path that can be created. A file or a link has neither. */
+export function inspectMountPoint(root: string, path: string): { stats: BigIntStats | null; missing: string | null } {
+  let [current, stats]: [string, BigIntStats | null] = [root, null];
+  for (const name of path.split('/')) {
+    current = join(current, name);
+    stats = statPath(current);
+    if (stats?.isDirectory() !== true) return { stats: null, missing: stats === null ? current : null };
+  }
+  return { stats, missing: null };
+}
+
+/** Whether anything below a directory has been written since then. A search of a large tree ends early. */
+export function hasChangesSince(directory: string, sinceMs: number): boolean {
+  const paths = listDirectory(directory).map(({ name }) => join(directory, name));
+  for (const path of paths) {
+    const stats = statPath(path);
+    if (stats !== null && stats.ctimeMs >= sinceMs) return true;
+    if (stats?.isDirectory() === true && paths.length < maxSearchedEntries)
+      for (const { name } of listDirectory(path)) paths.push(join(path, name));
+  }
+  return false;
+}
+
+/** Null if the path is missing or cannot be reached. */
+export function statPath(path: Buffer | string): BigIntStats | null {
   try {
-    if (mayCreate && lstatSync(path, { throwIfNoEntry: false }) === undefined) mkdirSync(path, { recursive: true });
-    const stats = lstatSync(path);
-    return stats.isDirectory() ? stats.ctimeMs : null;
+    return lstatSync(path, { bigint: true, throwIfNoEntry: false }) ?? null;
   } catch {
     return null;
   }

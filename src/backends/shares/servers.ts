@@ -4,7 +4,6 @@ import { dirname, join } from 'node:path';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { ShareServers } from '../../ports/shares.ts';
 import type { QemuHost } from '../qemu/files.ts';
-import { createMountPoints, findGitDirectories } from './contents.ts';
 import { findShareProcesses, launchShareServer, stopShareServers } from './virtiofsd.ts';
 import { isCachingCommand } from './virtiofsd-args.ts';
 import { findShareServer } from './virtiofsd-probe.ts';
@@ -17,8 +16,6 @@ export function createShareServers(host: QemuHost): ShareServers {
     served: (sockets) => sockets.filter((socket) => findShareProcesses(socket, host.processes).length > 0),
     isCaching: isCachingCommand,
     isInGitDirectory,
-    findGitDirectories,
-    createMountPoints,
   };
 }
 

@@ -31,6 +31,8 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   ['files', '/root/.cache /home/*/.cache /var/lib/sudo /var/lib/wtmpdb /var/lib/lastlog'],
   // Each boot or restore writes these.
   ['files', '/var/lib/cloud /var/lib/paddock /var/lib/systemd/random-seed /boot/grub*/grubenv /boot/efi/NvVars'],
+  // These follow the host's settings of Git.
+  ['files', '/etc/paddock/git'],
   // An upgrade of Paddock rewrites its boot scripts.
   ['files', '/etc/paddock/*.sh /sbin/mount.paddock /usr/sbin/mount.paddock'],
   // Each new node gets its own identity, and its peers learn the keys.

@@ -31,7 +31,6 @@ export const guestScripts = {
   'signal-command': ['signal-command'],
   // Only functions, which core/shares/upkeep.ts calls.
   'share-upkeep': ['share-upkeep'],
-  'prune-placeholders': ['share-upkeep', 'prune-placeholders'],
   'find-lockout': ['find-lockout'],
   // Only functions. The caller appends a call.
   'failed-units': ['failed-units'],

@@ -186,10 +186,18 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The shared directory was replaced on the host, and the guest still uses the old one. To share the new directory, run paddock restart NODE.',
   share_source_unusable:
     'The path of a share is no longer a usable directory, so the next start will fail. Restore the directory, or edit vm_shares and run paddock reload --shares NODE.',
+  share_unprotected:
+    'Paddock could not mount a directory of guest_dirs or a Git directory, or could not write the files that Git needs in the node. Repair sudo or free space on the root disk. The next command tries again.',
+  share_guest_dir_unmounted:
+    "An entry of guest_dirs would hide a tracked file, which Git in the node would take for deleted. The node uses the host's directory until no file there is tracked, and keeps its own contents meanwhile.",
+  share_guest_dir_leaked:
+    "The host removed or replaced a directory of guest_dirs, and files appeared in the host's directory before the mount returned. Check who wrote them. After a command has shown the warning, paddock up NODE clears it.",
+  share_directory_unwatched:
+    'No safe file event announces a directory that the host has created, so some programs miss the edits in it. Restart the named program.',
   share_watcher_stopped:
-    "The process that raises file events for a share with watch, and keeps the guest's clock, is not running. Run paddock up NODE.",
+    'The process that raises file events, refreshes cached shares and restores the mounts of guest_dirs is not running. Run paddock up NODE.',
   share_watcher_disconnected:
-    'The watcher of a share with watch cannot log in to the guest or use sudo there, and keeps trying. Repair the login, or run paddock restart NODE.',
+    'The watcher of shares cannot log in to the guest or use sudo there, and keeps trying. Repair the login, or run paddock restart NODE.',
   share_watch_limit:
     'The host or the guest has reached an inotify limit, so file events are late or missing. Raise the named setting with sysctl, and for the host then run paddock up NODE.',
   share_events_lost:

@@ -180,7 +180,7 @@ function contains(outer: string, path: string): boolean {
   return outer === '/' || `${path}/`.startsWith(`${outer}/`);
 }
 
-function resolvePath(base: string, path: string): string {
+export function resolvePath(base: string, path: string): string {
   const parts: string[] = [];
   for (const part of (path.startsWith('/') ? path : `${base}/${path}`).split('/')) {
     if (part === '..') parts.pop();

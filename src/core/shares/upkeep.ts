@@ -1,123 +1,139 @@
-// Lists the work that keeps the shares of a guest usable while the host changes them. share-upkeep.sh does that work
-// before each command.
-import type { ShareSpec } from '../spec/spec.ts';
-import { compactScript } from '../guest/scripts.ts';
+// Lists the work that keeps the shares of a guest usable while the host changes them. share-upkeep.sh does that work.
+import { unreachable } from '../base/primitives.ts';
 import { remoteCommand } from '../guest/ssh.ts';
+import { escapeMountPath } from './model.ts';
+import { resolvePath } from './paths.ts';
+import { guestPaths, type KeptShare } from './watch.ts';
 
 /** A Git directory in a share. */
 export interface GitDirectory {
   /** Relative to the share. Empty for the share itself. */
   readonly path: string;
-  /** The linked worktrees that exist on the host. */
-  readonly worktrees: readonly WorktreeRecord[];
-}
-
-export interface WorktreeRecord {
-  readonly name: string;
-  /** The path of the worktree's `.git` file as Git has recorded it: absolute, or relative to the record. */
-  readonly gitFile: string;
-}
-
-/** An entry of `guest_dirs` that is a directory on the host. */
-export interface MountPoint {
-  readonly path: string;
-  /** The guest's cache may still have the directory that this one has replaced. */
-  readonly isNew: boolean;
+  /** The linked worktrees that exist on the host. `gitFile` is as Git has recorded it: absolute, or relative to the record. */
+  readonly worktrees: readonly { readonly name: string; readonly gitFile: string }[];
 }
 
 export interface ShareFacts {
-  readonly share: ShareSpec;
-  /** The guest trusts names and sizes for a second. */
-  readonly isCached: boolean;
-  readonly mountPoints: readonly MountPoint[];
+  readonly share: KeptShare;
+  /** The entries of `guest_dirs` that are directories on the host, and hide no tracked file. */
+  readonly guestDirs: readonly string[];
   readonly gitDirectories: readonly GitDirectory[];
 }
 
-/**
- * | Kind | Work |
- * | --- | --- |
- * | `fresh` | Empties the cache of a share. |
- * | `open` | Refreshes the files below a path that processes have open. |
- * | `look` | Refreshes one name. |
- * | `dir` | Mounts a directory of the root disk. |
- * | `same` | Mounts the directory of the preceding `dir` at the share's other path. |
- * | `place` | Creates an empty file. Git prunes a worktree only if its `.git` file is missing. |
- * | `git` | Configures Git once, so that `gc` prunes nothing and `status` accepts an index that the host has written. |
- */
-export type UpkeepTask = `${(typeof upkeepKinds)[number]}:${string}`;
-export const upkeepKinds = ['fresh', 'open', 'look', 'dir', 'same', 'place', 'git'] as const;
+/** `targets` are the paths of one directory in the guest. */
+export type UpkeepTask =
+  /** Removes the binds that the share no longer needs. `kept` is relative to the share. */
+  | { readonly kind: 'unmount_others'; readonly tag: string; readonly kept: readonly string[] }
+  /** Mounts a directory of the root disk. */
+  | { readonly kind: 'guest_dir'; readonly host: string; readonly targets: readonly string[] }
+  /** Mounts a Git directory from the share's uncached server. */
+  | { readonly kind: 'git_directory'; readonly tag: string; readonly path: string; readonly targets: readonly string[] }
+  /** Creates an empty file. Git prunes a worktree only if its `.git` file is missing. */
+  | { readonly kind: 'placeholder'; readonly path: string }
+  /** Deletes the other placeholders. A share may now cover one, and the host's files must stay. */
+  | { readonly kind: 'prune_placeholders'; readonly kept: readonly string[] }
+  /** `contents` are the result of `escapeBytes`. */
+  | { readonly kind: 'git_settings'; readonly digest: string; readonly files: readonly GuestFile[] };
 
-export const configureGit: UpkeepTask = 'git:/etc/gitconfig';
+export interface GuestFile {
+  readonly name: string;
+  readonly contents: string;
+}
+
+/** `leaked` has a path of the host, and the others one of the guest. */
+export interface UpkeepProblem {
+  readonly kind: 'failed' | 'tracked' | 'leaked';
+  readonly path: string;
+}
+
+export function mountTasks({ share, guestDirs, gitDirectories }: ShareFacts): readonly UpkeepTask[] {
+  const { gitTag: tag } = share;
+  if (tag === null && share.guestDirs.length === 0) return [];
+  const targetsOf = (path: string): readonly string[] => guestPaths(share).map((root) => `${root}/${path}`);
+  const tasks: UpkeepTask[] = guestDirs.map((path) => ({
+    kind: 'guest_dir',
+    host: `${share.host}/${path}`,
+    targets: targetsOf(path),
+  }));
+  const kept = [...guestDirs];
+  // The host's directory does not show below another mount. Sorting puts a repository before those of its submodules.
+  const covered = [...share.covered, ...guestDirs];
+  for (const path of gitDirectories.map((each) => each.path).sort()) {
+    if (tag === null || covered.some((outer) => `${path}/`.startsWith(`${outer}/`))) continue;
+    tasks.push({ kind: 'git_directory', tag, path, targets: targetsOf(path) });
+    kept.push(path);
+    covered.push(path);
+  }
+  return [{ kind: 'unmount_others', tag: share.tag, kept }, ...tasks];
+}
 
 /** `shares` are all shares of the node, and `facts` describe those that the guest can use. */
-export function upkeepTasks(shares: readonly ShareSpec[], facts: readonly ShareFacts[]): readonly UpkeepTask[] {
-  const tasks: UpkeepTask[] = [];
-  for (const { share, isCached, mountPoints } of facts) {
-    if (isCached) tasks.push(`fresh:${share.guest}`);
-    // The watcher refreshes the files that the host edits.
-    if (isCached && share.watch !== true) tasks.push(...openFileTasks(share));
-    for (const { path, isNew } of mountPoints) {
-      if (isCached && isNew) tasks.push(`look:${share.guest}/${path}`);
-      tasks.push(`dir:${share.guest}/${path}`);
-      if (share.samePath !== undefined) tasks.push(`same:${share.samePath}/${path}`);
-    }
-  }
+export function placeholderTasks(
+  shares: readonly KeptShare[],
+  facts: readonly ShareFacts[],
+  { prunes }: { readonly prunes: boolean },
+): readonly UpkeepTask[] {
   // A placeholder in a share would be a file on the host.
-  const shared = shares.flatMap(guestPaths);
-  for (const path of new Set(facts.flatMap(worktreeGitFiles))) {
-    if (!shared.some((root) => path.startsWith(`${root}/`))) tasks.push(`place:${path}`);
-  }
-  if (facts.some(({ gitDirectories }) => gitDirectories.length > 0)) tasks.push(configureGit);
-  return tasks;
-}
-
-export function openFileTasks(share: ShareSpec): readonly UpkeepTask[] {
-  return guestPaths(share).map((path) => `open:${path}` as const);
-}
-
-/** The paths at which the guest shows a share. */
-function guestPaths({ guest, samePath }: ShareSpec): readonly string[] {
-  return samePath === undefined ? [guest] : [guest, samePath];
+  const shared = shares.flatMap(guestPaths).map((root) => `${root}/`);
+  const expected = new Set(facts.flatMap(worktreeGitFiles));
+  const paths = [...expected].filter((path) => !shared.some((root) => path.startsWith(root)));
+  const tasks = paths.map((path) => ({ kind: 'placeholder', path }) as const);
+  return prunes ? [{ kind: 'prune_placeholders', kept: [...paths, ...shared] }, ...tasks] : tasks;
 }
 
 /** The paths at which Git in the guest expects the host's worktrees. */
 function worktreeGitFiles({ share, gitDirectories }: ShareFacts): readonly string[] {
   const paths: string[] = [];
   for (const { path, worktrees } of share.readonly ? [] : gitDirectories) {
-    for (const { name, gitFile } of worktrees) {
-      if (gitFile.startsWith('/')) paths.push(gitFile);
-      else paths.push(...guestPaths(share).map((root) => `${root}/${path}/worktrees/${name}/${gitFile}`));
-    }
+    for (const { name, gitFile } of worktrees)
+      paths.push(...guestPaths(share).map((root) => resolvePath(`${root}/${path}/worktrees/${name}`, gitFile)));
   }
-  return paths.map(normalizePath);
+  return paths;
 }
 
-function normalizePath(path: string): string {
-  const names: string[] = [];
-  for (const name of path.split('/')) {
-    if (name === '..') names.pop();
-    else if (name !== '' && name !== '.') names.push(name);
+/** Calls the functions of share-upkeep.sh. Pass its output to `readOutcomes`. */
+export function upkeepScript(user: string, tasks: readonly UpkeepTask[]): string {
+  const calls = tasks.map((task) => `${remoteCommand(callOf(user, task))} || printf failed; printf ';'`);
+  return `{ umask 022; flock 8\n${calls.join('\n')}\n} 8>/run/paddock-upkeep.lock`;
+}
+
+function callOf(user: string, task: UpkeepTask): readonly string[] {
+  switch (task.kind) {
+    case 'unmount_others':
+      return ['unmount_others', task.tag, task.kept.map(escapeMountPath).join('\n')];
+    case 'guest_dir':
+      return ['mount_guest_dir', user, ...task.targets];
+    case 'git_directory':
+      return ['mount_git_directory', task.tag, task.path, ...task.targets];
+    case 'placeholder':
+      return ['create_placeholder', user, task.path];
+    case 'prune_placeholders':
+      return ['prune_placeholders', ...task.kept];
+    case 'git_settings':
+      return ['write_git_settings', task.digest, ...task.files.flatMap(({ name, contents }) => [name, contents])];
+    default:
+      return unreachable(task);
   }
-  return `/${names.join('/')}`;
 }
 
-/** The command for the login user. It only warns about a failure. `functions` is the script `share-upkeep`. */
-export function upkeepCommand(functions: string, tasks: readonly UpkeepTask[]): readonly string[] {
-  return ['sh', '-c', 'eval "$0"; upkeep_as_user "$0" "$@"', compactScript(functions), ...tasks];
+/** A task that the output does not reach has failed. */
+export function readOutcomes(tasks: readonly UpkeepTask[], output: string): readonly ('kept' | 'mounted' | 'failed')[] {
+  const texts = output.split(';').slice(0, -1);
+  return tasks.map((_task, index) => {
+    const text = texts[index] ?? 'failed';
+    if (text.includes('failed')) return 'failed';
+    return text.includes('mounted') ? 'mounted' : 'kept';
+  });
 }
 
-/** The script for root. It uses none of its streams, and fails if a task does. */
-export function rootUpkeepScript(functions: string, user: string, tasks: readonly UpkeepTask[]): string {
-  return `exec </dev/null >/dev/null 2>&1\n${compactScript(functions)}[ -z "$(upkeep ${remoteCommand([user, ...tasks])})" ]`;
+/** The path in the guest that a task protects, or null. */
+export function protectedPath(task: UpkeepTask): string | null {
+  if ('targets' in task) return task.targets[0] ?? null;
+  if (task.kind === 'git_settings') return '/etc/paddock/git';
+  return task.kind === 'placeholder' ? task.path : null;
 }
 
-/** Also deletes the placeholders that no task names. `functions` is the script `prune-placeholders`. */
-export function setupUpkeepCommand(
-  functions: string,
-  tasks: readonly UpkeepTask[],
-  shares: readonly ShareSpec[],
-): readonly string[] {
-  const script = `${compactScript(functions)}prune_placeholders "$@"; upkeep "$SUDO_USER" "$@"`;
-  const shared = shares.flatMap(guestPaths).map((path) => `share:${path}`);
-  return ['sudo', '-n', 'sh', '-c', script, 'sh', ...tasks, ...shared];
+/** Takes one character for each byte. Leaves printable ASCII, and writes any other byte as `printf %b` reads it. */
+export function escapeBytes(bytes: string): string {
+  return bytes.replaceAll(/[^ -[\]-~]/gu, (character) => `\\0${character.charCodeAt(0).toString(8).padStart(3, '0')}`);
 }

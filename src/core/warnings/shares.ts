@@ -53,9 +53,17 @@ export const shareWarningTexts = {
     `${staleSource(f)}. To share the directory that replaced it, run ${run(['restart', f.node])}`,
   share_source_unusable: (f: OnShare & { problem: string }) =>
     `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
+  share_unprotected: (f: OnNode & { paths: readonly string[] }) =>
+    `shares: ${f.paths.map((path) => JSON.stringify(path)).join(', ')} could not be set up. guest_dirs and Git in a share need sudo and a writable root disk`,
+  share_guest_dir_unmounted: (f: OnNode & { path: string }) =>
+    `shares: Git now tracks a file in ${f.path}, so the node has the host's directory there, and not its own. Untrack the file, or list a subdirectory in guest_dirs`,
+  share_guest_dir_leaked: (f: OnNode & { path: string }) =>
+    `shares: files were written to ${f.path} on the host while the node had lost its own directory there. If the node wrote them, it no longer sees them, so repeat that work`,
+  share_directory_unwatched: (f: OnNode & { path: string; pid: number; program: string }) =>
+    `shares: ${f.program} (pid ${f.pid}) does not watch the new directory ${JSON.stringify(f.path)}. To reload on edits there, restart it`,
   /** `causes` is empty unless the watcher has just failed to start. */
   share_watcher_stopped: (f: OnNode & Caused, run: CommandFormatter) =>
-    `shares: the watcher is not running${f.causes.length === 0 ? '' : ` (${describeCauses(f, run)})`}, so host edits raise no file events. To start it, run ${run(['up', f.node])}`,
+    `shares: the watcher is not running${f.causes.length === 0 ? '' : ` (${describeCauses(f, run)})`}, so host edits raise no file events, and lost mounts return only before a command. To start it, run ${run(['up', f.node])}`,
   share_watcher_disconnected: (f: OnNode & { problem: string }, run: CommandFormatter) =>
     `shares: the watcher cannot work in the guest (${f.problem}), so host edits raise no file events. It keeps trying, and needs sudo without a password. If that works, run ${run(['restart', f.node])}`,
   share_watch_limit: (f: OnNode & { side: 'host' | 'guest'; setting: string }, run: CommandFormatter) =>

@@ -28,6 +28,7 @@ const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
   'share_server_exited',
   'share_source_replaced',
   'share_source_unusable',
+  'share_unprotected',
   'share_watcher_disconnected',
   'share_watcher_stopped',
 ]);

@@ -48,7 +48,7 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
   }
   let work: StepRequest['work'] = 'follow';
   if (step !== null) {
-    await prepareShares(context.ports, site, context.run.signal);
+    await prepareShares(context.ports, site, { occasion: 'command', signal: context.run.signal });
     const launch = await buildLaunch(context, { ...job, step }, site);
     if (!launch.ok) return { job, status: 'absent', failures: launch.failures };
     const { provisioning, signal } = context.run;

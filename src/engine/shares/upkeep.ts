@@ -1,89 +1,80 @@
-// Gathers the host's facts for the upkeep of a node's shares, and runs that upkeep.
-import {
-  configureGit,
-  openFileTasks,
-  setupUpkeepCommand,
-  upkeepCommand,
-  type UpkeepTask,
-  upkeepTasks,
-} from '../../core/shares/upkeep.ts';
-import { remoteCommand } from '../../core/guest/ssh.ts';
-import { hasWatcher } from '../../core/shares/watch.ts';
+// Has the upkeep of a node's shares done before work in its guest: by the node's watcher, or else over a login.
+import { compactScript } from '../../core/guest/scripts.ts';
+import { recordedShareTransport, shareTag, sourceOutput } from '../../core/shares/model.ts';
+import type { UpkeepProblem } from '../../core/shares/upkeep.ts';
+import { cacheLifetimeMs, declaredShare, hasWatcher } from '../../core/shares/watch.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
+import type { UpkeepConfig } from '../../ports/shares.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { replacedSourceWarnings, runningCache, shareServerWarnings } from './inspect.ts';
+import { runningCache, shareServerWarnings } from './inspect.ts';
 
-/** The number of directories in which to look for repositories. A command must not wait for a large share. */
-const searchLimits = { command: 100, setup: 20_000 };
-const timeoutMs = 120_000;
+/** A share whose server is stuck must not block the command. */
+const timeoutsSeconds = { command: 15, setup: 120 };
 
-/** Creates the mount points that the host has deleted, and lets a watcher do the rest. Returns the tasks that remain. */
-export async function tasksBeforeCommand(ports: EnginePorts, record: NodeRecord): Promise<readonly UpkeepTask[]> {
-  const watched = hasWatcher(record.spec) ? vmTarget(ports.layout, record) : null;
-  if (watched !== null) await ports.shareWatchers.flush(watched);
-  const tasks = await findTasks(ports, record, searchLimits.command);
-  // Guest setup has normally done this one.
-  if (tasks.every((task) => task === configureGit)) return [];
-  if (watched === null) return tasks;
-  if (await ports.shareWatchers.runUpkeep(watched, tasks)) return [];
-  // A watcher that is not working has refreshed no open file.
-  const shares = record.spec.shares.filter(({ guest, watch }) => watch === true && tasks.includes(`fresh:${guest}`));
-  return [...tasks, ...shares.flatMap(openFileTasks)];
-}
-
-/** For work that does not start from `GuestTarget.upkeep`. A guest that does not answer is left to that work. */
-export async function prepareShares(ports: EnginePorts, record: NodeRecord, signal: AbortSignal): Promise<void> {
-  const tasks = await tasksBeforeCommand(ports, record);
-  if (tasks.length === 0) return;
-  await runInGuest(ports, record, upkeepCommand(await ports.guest.readScript('share-upkeep'), tasks), signal);
-}
-
-/** Serves the programs that Paddock does not start, such as an editor's server. Also deletes old placeholders. */
-export async function finishShareSetup(ports: EnginePorts, record: NodeRecord, signal: AbortSignal): Promise<void> {
-  const all = await findTasks(ports, record, searchLimits.setup);
-  const tasks = all.filter((task) => !/^(?:fresh|open):/u.test(task));
-  if (tasks.length === 0) return;
-  const functions = await ports.guest.readScript('prune-placeholders');
-  await runInGuest(ports, record, setupUpkeepCommand(functions, tasks, record.spec.shares), signal);
-}
-
-async function findTasks(ports: EnginePorts, record: NodeRecord, limit: number): Promise<readonly UpkeepTask[]> {
-  const { shares } = record.spec;
-  if (shares.length === 0) return [];
-  // Any use of a share without a server would hang, and a replaced directory is not the one that the guest has.
-  const broken = [...shareServerWarnings(ports, record), ...(await replacedSourceWarnings(ports, record))];
-  const unusable = [...broken.map((each) => ('guest' in each ? each.guest : '')), ...(record.guest?.unmounted ?? [])];
-  const facts = [];
-  for (const [index, share] of shares.entries()) {
-    if (unusable.includes(share.guest)) continue;
-    facts.push({
-      share,
-      isCached: runningCache(ports, record, index) !== null,
-      mountPoints: ports.shareServers.createMountPoints(share.host, share.guestDirs ?? [], { withParents: false }),
-      gitDirectories: ports.shareServers.findGitDirectories(share.host, limit),
-    });
-  }
-  return upkeepTasks(shares, facts);
-}
-
-/** The command travels on standard input, which has no limit on its length. */
-async function runInGuest(
-  { guest, events }: EnginePorts,
+/** Only warns about a failure. Guest setup serves the programs that Paddock does not start, such as an editor's server. */
+export async function prepareShares(
+  ports: EnginePorts,
   record: NodeRecord,
-  command: readonly string[],
-  signal: AbortSignal,
+  { occasion, signal }: { readonly occasion: 'command' | 'setup'; readonly signal: AbortSignal },
 ): Promise<void> {
-  const target = guestTarget(record);
-  if (!target.ok) return;
-  await guest.capture(target.value, {
-    command: ['sh'],
-    isInternal: true,
-    stdin: Buffer.from(remoteCommand(command)),
-    signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
-    onOutput({ from, text }) {
-      if (from === 'stderr' && text.startsWith('paddock: ')) events.emit({ kind: 'note', text: text.slice(9).trim() });
-      return Promise.resolve();
-    },
+  const guest = guestTarget(record);
+  if (record.spec.shares.length === 0 || !guest.ok) return;
+  const target = vmTarget(ports.layout, record);
+  const config = { ...upkeepConfig(ports, record), login: guest.value };
+  // A watcher cannot refresh a Git directory that is cached.
+  const canWatch = config.shares.every(({ isUsable, isCached, gitTag }) => isUsable && (!isCached || gitTag !== null));
+  const asksWatcher = occasion === 'command' && hasWatcher(record.spec) && canWatch;
+  let problems = asksWatcher ? await ports.shareWatchers.prepare(target) : null;
+  if (problems === null && occasion === 'command' && config.shares.some(({ isCached }) => isCached))
+    await ports.clock.sleep(cacheLifetimeMs, signal);
+  problems ??= await ports.shareWatchers.runUpkeep(target, config, occasion, async (script) => {
+    let output = '';
+    const seconds = timeoutsSeconds[occasion];
+    await ports.guest.capture(guest.value, {
+      // The script travels on standard input, which has no limit on its length.
+      command: ['sudo', '-n', 'timeout', String(seconds), 'sh'],
+      isInternal: true,
+      stdin: Buffer.from(`${compactScript(await ports.guest.readScript('share-upkeep'))}${script} </dev/null\n`),
+      signal: AbortSignal.any([signal, AbortSignal.timeout((seconds + 5) * 1000)]),
+      onOutput({ from, text }) {
+        if (from === 'stdout' && output.length < script.length) output += text;
+        return Promise.resolve();
+      },
+    });
+    return output;
   });
+  for (const each of signal.aborted ? [] : upkeepWarnings(record, problems))
+    ports.events.emit({ kind: 'warning', node: record.name, warning: each });
+}
+
+export function upkeepConfig(ports: EnginePorts, record: NodeRecord): Omit<UpkeepConfig, 'login'> {
+  const unusable = [
+    ...shareServerWarnings(ports, record).map(({ guest }) => guest),
+    ...(record.guest?.unmounted ?? []),
+  ];
+  const shares = record.spec.shares.map((share, index) => {
+    const cache = runningCache(ports, record, index);
+    const identity = record.shareServers?.outputs[sourceOutput(index)];
+    return {
+      ...declaredShare(share, record.spec, recordedShareTransport(record)),
+      tag: shareTag((record.firstShareTag ?? 0) + index),
+      identity: typeof identity === 'string' ? identity : null,
+      isUsable: !unusable.includes(share.guest),
+      isCached: cache !== null,
+      gitTag: cache?.gitTag ?? null,
+    };
+  });
+  return { shares, gitEnvironment: ports.shareWatchers.gitEnvironment };
+}
+
+export function upkeepWarnings({ name: node }: NodeRecord, problems: readonly UpkeepProblem[]): readonly Warning[] {
+  const failed = problems.filter(({ kind }) => kind === 'failed').map(({ path }) => path);
+  const warnings: Warning[] = failed.length === 0 ? [] : [warning('share_unprotected', { node, paths: failed })];
+  for (const { kind, path } of problems) {
+    if (kind === 'tracked') warnings.push(warning('share_guest_dir_unmounted', { node, path }));
+    if (kind === 'leaked') warnings.push(warning('share_guest_dir_leaked', { node, path }));
+  }
+  return warnings;
 }

@@ -1,9 +1,10 @@
-// The checks of `status --check` for a node with `watch`.
+// The checks of `status --check` for a node with a watcher.
 import { hasWatcher } from '../../core/shares/watch.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { upkeepWarnings } from './upkeep.ts';
 
 const scriptTimeoutMs = 30_000;
 
@@ -19,7 +20,8 @@ export async function watcherWarnings(
   const report = await ports.shareWatchers.inspect(vmTarget(ports.layout, record));
   if (report === null) return [warning('share_watcher_stopped', { node, causes: [] })];
   const { loginProblem, exhaustedLimit, hasOverflowed, refused } = report;
-  const warnings: Warning[] = [];
+  const warnings = [...upkeepWarnings(record, report.upkeep)];
+  for (const each of report.unwatched) warnings.push(warning('share_directory_unwatched', { node, ...each }));
   if (loginProblem !== null) warnings.push(warning('share_watcher_disconnected', { node, problem: loginProblem }));
   if (exhaustedLimit !== null)
     warnings.push(warning('share_watch_limit', { node, side: 'host', setting: exhaustedLimit }));

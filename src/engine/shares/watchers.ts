@@ -1,7 +1,6 @@
-// Keeps a watcher running for each running node with `watch`, and keeps it out of the way of operations.
+// Keeps a watcher running for each running node that needs one, and keeps it out of the way of operations.
 import type { ActionKind } from '../../core/plan/actions.ts';
-import { hasWatcher, watchedShares } from '../../core/shares/watch.ts';
-import { recordedShareTransport } from '../../core/shares/model.ts';
+import { hasWatcher } from '../../core/shares/watch.ts';
 import type { LabState, NodeRecord, Operation } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -10,6 +9,7 @@ import type { WatcherConfig } from '../../ports/shares.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { sshEndpoint, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { upkeepConfig } from './upkeep.ts';
 
 /** These steps save or end a guest's memory, or continue a guest whose clock the user may want to keep. */
 const stepsNeedingHold: ReadonlySet<ActionKind> = new Set([
@@ -53,7 +53,8 @@ function watchingNodes(state: LabState): readonly NodeRecord[] {
 }
 
 /** Null if the VM is not running. */
-function watcherConfig({ layout, processes }: EnginePorts, record: NodeRecord): WatcherConfig | null {
+function watcherConfig(ports: EnginePorts, record: NodeRecord): WatcherConfig | null {
+  const { layout, processes } = ports;
   const target = sshEndpoint(record);
   if (!target.ok || record.process === null || processes.checkLiveness(record.process) !== 'alive') return null;
   const { uuid, user, port, inheritedKey } = target.value;
@@ -62,8 +63,7 @@ function watcherConfig({ layout, processes }: EnginePorts, record: NodeRecord): 
   return {
     vmPid: record.process.pid,
     login: { uuid, user, port, keysDirectory, ...(inheritedKey !== undefined && { inheritedKey }) },
-    shares: watchedShares(record.spec, recordedShareTransport(record)),
-    nodeShares: record.spec.shares,
+    ...upkeepConfig(ports, record),
     keptClock: keepClock === true ? { bootId: clockBootId } : undefined,
   };
 }

@@ -40,7 +40,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
 import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
-import { finishShareSetup } from '../shares/upkeep.ts';
+import { prepareShares } from '../shares/upkeep.ts';
 import { announceGuestReport, shareServerWarnings } from '../shares/inspect.ts';
 import { findUnwritableAfterErrors } from '../inspect/unwritable.ts';
 import { observeNodes } from '../inspect/vms.ts';
@@ -104,7 +104,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
   if (!rekeyed.ok) return rekeyed;
   if (isReseedDue(record)) await wakeShares(context.ports, record);
-  await finishShareSetup(context.ports, record, context.signal);
+  await prepareShares(context.ports, record, { occasion: 'setup', signal: context.signal });
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const recordOutcome = recordSetup(context, result.value);

@@ -5,7 +5,6 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { rootDiskPath } from '../../core/spec/disks.ts';
-import { hasWatcher } from '../../core/shares/watch.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
@@ -352,7 +351,7 @@ export async function releaseHostResources(
   const { guest, labSwitch, layout, shareServers, shareWatchers } = context.ports;
   const record = getNodeRecord(context);
   await guest.disconnect(permit.uuid);
-  if (hasWatcher(record.spec)) await shareWatchers.stop(vmTarget(layout, record));
+  if (record.spec.shares.length > 0) await shareWatchers.stop(vmTarget(layout, record));
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
   const serversStopped = await shareServers.stop(permit, shareSockets(layout, record));
   if (!serversStopped.ok) return serversStopped;

@@ -45,7 +45,7 @@ const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   if (!transport.ok) return transport;
   // The guest's boot would create them as root.
   for (const { host, guestDirs = [] } of node.spec.shares)
-    shareServers.createMountPoints(host, guestDirs, { withParents: true });
+    context.ports.shareWatchers.createMountPoints(host, guestDirs);
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, permit, record, transport.value.server);
   if (!started.ok) await shareServers.stop(permit, sockets);

@@ -18,7 +18,6 @@ import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
 import { tryNewLogin } from './new-login.ts';
 import { proxyThroughGuest } from './proxy.ts';
 import { waitForGuest } from './readiness.ts';
-import { runUpkeep } from './upkeep.ts';
 import { runAttached, runCaptured } from './user-command.ts';
 
 /** Bounds the memory used by ssh processes. A check's timeout starts when it leaves the queue. */
@@ -48,10 +47,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     },
     disconnect: (uuid) => disconnect(deps, uuid),
     runScript: (target, run) => runScriptAfterCheck(deps, target, run),
-    async provision(target, run) {
-      await runUpkeep(deps, target, run);
-      return provisionGuest(deps, target, run);
-    },
+    provision: (target, run) => provisionGuest(deps, target, run),
     runStep: async (target, request) => (await import('./steps.ts')).runStepInGuest(deps, target, request),
     proxy: (target, request) => proxyThroughGuest(deps, target, request),
     copy: (target, options) => copyFiles(deps, target, options),

@@ -22,7 +22,6 @@ import { assembleScript, captureInGuest, checkCommandLength, defaultConnectTimeo
 import { gatedCapture } from './gated-session.ts';
 import { Job } from './job.ts';
 import { dropUntil, filtered, splitAt } from './markers.ts';
-import { withUpkeep } from './upkeep.ts';
 
 const interruptedStatus = 130;
 const [controlC, controlZ, space] = [0x03, 0x1a, 0x20];
@@ -37,10 +36,9 @@ interface Session extends GuestRunOptions {
 /** Runs a command on this process's standard streams. Returns its exit status, or 255 if ssh itself failed. */
 export async function runAttached(
   deps: ConnectionDependencies,
-  found: GuestTarget,
+  guest: GuestTarget,
   session: Session,
 ): Promise<Result<number>> {
-  const guest = await withUpkeep(deps, found, session);
   if (session.command.length === 0) return runShell(deps, guest, session);
   const job = new Job(deps, session.signal);
   const { stdin, stdout, stderr = false } = deps.terminal;
@@ -77,10 +75,9 @@ export async function runAttached(
 /** Like `runAttached`, but streams the output to a callback. After an abort, waits for the command and then fails. */
 export async function runCaptured(
   deps: ConnectionDependencies,
-  found: GuestTarget,
+  guest: GuestTarget,
   asked: CaptureRequest,
 ): Promise<Result<number>> {
-  const guest = await withUpkeep(deps, found, asked);
   const job = new Job(deps, asked.signal);
   const options = { token: job.token, terminal: null, joinsOutput: false, login: guest.login };
   const target = await withLaunch(deps, guest, asked.command, options);

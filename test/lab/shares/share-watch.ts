@@ -44,8 +44,10 @@ function parseEvents(output: string): GuestEvent[] {
 }
 
 /** Follows the events of these guest paths, which the guest's shell expands, until `stop`. */
-export async function followEvents(lab: Lab, paths: string) {
-  const command = lab.start(['exec', 'meta', '--', 'sh', '-c', `exec ${logEvents} ${paths}`], { timeoutMs: 3_600_000 });
+export async function followEvents(lab: Lab, paths: string, mask = 2) {
+  const command = lab.start(['exec', 'meta', '--', 'sh', '-c', `EVENTS=${mask} exec ${logEvents} ${paths}`], {
+    timeoutMs: 3_600_000,
+  });
   await until('the watches in the guest', () => command.stdout().includes('ready\n') || command.stderr() !== '');
   if (command.stderr() !== '') throw new Error(command.stderr());
   const parsed: GuestEvent[] = [];

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
+import { installPython } from '../../lab/shares/host-programs.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import {
@@ -40,6 +41,7 @@ withRealQemu(() => {
       edit('first');
       await lab.check('up');
       await installTools(lab);
+      await installPython(lab, 'meta');
       await logEventsInGuest(lab, '/src/file');
     }, timeout);
     afterAll(() => lab.close());

@@ -1,5 +1,5 @@
 /** @module-tag root */
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import {
   existsSync,
   lstatSync,
@@ -13,7 +13,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { installPython } from '../../lab/shares/host-programs.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import {
@@ -24,12 +26,13 @@ import {
   watchManifest,
 } from '../../lab/shares/share-watch.ts';
 import { expectSeededEdits, expectBranchSwitch } from '../../lab/shares/share-watch-scenarios.ts';
+import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { byTier } from '../../setup/tiers.ts';
 
 withRealQemu(() => {
-  describe('a cached share with watch, in a guest with BusyBox', { timeout: 60 * 60_000 }, () => {
+  describe('a cached share with watch, in a mini guest', { timeout: 60 * 60_000 }, () => {
     let lab: Lab;
     const host = (path: string) => join(lab.folder, 'src', path);
     const warnings = async (exit = 0) => (await lab.json('status --check', { exit })).nodes[0].warnings;
@@ -60,6 +63,16 @@ withRealQemu(() => {
 
     test('the clock is in step after the first boot', expectClockInStep);
 
+    test('without Python, an edit raises CLOSE_WRITE and ATTRIB', async () => {
+      for (const mask of [8, 4]) {
+        const watch = await followEvents(lab, '/src', mask);
+        writeFileSync(host('file'), `mask ${mask}`);
+        await watch.expectText('/src/file', `mask ${mask}`);
+        await watch.stop();
+      }
+      await installPython(lab, 'meta', ['entr']);
+    });
+
     test('a file that no program watches keeps its ctime', async () => {
       writeFileSync(host('file'), 'unwatched');
       const { ctimeNs } = lstatSync(host('file'), { bigint: true });
@@ -67,7 +80,7 @@ withRealQemu(() => {
       expect(lstatSync(host('file'), { bigint: true }).ctimeNs).toBe(ctimeNs);
     });
 
-    test('each kind of edit raises one event, and keeps its modification time', async () => {
+    test('each kind of edit raises one event, and keeps its times', async () => {
       const watch = await followEvents(lab, '/src /src/sub /src/build');
       const odd = ['new\nline\n', ' -x \\0101 $(id) ', 'caf\u00e9', '\xff\xfe'];
       const names = ['file', '.env', 'renamed', ...odd];
@@ -82,7 +95,8 @@ withRealQemu(() => {
       for (const name of ['renamed', ...odd]) create(name);
       rmSync(host('sub/doomed'));
       symlinkSync('../.gitignore', host('sub/link'));
-      const times = () => names.map((name) => lstatSync(bytes(name), { bigint: true }).mtimeNs);
+      const times = () =>
+        names.map((name) => lstatSync(bytes(name), { bigint: true })).map((each) => [each.mtimeNs, each.ctimeNs]);
       const [before, target] = [times(), lstatSync(host('.gitignore')).ctimeMs];
 
       for (const name of names) await watch.expectText(`/src/${name}`, `new ${name}`);
@@ -95,6 +109,50 @@ withRealQemu(() => {
       expect(times()).toEqual(before);
       expect(lstatSync(host('.gitignore')).ctimeMs).toBe(target);
       expect(existsSync(host('sub/doomed'))).toBe(false);
+      expect(await warnings()).toEqual([]);
+    });
+
+    test('a file that is edited and renamed during an event keeps the time of that edit', async () => {
+      const watch = await followEvents(lab, '/src/sub');
+      const script = `for i in $(seq 200); do echo old >a$i; touch -d 2020-01-01 a$i; done; sleep 3
+        for i in $(seq 200); do chmod g+w a$i; sleep 0.00$((i % 10)); echo new >>a$i; mv a$i b$i; sleep 0.05; done
+        sleep 3; find . -name 'b*' ! -newermt 2021-01-01; rm b*`;
+      const { stdout } = await promisify(execFile)('sh', ['-ec', script], {
+        cwd: host('sub'),
+        uid: lab.uid,
+        gid: lab.uid,
+      });
+      await watch.expectText('/src/sub/b200', 'old\nnew\n');
+      await watch.stop();
+      expect(stdout).toBe('');
+    });
+
+    test('entr fires after an append and after each rename over its file', async () => {
+      const script = 'echo /src/file | entr -n cat /src/file';
+      const entr = lab.start(['exec', 'meta', '--', 'sh', '-c', script], { timeoutMs: 600_000 });
+      await until('entr', () => entr.stdout() !== '');
+      for (const [text, line] of [
+        'echo $0 >>file',
+        'echo $0 >new; mv new file',
+        'echo $0 >new; mv new file',
+        'echo $0 >>file',
+      ].entries()) {
+        // entr ignores the events that arrive while its command runs.
+        await sleep(1_000);
+        execFileSync('sh', ['-c', line, `<${text}>`], { cwd: host(''), uid: lab.uid, gid: lab.uid });
+        await until(line, () => entr.stdout().includes(`<${text}>`), 60_000);
+      }
+      entr.child.kill();
+      await entr.finished;
+    });
+
+    test('a program that misses a new directory is told, and so is status, until it exits', async () => {
+      const watch = await followEvents(lab, '/src');
+      execFileSync('mkdir', [host('store')], { uid: lab.uid, gid: lab.uid });
+      const text = 'does not watch the new directory "/src/store"';
+      await expect.poll(() => watch.command.stderr()).toContain(text);
+      expect(await warnings()).toEqual([expect.stringContaining(text)]);
+      await watch.stop();
       expect(await warnings()).toEqual([]);
     });
 
@@ -118,15 +176,16 @@ withRealQemu(() => {
       expect(await warnings()).toEqual([]);
     });
 
-    test('the clock catches up after the VM was stopped by a signal, and after it was set ahead', async () => {
-      const [{ pid }] = lab.vms();
-      process.kill(pid, 'SIGSTOP');
+    test('the clock catches up after the VM was paused, and keeps a time that the user has set', async () => {
+      await sendToAllVms(lab, 'stop');
       await sleep(2_000);
-      process.kill(pid, 'SIGCONT');
+      await sendToAllVms(lab, 'cont');
+      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
       await lab.guest('meta', 'date -s "@$(($(date +%s) - 28800))"', rootShell);
-      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
-      await lab.guest('meta', 'date -s "@$(($(date +%s) + 2))"', rootShell);
-      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
+      // Longer than two checks of the clock.
+      await sleep(7_000);
+      expect(await measureClockLeadMs(lab)).toBeLessThan(-28_000_000);
+      await lab.check('up');
     });
 
     test('up starts a watcher that has died, which delivers the edits that it missed', async () => {

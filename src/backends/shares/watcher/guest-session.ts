@@ -5,11 +5,13 @@ import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
 import { compactScript } from '../../../core/guest/scripts.ts';
-import { rootUpkeepScript, type UpkeepTask } from '../../../core/shares/upkeep.ts';
+import { escapeBytes } from '../../../core/shares/upkeep.ts';
+import type { KeptShare } from '../../../core/shares/watch.ts';
 import { fastShell } from '../../../core/guest/shell.ts';
 import { sshArgv } from '../../../core/guest/ssh.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import type { ForwardLogin } from '../../../ports/backend.ts';
+import type { BytePath } from './tree.ts';
 
 /** SSH's keepalive finds a dead guest sooner. This limit is for a share that hangs. */
 const replyTimeoutMs = 120_000;
@@ -23,49 +25,48 @@ export interface Greeting {
   readonly seenUntilMs: number | null;
 }
 
-/** One request of a batch. Paths are relative to `root`. */
+/** One request of a batch. */
 export interface Request {
-  readonly root: string;
-  readonly path: Buffer;
-  /** The guest raises an event if it sees this modification time. Null only refreshes its cache. */
-  readonly mtimeNs: bigint | null;
+  readonly share: Pick<KeptShare, 'guest' | 'isCached'>;
+  readonly path: BytePath;
+  /** How the guest may raise an event. Null only refreshes its cache. */
+  readonly means: { readonly mayOpen: boolean; readonly mayChown: boolean } | null;
   /** The inode that the path no longer leads to. */
   readonly formerInode: number | null;
 }
 
+/** The words of the reply to `finish`. A request whose path no program watches has none. */
+export type Outcomes = ReadonlyMap<Request | undefined, string | undefined>;
+
+/** Takes one request at a time. Each result is null if the session has ended. */
 export interface GuestSession {
-  /** Null if the login has failed. */
   greet(): Promise<Greeting | null>;
-  /** Returns the requests that raised no event although they should have. Null if the session has ended. */
-  deliver(requests: readonly Request[]): Promise<ReadonlySet<Request> | null>;
-  /** Stores the time for the next greeting, unless it is null. Returns the guest's time, or null if the session has ended. */
-  readClock(seenUntilMs: number | null): Promise<number | null>;
-  stepClock(deltaMs: number): Promise<void>;
-  /** Returns true if the guest has done every task. */
-  runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean>;
+  deliver(requests: readonly Request[]): Promise<Outcomes | null>;
+  /** Stores the time for the next greeting, unless it is null. */
+  readClock(seenUntilMs: number | null): Promise<{ readonly guestMs: number; readonly uptimeMs: number } | null>;
+  /** The result changes with the guest's mount table. */
+  readMounts(): Promise<string | null>;
+  /** Runs a script as root, with the functions of clock.sh, share-upkeep.sh and unwatched.sh. Returns its output. */
+  run(script: string): Promise<string | null>;
   /** Resolves to the reason. */
   readonly ended: Promise<string>;
 }
 
-interface GuestPrograms {
-  readonly server: readonly string[];
-  readonly upkeep: string;
-}
-
 /** Read these once, because an upgrade of Paddock may replace them while the watcher runs. */
-export function readGuestPrograms(scriptsDirectory: string): GuestPrograms {
+export function readGuestPrograms(scriptsDirectory: string): readonly string[] {
   const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
-  return { server: [compactScript(read('share-events.sh')), read('share-events.py')], upkeep: read('share-upkeep.sh') };
+  const functions = ['clock.sh', 'share-upkeep.sh', 'unwatched.sh'].map(read).join('');
+  return [compactScript(read('share-events.sh')), compactScript(functions), read('share-events.py')];
 }
 
-export function openGuestSession(login: ForwardLogin, programs: GuestPrograms): GuestSession {
+export function openGuestSession(login: ForwardLogin, programs: readonly string[]): GuestSession {
   const files = { loginKey: basename(labPaths.loginKey), knownHosts: basename(labPaths.knownHosts) };
   const command = ['sudo', '-n', ...fastShell(loader)];
   const argv = sshArgv(login, files, { command, isInternal: true, terminal: false, connectTimeoutSeconds: 15 });
   const ssh = spawn('ssh', argv, { cwd: login.keysDirectory });
   const end = (): void => void ssh.kill('SIGKILL');
   process.once('exit', end);
-  const session = new ProcessSession(ssh, programs, login.user);
+  const session = new ProcessSession(ssh, programs);
   void session.ended.then(() => process.off('exit', end));
   return session;
 }
@@ -73,16 +74,14 @@ export function openGuestSession(login: ForwardLogin, programs: GuestPrograms): 
 class ProcessSession implements GuestSession {
   readonly ended: Promise<string>;
   readonly #child: ChildProcessWithoutNullStreams;
-  readonly #programs: GuestPrograms;
-  readonly #user: string;
+  readonly #programs: readonly string[];
   #onReply: (words: readonly string[]) => void = () => undefined;
   #hasEnded = false;
   #unreadBytes = 0;
 
-  constructor(child: ChildProcessWithoutNullStreams, programs: GuestPrograms, user: string) {
+  constructor(child: ChildProcessWithoutNullStreams, programs: readonly string[]) {
     this.#child = child;
     this.#programs = programs;
-    this.#user = user;
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4096)));
     child.stdin.on('error', () => undefined);
@@ -105,43 +104,43 @@ class ProcessSession implements GuestSession {
   }
 
   async greet(): Promise<Greeting | null> {
-    const reply = await this.#ask([...this.#programs.server.map((text) => escapeBytes(Buffer.from(text))), 'hello']);
+    const reply = await this.#ask([...this.#programs.map(escapeText), 'hello']);
     if (reply === null) return null;
     const [bootId = '', uptimeSeconds, isWatched, storedMs] = reply;
     const seenUntilMs = Number(storedMs) || Date.now() - Number(uptimeSeconds) * 1000;
     return { bootId, seenUntilMs: isWatched === 'yes' ? seenUntilMs : null };
   }
 
-  async deliver(requests: readonly Request[]): Promise<ReadonlySet<Request> | null> {
+  async deliver(requests: readonly Request[]): Promise<Outcomes | null> {
     const lines: string[] = [];
     // A program that wakes for one file may read the others, so all refreshes come first.
     for (const verb of ['refresh', 'raise'] as const) {
-      let currentRoot = '';
-      for (const [index, { root, path, mtimeNs, formerInode }] of requests.entries()) {
-        if (root !== currentRoot) lines.push(`root ${escapeBytes(Buffer.from(root))}`);
-        currentRoot = root;
+      let root = '';
+      for (const [index, { share, path, means, formerInode }] of requests.entries()) {
+        if (share.guest !== root) lines.push(`root ${escapeText(share.guest)}`);
+        root = share.guest;
         const name = escapeBytes(path);
-        if (verb === 'refresh') lines.push(`refresh ${name}`);
-        if (verb === 'raise' && mtimeNs !== null) lines.push(`raise ${index} ${formatTime(mtimeNs)} ${name}`);
+        if (verb === 'refresh' && share.isCached) lines.push(`refresh ${name}`);
+        if (verb === 'raise' && means !== null)
+          lines.push(`raise ${index} ${Number(means.mayOpen)} ${Number(means.mayChown)} ${name}`);
         if (verb === 'raise' && formerInode !== null) lines.push(`replaced ${formerInode} ${name}`);
       }
     }
-    const missed = await this.#ask([...lines, 'finish']);
-    return missed && new Set(missed.flatMap((index) => requests[Number.parseInt(index, 10)] ?? []));
+    const words = await this.#ask([...lines, 'finish']);
+    return words && new Map(words.map((word) => [requests[Number.parseInt(word, 10)], word.split(':')[1]]));
   }
 
-  async readClock(seenUntilMs: number | null): Promise<number | null> {
+  async readClock(seenUntilMs: number | null): ReturnType<GuestSession['readClock']> {
     const reply = await this.#ask([`time ${seenUntilMs ?? ''}`]);
-    return reply && Number.parseInt(reply[0] ?? '', 10);
+    return reply && { guestMs: Number(reply[0]), uptimeMs: Number(reply[1]) * 1000 };
   }
 
-  async stepClock(deltaMs: number): Promise<void> {
-    await this.#ask([`step ${Math.round(deltaMs)}`]);
+  async readMounts(): Promise<string | null> {
+    return (await this.#ask(['mounts']))?.join(' ') ?? null;
   }
 
-  async runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean> {
-    const script = rootUpkeepScript(this.#programs.upkeep, this.#user, tasks);
-    return (await this.#ask([`run ${escapeBytes(Buffer.from(script))}`]))?.[0] === '0';
+  async run(script: string): Promise<string | null> {
+    return (await this.#ask([`run ${escapeText(script)}`]))?.join(' ') ?? null;
   }
 
   /** The last line must be the only one that has a reply. */
@@ -158,15 +157,6 @@ class ProcessSession implements GuestSession {
   }
 }
 
-/** Leaves printable ASCII, and writes any other byte as `printf %b` reads it. */
-function escapeBytes(bytes: Buffer): string {
-  const octal = (character: string): string => `\\0${character.charCodeAt(0).toString(8).padStart(3, '0')}`;
-  return bytes.toString('latin1').replaceAll(/[^ -[\]-~]/gu, octal);
-}
-
-/** Seconds with nine decimals. Before 1970, the fraction still counts forward, as it does in a timespec. */
-function formatTime(timeNs: bigint): string {
-  const second = 1_000_000_000n;
-  const fraction = ((timeNs % second) + second) % second;
-  return `${(timeNs - fraction) / second}.${String(fraction).padStart(9, '0')}`;
+function escapeText(text: string): string {
+  return escapeBytes(Buffer.from(text).toString('latin1'));
 }

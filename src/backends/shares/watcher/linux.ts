@@ -1,10 +1,27 @@
-// What the watcher reads from /proc. Call these functions only on Linux.
+// What the watcher knows about Linux. Only Linux has virtiofs, so no other host has its directories watched.
 import { readFileSync } from 'node:fs';
 
 const defaultQueueLength = 16_384;
 
-/** The number of events after which an inotify queue overflows. */
-export function readQueueLength(): number {
+/**
+ * Returns the function to call for each inotify event. libuv drops the kernel's notice of an overflow, but it empties the
+ * queue within one turn of the event loop.
+ */
+export function overflowDetector(onOverflow: () => void): () => void {
+  let [eventsInTurn, queueLength] = [0, 0];
+  const endTurn = (): void => {
+    queueLength ||= readQueueLength();
+    // Events of a removed watch take room in the queue, and do not arrive here.
+    if (eventsInTurn >= queueLength * 0.9) onOverflow();
+    eventsInTurn = 0;
+  };
+  return () => {
+    eventsInTurn += 1;
+    if (eventsInTurn === 1) setImmediate(endTurn);
+  };
+}
+
+function readQueueLength(): number {
   try {
     return Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'));
   } catch {

@@ -1,4 +1,4 @@
-// The entry point of dist/watcher.cjs. A watcher serves the shares with `watch` of one VM, which it gets over its
+// The entry point of dist/watcher.cjs. A watcher serves the shares of one VM, which it gets over its
 // control socket. It exits when that VM does.
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -28,11 +28,9 @@ function serve(controlSocket: string): void {
       current.watcher.start(config);
     }
     if (request === undefined || current === null) return void client.end();
-    if (request.kind === 'upkeep')
-      return void client.end(encodeMessage({ isDone: await current.watcher.runUpkeep(request.tasks) }));
     if (request.kind === 'hold') holderPid = request.pid;
-    if (request.kind !== 'start') await current.watcher[request.kind]();
-    client.end(encodeMessage(current.watcher.report()));
+    const report = request.kind === 'start' ? current.watcher.report() : await current.watcher[request.kind]();
+    client.end(encodeMessage(report ?? {}));
   };
   createServer((client) => void answer(client))
     .on('error', (error) => exitWith(error.message))
@@ -50,7 +48,7 @@ function serve(controlSocket: string): void {
 }
 
 function servesSameShares(a: WatcherConfig, b: WatcherConfig): boolean {
-  return a.vmPid === b.vmPid && isDeepStrictEqual(a.shares, b.shares);
+  return a.vmPid === b.vmPid && isDeepStrictEqual([a.shares, a.gitEnvironment], [b.shares, b.gitEnvironment]);
 }
 
 /** In a container, nothing may reap a detached process, so a zombie counts as gone. */

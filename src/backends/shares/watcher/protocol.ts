@@ -2,8 +2,7 @@
 // watcher that does not understand its request.
 import * as z from 'zod';
 import { uuid } from '../../../core/base/schema.ts';
-import { upkeepKinds } from '../../../core/shares/upkeep.ts';
-import { shareSpecSchema } from '../../../core/spec/spec.ts';
+import { keptShareSchema } from '../../../core/shares/watch.ts';
 
 /** The watcher's bundle, which is beside Paddock's own. */
 export const watcherScript = 'watcher.cjs';
@@ -20,28 +19,24 @@ const configSchema = z.object({
     inheritedKey: z.string().exactOptional(),
     keysDirectory: z.string(),
   }),
-  shares: z.array(
-    z.object({ host: z.string(), guest: z.string(), raisesEvents: z.boolean(), skipped: z.array(z.string()) }),
-  ),
-  nodeShares: z.array(shareSpecSchema),
+  shares: z.array(keptShareSchema),
+  gitEnvironment: z.record(z.string(), z.string()),
   keptClock: z.object({ bootId: z.string().nullable() }).optional(),
 });
 
 export const requestSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('start'), config: configSchema }),
   z.object({ kind: z.literal('hold'), pid: z.number() }),
-  z.object({ kind: z.literal('flush') }),
+  z.object({ kind: z.literal('prepare') }),
   z.object({ kind: z.literal('inspect') }),
-  z.object({ kind: z.literal('upkeep'), tasks: z.array(z.templateLiteral([z.enum(upkeepKinds), ':', z.string()])) }),
 ]);
 
-/** The reply to `upkeep`. */
-export const upkeepReplySchema = z.object({ isDone: z.boolean() });
-
-/** The reply to every other request that the watcher accepts. */
+/** The reply to every request that the watcher has carried out. */
 export const reportSchema = z.object({
   loginProblem: z.string().nullable(),
   exhaustedLimit: z.enum(['max_user_watches', 'max_user_instances']).nullable(),
   hasOverflowed: z.boolean(),
   refused: z.object({ count: z.number(), path: z.string() }).nullable(),
+  upkeep: z.array(z.object({ kind: z.enum(['failed', 'tracked', 'leaked']), path: z.string() })),
+  unwatched: z.array(z.object({ path: z.string(), pid: z.number(), program: z.string() })),
 });

@@ -4,7 +4,7 @@ import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync } f
 import { homedir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import ignore, { type Ignore } from 'ignore';
-import { statPath } from './file-state.ts';
+import { statPath } from '../contents.ts';
 
 const gitTimeoutMs = 3_000;
 const maxRulesBytes = 1024 * 1024;
@@ -56,7 +56,7 @@ export class Repository {
     return this.#rules.has(directory) && (this.#texts.get(directory) ?? '') !== readGitignore(directory);
   }
 
-  /** Git takes a file whose ctime changes during a rebase for a local edit, and stops. Events must wait meanwhile. */
+  /** An event can change a ctime, which Git takes for a local edit during a rebase, and stops. Events wait meanwhile. */
   isBusy(): boolean {
     const directory = this.#gitDirectory;
     if (directory === null || !signsOfWork.some((name) => existsSync(join(directory, name)))) return false;

@@ -11,13 +11,15 @@ import type { ShareWatchers, WatcherConfig, WatcherReport } from '../../../ports
 import { poll, sendRequest } from '../../control-socket.ts';
 import { failedCommand, spawnDetached } from '../../process/spawn.ts';
 import { sendSignal, waitForProcessExit } from '../../process/signals.ts';
-import { reportSchema, upkeepReplySchema, watcherFlag, watcherScript } from './protocol.ts';
+import { createMountPoints } from '../contents.ts';
+import { gitEnvironment } from '../git-settings.ts';
+import { doneFile, runUpkeep } from '../upkeep-once.ts';
+import { reportSchema, watcherFlag, watcherScript } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const exitTimeoutMs = 5_000;
-/** Each exceeds the time for which the watcher itself waits. */
-const replyTimeoutsMs = { start: 5_000, hold: 35_000, flush: 6_000, inspect: 20_000 };
-const upkeepTimeoutMs = 6_000;
+/** A guest that does not answer delays each reply, apart from that to `start`. */
+const replyTimeoutsMs = { start: 5_000, hold: 35_000, prepare: 10_000, inspect: 25_000 };
 /** The garbage of the first scan would otherwise double the memory for a large tree. */
 const nodeOptions = ['--optimize-for-size'];
 
@@ -25,6 +27,7 @@ interface WatcherHost {
   readonly processes: Processes;
   /** The directory of the bundles. */
   readonly bundles: string;
+  readonly env: { readonly [name: string]: string | undefined };
 }
 
 export function createShareWatchers(host: WatcherHost): ShareWatchers {
@@ -33,15 +36,12 @@ export function createShareWatchers(host: WatcherHost): ShareWatchers {
     async hold(target) {
       await request(target, 'hold', { pid: process.pid });
     },
-    async flush(target) {
-      await request(target, 'flush');
-    },
-    async runUpkeep(target, tasks) {
-      const reply = await sendRequest(watcherSocket(target.sockets), { kind: 'upkeep', tasks }, upkeepTimeoutMs);
-      return upkeepReplySchema.safeParse(reply).data?.isDone === true;
-    },
+    prepare: async (target) => (await request(target, 'prepare'))?.upkeep ?? null,
     inspect: (target) => request(target, 'inspect'),
     stop: (target) => stopWatcher(target, host),
+    gitEnvironment: gitEnvironment(host.env),
+    createMountPoints,
+    runUpkeep,
   };
 }
 
@@ -69,6 +69,7 @@ async function startWatcher(target: VmTarget, config: WatcherConfig, host: Watch
 
 async function stopWatcher(target: VmTarget, { processes }: WatcherHost): Promise<void> {
   const socket = watcherSocket(target.sockets);
+  await rm(doneFile(target)).catch(() => undefined);
   if (!existsSync(socket)) return;
   const found = processes
     .findByArguments([watcherFlag, socket])

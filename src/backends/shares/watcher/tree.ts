@@ -1,92 +1,75 @@
-// Watches the host directory of one share, and reports the paths that may have changed.
-import { isUtf8 } from 'node:buffer';
-import { type BigIntStats, lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs';
+// Watches the host directory of one share with inotify, and reports the paths that may have changed.
+import { type BigIntStats, type FSWatcher, readdirSync, realpathSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import Watchpack from 'watchpack';
-import type { WatchedShare } from '../../../core/shares/watch.ts';
-import { statPath } from './file-state.ts';
+import type { KeptShare } from '../../../core/shares/watch.ts';
+import type { WatcherReport } from '../../../ports/shares.ts';
+import { isGitDirectory, statPath } from '../contents.ts';
+import { isPresent } from '../upkeep.ts';
 import { Repository } from './repository.ts';
 
 /** File systems stamp files with a coarse clock, and an event may still be on its way. */
 export const timeMarginMs = 1_000;
 const scanSliceMs = 10;
-/** Joins the reasons to reopen that one branch switch gives. */
-const reopenDelayMs = 200;
 
 /** A path relative to the share, with one character for each byte, because a name need not be UTF-8. The share is `.`. */
 export type BytePath = string;
 
+export interface TreeListener {
+  /** `isQuiet`: the change raises no event, and matters only to the guest's cache. */
+  onChange(path: BytePath, isQuiet: boolean): void;
+  onNewDirectory(path: BytePath): void;
+  onGitDirectory(path: string): void;
+  onKernelEvent(): void;
+  onLimit(limit: NonNullable<WatcherReport['exhaustedLimit']>): void;
+}
+
+interface Directory {
+  readonly path: BytePath;
+  readonly identity: string;
+  readonly children: Map<string, Directory>;
+  /** Null while the host's limit or the directory's mode prevents a watch. */
+  watcher: FSWatcher | null;
+  isQuiet: boolean;
+}
+
 export class Tree {
-  readonly share: WatchedShare;
-  readonly #onChange: (path: BytePath) => void;
-  readonly #skipped: ReadonlySet<string>;
+  readonly share: KeptShare;
+  /** When the host has last removed a directory. */
+  removedAtMs = 0;
+  /** The share itself has been moved or deleted since the last scan. */
+  isDetached = false;
+  readonly #listener: TreeListener;
+  readonly #skipped: ReadonlySet<BytePath>;
   /** The inode that the guest may still watch at each path. */
   readonly #inodes = new Map<BytePath, number>();
+  /** Stands for the parent of the share. */
+  readonly #top: Directory;
   #repository: Repository;
-  #watchpack: InstanceType<typeof Watchpack> | null = null;
-  #reopenTimer: NodeJS.Timeout | undefined;
   #scans: Promise<void> = Promise.resolve();
   #pendingScans = 0;
 
-  constructor(share: WatchedShare, onChange: (path: BytePath) => void) {
+  constructor(share: KeptShare, listener: TreeListener) {
     this.share = share;
-    this.#onChange = onChange;
-    this.#skipped = new Set(share.skipped.map((path) => join(share.host, path)));
+    this.#listener = listener;
+    this.#skipped = new Set([...share.guestDirs, ...share.covered].map((path) => Buffer.from(path).toString('latin1')));
+    this.#top = { path: '.', identity: '', children: new Map(), watcher: null, isQuiet: !share.raisesEvents };
     this.#repository = new Repository(share.host);
   }
 
   /** True while older changes may still be reported. */
   get isScanning(): boolean {
-    return this.#pendingScans > 0 || this.#reopenTimer !== undefined;
+    return this.#pendingScans > 0;
   }
 
   get isGitBusy(): boolean {
     return this.#repository.isBusy();
   }
 
-  /** Starts to watch, and reports every change since the given time. */
-  open(sinceMs: number): void {
-    this.#enqueue(async () => {
-      if (this.#watchpack !== null) this.#repository = new Repository(this.share.host);
-      this.#watchpack?.close();
-      const watchpack = new Watchpack({ aggregateTimeout: 1_000, ignored: (path) => this.#isSkipped(path) });
-      this.#watchpack = watchpack;
-      watchpack.on('change', (path, _mtime, _type, kind) => {
-        this.#report(path);
-        if (kind !== 'change') this.#report(dirname(path));
-      });
-      // An unreadable directory has no events, and the guest cannot read it either.
-      watchpack.on('error', () => undefined);
-      watchpack.watch({ directories: [this.share.host] });
-      await new Promise<void>((resolve) => watchpack.once('ready', resolve));
-      await this.#scan(sinceMs);
-    });
-  }
-
-  /** For a change of the ignored directories, or a loss of events. */
-  reopen(sinceMs: number): void {
-    this.#reopenTimer ??= setTimeout(() => {
-      this.#reopenTimer = undefined;
-      this.open(sinceMs);
-    }, reopenDelayMs);
-  }
-
-  /** Reports every change since the given time. A deletion shows as a change of its directory. */
-  catchUp(sinceMs: number): void {
-    this.#enqueue(() => this.#scan(sinceMs));
-  }
-
-  /** Takes an event from any watched directory, also of another share. */
-  onKernelEvent(directory: string, name: string): void {
-    const path = join(directory, name);
-    if (!this.#contains(directory) || this.#isSkipped(path)) return;
-    if (!name.includes('\uFFFD')) {
-      this.#report(path);
-      return;
-    }
-    this.#report(directory);
-    this.#scanRawNames(directory, Date.now() - timeMarginMs);
+  /** Watches every directory, and reports every change since the given time. A deletion shows as a change of its directory. */
+  scan(sinceMs: number): void {
+    this.isDetached = !isPresent(this.share);
+    if (!this.isDetached) this.#enqueue(this.#top, '.', sinceMs);
   }
 
   /** Records the inode of a path, or its absence. Returns the inode that this replaces, if any. */
@@ -112,73 +95,119 @@ export class Tree {
     return Buffer.concat([Buffer.from(`${this.share.host}/`), Buffer.from(path, 'latin1')]);
   }
 
-  #enqueue(work: () => Promise<void>): void {
+  #enqueue(parent: Directory, name: string, sinceMs: number): void {
     this.#pendingScans += 1;
-    this.#scans = this.#scans.then(work).then(() => void (this.#pendingScans -= 1));
-  }
-
-  #report(path: string): void {
-    if (!this.#contains(path)) return;
-    const isRules = basename(path) === '.gitignore' && this.#reopenTimer === undefined;
-    if (isRules && this.#repository.isOutdated(dirname(path))) this.reopen(Date.now() - timeMarginMs);
-    this.#onChange(this.#bytePath(path));
-  }
-
-  #contains(path: string): boolean {
-    return `${path}/`.startsWith(join(this.share.host, '/'));
-  }
-
-  #bytePath(path: string): BytePath {
-    return Buffer.from(path.slice(join(this.share.host, '/').length) || '.').toString('latin1');
-  }
-
-  #isSkipped(path: string, stats?: Stats): boolean {
-    if (path === this.share.host || !this.#contains(path)) return false;
-    if (basename(path) === '.git' || this.#skipped.has(path)) return true;
-    return (stats ?? tryStat(path))?.isDirectory() === true && this.#repository.ignoresDirectory(path);
+    this.#scans = this.#scans.then(() => this.#walk(parent, name, sinceMs)).then(() => void (this.#pendingScans -= 1));
   }
 
   /** Uses the ctime, because a rename or an unpacked archive can bring an old modification time. */
-  async #scan(sinceMs: number): Promise<void> {
-    const paths = [this.share.host];
-    let sliceEndMs = 0;
-    for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
+  async #walk(top: Directory, first: string, sinceMs: number): Promise<void> {
+    const entries: (readonly [Directory, string])[] = [[top, first]];
+    let sliceEndMs = performance.now() + scanSliceMs;
+    for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
       if (performance.now() > sliceEndMs) {
         await nextTurn();
         sliceEndMs = performance.now() + scanSliceMs;
       }
-      const stats = tryStat(path);
-      if (stats === undefined || this.#isSkipped(path, stats)) continue;
-      const bytePath = this.#bytePath(path);
-      if (stats.isFile() && !this.#inodes.has(bytePath)) this.#inodes.set(bytePath, stats.ino);
-      if (stats.ctimeMs >= sinceMs) this.#onChange(bytePath);
-      if (!stats.isDirectory()) continue;
-      const names = listNames(path);
-      for (const name of names) if (isUtf8(name)) paths.push(join(path, name.toString()));
-      if (!names.every((name) => isUtf8(name))) this.#scanRawNames(path, sinceMs);
+      const [parent, name] = entry;
+      const path = join(parent.path, name);
+      const stats = statPath(this.hostPath(path));
+      const directory = this.#follow(parent, name, stats);
+      if (stats === null) continue;
+      if (stats.isFile() && !parent.isQuiet && !this.#inodes.has(path)) this.#inodes.set(path, Number(stats.ino));
+      if (stats.ctimeMs >= sinceMs) this.#report(path, directory?.isQuiet ?? (parent.isQuiet || stats.isDirectory()));
+      if (directory === null) continue;
+      const names = listNames(this.hostPath(path));
+      if (isGitDirectory(names)) this.#listener.onGitDirectory(toText(path));
+      else for (const each of new Set([...names, ...directory.children.keys()])) entries.push([directory, each]);
     }
   }
 
-  /** Reports the changed entries whose names are not UTF-8, which Watchpack cannot find. */
-  #scanRawNames(directory: string, sinceMs: number): void {
-    for (const name of listNames(directory).filter((each) => !isUtf8(each))) {
-      const path = join(this.#bytePath(directory), name.toString('latin1'));
-      if ((tryStat(this.hostPath(path))?.ctimeMs ?? 0) >= sinceMs) this.#onChange(path);
+  /** Watches a directory that matters, and forgets any other that had its name. Only a cache makes ignored directories matter. */
+  #follow(parent: Directory, name: string, stats: BigIntStats | null): Directory | null {
+    const path = join(parent.path, name);
+    const isCandidate = stats?.isDirectory() === true && !this.#skipped.has(path);
+    if (isCandidate && name === '.git') this.#listener.onGitDirectory(toText(path));
+    const isIgnored = (): boolean => path !== '.' && this.#repository.ignoresDirectory(this.hostPath(path).toString());
+    const isQuiet = !isCandidate || parent.isQuiet || isIgnored();
+    const identity = isCandidate && name !== '.git' && (!isQuiet || this.share.isCached) ? identify(stats) : null;
+    let directory = parent.children.get(name);
+    if (directory !== undefined && directory.identity !== identity) {
+      forget(directory);
+      parent.children.delete(name);
+      directory = undefined;
+      if (stats === null) this.removedAtMs = Date.now();
+    }
+    if (identity === null) return null;
+    directory ??= { path, identity, children: new Map(), watcher: null, isQuiet };
+    parent.children.set(name, directory);
+    directory.isQuiet = isQuiet;
+    directory.watcher ??= this.#watch(directory);
+    return directory;
+  }
+
+  #watch(directory: Directory): FSWatcher | null {
+    try {
+      // An event of the directory itself has the last part of this path as its name.
+      return watch(this.hostPath(`${directory.path}/.`), 'latin1', (type, name) => {
+        this.#listener.onKernelEvent();
+        if (name === '.' && directory.path === '.') this.isDetached ||= !isPresent(this.share);
+        if (name !== null && name !== '.' && !this.isDetached) this.#onEvent(directory, name, type === 'rename');
+      });
+    } catch (error) {
+      // An unreadable directory has no events, and the guest cannot read it either.
+      const { code } = error as NodeJS.ErrnoException;
+      if (code === 'ENOSPC') this.#listener.onLimit('max_user_watches');
+      if (code === 'EMFILE') this.#listener.onLimit('max_user_instances');
+      return null;
     }
   }
-}
 
-function tryStat(path: string | Buffer): Stats | undefined {
-  try {
-    return lstatSync(path, { throwIfNoEntry: false });
-  } catch {
-    return undefined;
+  /** Node.js calls every event of a subdirectory a rename, also a change of its attributes. */
+  #onEvent(parent: Directory, name: string, isRename: boolean): void {
+    const path = join(parent.path, name);
+    const known = parent.children.get(name);
+    const stats = isRename ? this.stat(path) : null;
+    const directory = isRename ? this.#follow(parent, name, stats) : null;
+    const isUnwatched = directory === null && (stats?.isDirectory() === true || this.#skipped.has(path));
+    const isQuiet = directory?.isQuiet ?? (parent.isQuiet || isUnwatched);
+    this.#report(path, isQuiet);
+    if (isRename && (directory === null || directory !== known)) this.#report(parent.path, isQuiet);
+    if (directory !== null && directory !== known) {
+      if (!isQuiet) this.#listener.onNewDirectory(path);
+      this.#enqueue(parent, name, 0);
+    }
+    if (name === 'HEAD' || name === 'objects') {
+      if (isGitDirectory(listNames(this.hostPath(parent.path)))) this.#listener.onGitDirectory(toText(parent.path));
+    }
+  }
+
+  #report(path: BytePath, isQuiet: boolean): void {
+    this.#listener.onChange(path, isQuiet);
+    if (isQuiet || basename(path) !== '.gitignore') return;
+    if (!this.#repository.isOutdated(dirname(this.hostPath(path).toString()))) return;
+    this.#repository = new Repository(this.share.host);
+    this.scan(Date.now() - timeMarginMs);
   }
 }
 
-function listNames(directory: string): readonly Buffer[] {
+export function toText(path: BytePath): string {
+  return Buffer.from(path, 'latin1').toString();
+}
+
+/** A new directory can get the inode number of one that was just deleted. */
+function identify({ ino, birthtimeNs }: BigIntStats): string {
+  return `${ino}:${birthtimeNs}`;
+}
+
+function forget({ watcher, children }: Directory): void {
+  watcher?.close();
+  for (const child of children.values()) forget(child);
+}
+
+function listNames(directory: Buffer): readonly string[] {
   try {
-    return readdirSync(directory, 'buffer');
+    return readdirSync(directory, 'latin1');
   } catch {
     return [];
   }

@@ -1,258 +1,256 @@
-// The work of a watcher: it stays logged in to the guest, delivers the host's edits, and keeps the guest's clock in step.
+// The work of a watcher: it stays logged in to the guest, delivers the host's edits, and repeats the upkeep of the shares.
 import { EventEmitter, once } from 'node:events';
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { UpkeepTask } from '../../../core/shares/upkeep.ts';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { Mutex } from 'async-mutex';
+import { cacheLifetimeMs, type KeptShare } from '../../../core/shares/watch.ts';
 import type { ForwardLogin } from '../../../ports/backend.ts';
 import type { WatcherConfig, WatcherReport } from '../../../ports/shares.ts';
-import { type ClockMode, clockStepMs } from './clock.ts';
+import { isPresent } from '../upkeep.ts';
+import { checkClock, type ClockSample } from './clock.ts';
 import { EditQueue } from './edit-queue.ts';
-import type { Greeting, GuestSession } from './guest-session.ts';
-import { observeKernelEvents } from './kernel-events.ts';
-import { timeMarginMs } from './tree.ts';
-import { UpkeepQueue } from './upkeep-queue.ts';
+import type { GuestSession } from './guest-session.ts';
+import { overflowDetector } from './linux.ts';
+import { NewDirectories } from './new-directories.ts';
+import { PolledUpkeep } from './polled-upkeep.ts';
+import { timeMarginMs, toText } from './tree.ts';
 
 const clockIntervalMs = 3_000;
-/** A reply that took longer says little about the clock, so the check is repeated. */
-const maxRoundTripMs = 60;
-const maxClockChecks = 5;
-/** The wall clock has jumped if it gains this much on the monotonic clock, which stops while the host sleeps. */
-const jumpMs = 100;
 const retryDelaysMs = { first: 250, last: 4_000 };
 const pendingPollMs = 15;
-/** The guest's cache expires after a second, so a longer wait for edits would gain nothing. */
-const flushTimeoutsMs = { edits: 1_500, login: 5_000 };
-const holdTimeoutMs = 30_000;
-const inspectTimeoutMs = 15_000;
+const loginTimeoutsMs = { prepare: 5_000, inspect: 15_000 };
 
 export class Watcher {
   readonly #queues: readonly EditQueue[];
   readonly #openSession: (login: ForwardLogin) => GuestSession;
-  /** `wake` and `edit` give the main loop work. It emits `progress` after each piece of it. */
+  /** `wake` and `edit` end a pause of the main loop. It emits `login` after each attempt. */
   readonly #signals = new EventEmitter().setMaxListeners(0);
-  readonly #upkeep = new UpkeepQueue();
+  /** The session takes one request at a time. */
+  readonly #turns = new Mutex();
+  readonly #upkeep: PolledUpkeep;
+  readonly #newDirectories = new NewDirectories();
   #config: WatcherConfig;
-  #problems: WatcherReport = { loginProblem: null, exhaustedLimit: null, hasOverflowed: false, refused: null };
-  #activity: 'login' | 'work' | 'rest' | 'offline' = 'login';
+  #problems: Omit<WatcherReport, 'upkeep' | 'unwatched'> = {
+    loginProblem: null,
+    exhaustedLimit: null,
+    hasOverflowed: false,
+    refused: null,
+  };
+  #guest: { readonly session: GuestSession; readonly bootId: string } | null = null;
   #isHeld = false;
-  /** The monotonic time of the last flush. */
-  #urgentUntilMs = 0;
-  /** The monotonic time of the oldest edit on which the guest may be working. */
-  #sentSinceMs = Infinity;
-  #lastClockCheck: { readonly wallMs: number; readonly monotonicMs: number } | null = null;
+  #clock: { readonly bootId: string; readonly sample: ClockSample | null; readonly atMs: number } | null = null;
   /** The host's time up to which all edits are known to have been reported. */
   #reportedUntilMs = Date.now() - timeMarginMs;
 
   constructor(config: WatcherConfig, openSession: (login: ForwardLogin) => GuestSession) {
     this.#config = config;
     this.#openSession = openSession;
-    this.#queues = config.shares.map((share) => new EditQueue(share, () => this.#signals.emit('edit')));
-    observeKernelEvents({
-      onEvent: (directory, name) => {
-        for (const { tree } of this.#queues) tree.onKernelEvent(directory, name);
-      },
-      onOverflow: () => {
-        this.#note({ hasOverflowed: true });
-        this.#reopenTrees();
-      },
-      onLimit: (exhaustedLimit) => {
-        this.#note({ exhaustedLimit });
-      },
+    this.#upkeep = new PolledUpkeep(config);
+    const onKernelEvent = overflowDetector(() => {
+      this.#note({ hasOverflowed: true });
+      this.#rescan();
     });
-    for (const { tree } of this.#queues) tree.open(Date.now());
+    const watched = config.shares.filter(({ raisesEvents, isCached }) => raisesEvents || isCached);
+    this.#queues = watched.map((share) => this.#openQueue(share, onKernelEvent));
     void this.#run();
   }
 
   /** The shares must be those that the watcher was created with. */
   start(config: WatcherConfig): void {
+    if (config.keptClock === undefined && this.#config.keptClock !== undefined) this.#clock = null;
     this.#config = config;
     // The limit may have been raised.
-    if (this.#problems.exhaustedLimit !== null) this.#reopenTrees();
+    if (this.#problems.exhaustedLimit !== null) this.#rescan();
     this.#note({ exhaustedLimit: null, hasOverflowed: false, refused: null });
+    this.#upkeep.forgetToldLeaks();
     this.release();
   }
 
-  /** A guest that is saved within a batch would set old modification times after each restore. */
-  async hold(): Promise<void> {
+  /** A guest must not be saved while the watcher has one of its files open. */
+  async hold(): Promise<WatcherReport> {
     this.#isHeld = true;
-    await this.#waitUntil(() => this.#activity !== 'work', holdTimeoutMs);
+    await this.#turns.runExclusive(() => undefined);
+    return this.report();
   }
 
   release(): void {
     this.#isHeld = false;
-    this.#lastClockCheck = null;
-    this.#wake();
+    this.#signals.emit('wake');
   }
 
-  async flush(): Promise<void> {
+  /** Makes the guest ready for a command that must see all earlier edits. Returns null if the command has to do that itself. */
+  async prepare(): Promise<WatcherReport | null> {
     // An event that is older than the request arrives in the same turn of the event loop at the latest.
     await nextTurn();
-    const untilMs = performance.now();
-    this.#urgentUntilMs = untilMs;
-    // Later edits do not count, because a file that never rests would delay every command.
-    const isDelivered = (): boolean =>
-      !this.#isClockSuspect() && Math.min(this.#sentSinceMs, ...this.#queues.map(({ oldestMs }) => oldestMs)) > untilMs;
-    const isOver = (): boolean => this.#isHeld || this.#activity === 'offline' || isDelivered();
-    if (isOver()) return;
-    this.#wake();
-    await this.#waitUntil(isOver, this.#isClockSuspect() ? flushTimeoutsMs.login : flushTimeoutsMs.edits);
-  }
-
-  /** Returns false if the guest has not done every task. */
-  async runUpkeep(tasks: readonly UpkeepTask[]): Promise<boolean> {
-    if (this.#isHeld || this.#activity === 'offline' || this.#activity === 'login') return false;
-    const isDone = this.#upkeep.add(tasks);
-    this.#wake();
-    return isDone;
+    const askedAtMs = performance.now();
+    if (this.#problems.loginProblem === null) await this.#awaitLogin(loginTimeoutsMs.prepare);
+    const isDone = await this.#inTurn(async (session) => {
+      await this.#checkClock();
+      const remainingMs = (): number => askedAtMs + cacheLifetimeMs - performance.now();
+      // Edits that are not known cannot be refreshed, and expire.
+      const isBlind = ({ tree }: EditQueue): boolean => tree.share.isCached && (tree.isScanning || this.#isPolling());
+      while (remainingMs() > 0 && this.#queues.some(isBlind)) await sleep(pendingPollMs);
+      const urgentUntilMs = performance.now();
+      // Later edits do not count, because a file that never rests would delay every command.
+      while (remainingMs() > 0 && (await this.#deliver(session, urgentUntilMs)));
+      await this.#upkeep.run(session, 'command');
+    });
+    return isDone ? { ...this.report(), upkeep: this.#upkeep.takeProblems('command') } : null;
   }
 
   /** Repeats a failed login, so that the report is current. */
-  async inspect(): Promise<void> {
-    if (this.#isHeld || this.#problems.loginProblem === null) return;
-    this.#wake();
-    await this.#waitUntil(() => this.#activity !== 'login', inspectTimeoutMs);
+  async inspect(): Promise<WatcherReport> {
+    await this.#awaitLogin(loginTimeoutsMs.inspect);
+    const checked = this.#inTurn(async (session) => {
+      await this.#upkeep.run(session, 'poll', this.#removedAtMs());
+      await this.#newDirectories.confirm(session);
+    });
+    // A share whose server has exited can block the session.
+    await Promise.race([checked, sleep(loginTimeoutsMs.prepare)]);
+    return this.report();
   }
 
   report(): WatcherReport {
-    return this.#problems;
+    return { ...this.#problems, upkeep: this.#upkeep.takeProblems('status'), unwatched: this.#newDirectories.missed };
+  }
+
+  #openQueue(share: KeptShare, onKernelEvent: () => void): EditQueue {
+    const queue = new EditQueue(share, {
+      onKernelEvent,
+      onEdit: () => this.#signals.emit('edit'),
+      onNewDirectory: (path) => {
+        this.#newDirectories.add(`${share.samePath ?? share.guest}/${toText(path)}`);
+      },
+      onGitDirectory: (path) => this.#upkeep.upkeep.gitDirectoriesOf(share).add(path === '.' ? '' : path),
+      onLimit: (exhaustedLimit) => {
+        this.#note({ exhaustedLimit });
+      },
+    });
+    queue.tree.scan(Date.now());
+    return queue;
   }
 
   async #run(): Promise<never> {
     for (let delayMs = retryDelaysMs.first; ; delayMs = Math.min(2 * delayMs, retryDelaysMs.last)) {
       const servedMs = this.#isHeld ? 0 : await this.#runSession();
       if (servedMs > retryDelaysMs.last) delayMs = retryDelaysMs.first;
-      await this.#rest('offline', delayMs, ['wake']);
+      await this.#rest(delayMs, 'wake');
     }
   }
 
   /** Returns the time from the login to the end of the session. */
   async #runSession(): Promise<number> {
-    this.#activity = 'login';
     const session = this.#openSession(this.#config.login);
     const greeting = await session.greet();
     const startedMs = performance.now();
+    const ended = session.ended.then((loginProblem) => {
+      this.#guest = null;
+      this.#note({ loginProblem });
+      this.#signals.emit('login');
+    });
     if (greeting !== null) {
+      const guest = { session, bootId: greeting.bootId };
+      this.#guest = guest;
       this.#note({ loginProblem: null });
-      await this.#serve(session, greeting);
+      for (const queue of this.#queues) queue.restart(greeting.seenUntilMs);
+      this.#upkeep.restart();
+      this.#signals.emit('login');
+      while (this.#guest === guest) await this.#serve();
     }
-    this.#note({ loginProblem: await session.ended });
-    this.#lastClockCheck = null;
+    await ended;
     return performance.now() - startedMs;
   }
 
-  /** Returns when the session has ended. */
-  async #serve(session: GuestSession, { bootId, seenUntilMs }: Greeting): Promise<void> {
-    const link = { isOpen: true };
-    void session.ended.then(() => {
-      link.isOpen = false;
-      this.#signals.emit('wake');
+  /** Does the work that is due, or else pauses. */
+  async #serve(): Promise<void> {
+    let pauseMs = clockIntervalMs;
+    await this.#inTurn(async (session) => {
+      await this.#checkClock();
+      const hasSent = await this.#deliver(session);
+      if (performance.now() >= this.#upkeep.dueAtMs) await this.#upkeep.run(session, 'poll', this.#removedAtMs());
+      const isIdle = this.#queues.every(({ isEmpty }) => isEmpty);
+      if (isIdle) await this.#newDirectories.check(session);
+      pauseMs = hasSent ? 0 : Math.min(this.#upkeep.dueAtMs - performance.now(), isIdle ? Infinity : pendingPollMs);
     });
-    for (const queue of this.#queues) queue.restart(seenUntilMs);
-    this.#upkeep.restart();
-    while (link.isOpen) {
-      if (this.#isHeld) {
-        await this.#rest('rest', clockIntervalMs, ['wake']);
-        continue;
-      }
-      this.#activity = 'work';
-      if (this.#isClockDue()) {
-        await this.#checkClock(session, bootId);
-        await this.#upkeep.followHost(session, this.#config.nodeShares);
-      } else {
-        const hasServed = await this.#upkeep.serve(session);
-        if (!(await this.#deliver(session)) && !hasServed) await this.#awaitEdits();
-      }
-      this.#signals.emit('progress');
-    }
+    if (pauseMs > 0) await this.#rest(pauseMs, pauseMs > pendingPollMs && !this.#isHeld ? 'edit' : 'wake');
+  }
+
+  /** Returns false if the watcher is held, or is not logged in until the end of the work. */
+  #inTurn(work: (session: GuestSession) => Promise<void>): Promise<boolean> {
+    return this.#turns.runExclusive(async () => {
+      const guest = this.#guest;
+      if (guest === null || this.#isHeld) return false;
+      await work(guest.session);
+      return this.#guest === guest;
+    });
   }
 
   /** Sends one batch for each share. Returns false if no edit was ready. */
-  async #deliver(session: GuestSession): Promise<boolean> {
+  async #deliver(session: GuestSession, urgentUntilMs?: number): Promise<boolean> {
     let hasSent = false;
     for (const queue of this.#queues) {
-      const { oldestMs } = queue;
-      const edits = queue.take(this.#urgentUntilMs);
+      const edits = queue.take(urgentUntilMs);
       if (edits.length === 0) continue;
       hasSent = true;
-      this.#sentSinceMs = oldestMs;
-      const missed = await session.deliver(edits);
-      this.#sentSinceMs = Infinity;
-      for (const path of queue.settle(edits, missed))
+      for (const path of queue.settle(edits, await session.deliver(edits)))
         this.#note({ refused: { count: (this.#problems.refused?.count ?? 0) + 1, path } });
     }
     return hasSent;
   }
 
-  #awaitEdits(): Promise<void> {
-    return this.#queues.every(({ isEmpty }) => isEmpty)
-      ? this.#rest('rest', clockIntervalMs, ['wake', 'edit'])
-      : this.#rest('rest', pendingPollMs, ['wake']);
-  }
-
-  /** Also tells the guest how far it is, so that a guest that continues from saved memory can ask for the rest. */
-  async #checkClock(session: GuestSession, bootId: string): Promise<void> {
-    let mode: ClockMode = this.#lastClockCheck === null ? 'exact' : 'tolerant';
-    const isCurrent = this.#queues.every(({ isEmpty, tree }) => isEmpty && !tree.isScanning);
-    const seenUntilMs = isCurrent && this.#problems.exhaustedLimit === null ? Date.now() - timeMarginMs : null;
-    for (let check = 0; check < maxClockChecks; check += 1) {
-      const sentMs = Date.now();
-      const guestMs = await session.readClock(seenUntilMs);
-      const receivedMs = Date.now();
-      if (guestMs === null || this.#isHeld || this.#keepsClock(bootId)) break;
-      const stepMs = clockStepMs({ sentMs, receivedMs, guestMs }, mode);
-      if (stepMs === 0 && receivedMs - sentMs <= maxRoundTripMs) break;
-      if (stepMs === 0) continue;
-      await session.stepClock(stepMs);
-      mode = 'after_step';
-    }
-    this.#reportedUntilMs = seenUntilMs ?? this.#reportedUntilMs;
-    this.#lastClockCheck = { wallMs: Date.now(), monotonicMs: performance.now() };
-  }
-
-  #keepsClock(bootId: string): boolean {
+  /**
+   * Is due by the wall clock, which also counts the host's sleep. Also tells the guest how far the edits are reported, so
+   * that a guest that continues from saved memory can ask for the rest.
+   */
+  async #checkClock(): Promise<void> {
+    if (this.#guest === null) return;
+    const { session, bootId } = this.#guest;
+    const last = this.#clock?.bootId === bootId ? this.#clock : null;
+    if (last !== null && Math.abs(Date.now() - last.atMs) < clockIntervalMs) return;
+    const isCurrent = this.#queues.every(({ isEmpty, tree }) => isEmpty && !tree.isScanning && isPresent(tree.share));
+    const isPolling = this.#isPolling();
+    const seenUntilMs = isCurrent ? Date.now() - timeMarginMs : null;
+    if (isPolling && isCurrent) this.#rescan();
     const { keptClock } = this.#config;
-    return keptClock !== undefined && (keptClock.bootId ?? bootId) === bootId;
+    const isKept = keptClock !== undefined && (keptClock.bootId ?? bootId) === bootId;
+    const previous = last?.sample ?? null;
+    const sample = await checkClock(session, previous, { seenUntilMs: isPolling ? null : seenUntilMs, isKept });
+    this.#reportedUntilMs = seenUntilMs ?? this.#reportedUntilMs;
+    this.#clock = { bootId, sample: sample ?? previous, atMs: Date.now() };
   }
 
-  #isClockSuspect(): boolean {
-    const last = this.#lastClockCheck;
-    return last === null || Math.abs(Date.now() - last.wallMs - (performance.now() - last.monotonicMs)) > jumpMs;
+  /** Some directories have no watch, or the share was moved away and may be back. */
+  #isPolling(): boolean {
+    return this.#problems.exhaustedLimit !== null || this.#queues.some(({ tree }) => tree.isDetached);
   }
 
-  #isClockDue(): boolean {
-    const elapsedMs = performance.now() - (this.#lastClockCheck?.monotonicMs ?? 0);
-    // A timer may fire slightly early.
-    return this.#isClockSuspect() || elapsedMs > clockIntervalMs - pendingPollMs;
+  /** While the host deletes directories, it may be deleting the whole checkout. */
+  #removedAtMs(): number {
+    return Math.max(0, ...this.#queues.map(({ tree }) => tree.removedAtMs));
   }
 
-  #reopenTrees(): void {
-    for (const { tree } of this.#queues) tree.reopen(this.#reportedUntilMs);
+  #rescan(): void {
+    for (const { tree } of this.#queues) tree.scan(this.#reportedUntilMs);
   }
 
   #note(problems: Partial<WatcherReport>): void {
     this.#problems = { ...this.#problems, ...problems };
   }
 
-  #wake(): void {
-    if (this.#activity === 'offline') this.#activity = 'login';
+  async #awaitLogin(timeoutMs: number): Promise<void> {
+    if (this.#guest !== null || this.#isHeld) return;
     this.#signals.emit('wake');
+    await once(this.#signals, 'login', { signal: AbortSignal.timeout(timeoutMs) }).catch(() => undefined);
   }
 
-  #rest(activity: 'rest' | 'offline', timeoutMs: number, signals: readonly ('wake' | 'edit')[]): Promise<void> {
-    this.#activity = activity;
-    this.#signals.emit('progress');
+  #rest(timeoutMs: number, signal: 'wake' | 'edit'): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
-        for (const signal of signals) this.#signals.off(signal, end);
+        this.#signals.off(signal, end);
         resolve();
       };
       const timer = setTimeout(end, timeoutMs);
-      for (const signal of signals) this.#signals.on(signal, end);
+      this.#signals.on(signal, end);
     });
-  }
-
-  async #waitUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
-    const signal = AbortSignal.timeout(timeoutMs);
-    while (!condition() && !signal.aborted) await once(this.#signals, 'progress', { signal }).catch(() => undefined);
   }
 }

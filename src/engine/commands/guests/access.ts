@@ -85,22 +85,27 @@ export async function findGuest(
   const failures = vmRefusals(found.value, 'login');
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
-  return sessionEndpoint(ports, found.value.lab, found.value.record);
+  return sessionEndpoint(ports, found.value.lab, found.value.record, query.signal);
 }
 
-async function sessionEndpoint(ports: EnginePorts, lab: LabRecord, record: NodeRecord): Promise<Result<GuestTarget>> {
+async function sessionEndpoint(
+  ports: EnginePorts,
+  lab: LabRecord,
+  record: NodeRecord,
+  signal: AbortSignal,
+): Promise<Result<GuestTarget>> {
   const target = sshEndpoint(record);
   const applied = lab.applied[record.name];
   if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0)) return target;
   const { findWorkdirShares } = await import('../../shares/inspect.ts');
-  const { tasksBeforeCommand } = await import('../../shares/upkeep.ts');
-  const upkeep = await tasksBeforeCommand(ports, record);
+  const { prepareShares } = await import('../../shares/upkeep.ts');
+  await prepareShares(ports, record, { occasion: 'command', signal });
   const sessions = applied?.sessions && {
     forwardAgent: forwardsAgent(applied),
     loginShell: usesLoginShell(applied),
     workdirs: await findWorkdirShares(ports, record, applied),
   };
-  return ok({ ...target.value, ...(sessions && { sessions }), ...(upkeep.length > 0 && { upkeep }) });
+  return ok({ ...target.value, ...(sessions && { sessions }) });
 }
 
 /**
@@ -170,7 +175,7 @@ export async function findGuests(
   });
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, lab.value.state, records, query.signal);
-  return all(await Promise.all(records.map((record) => sessionEndpoint(ports, lab.value.lab, record))));
+  return all(await Promise.all(records.map((record) => sessionEndpoint(ports, lab.value.lab, record, query.signal))));
 }
 
 export async function finishSkippedWork(

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createMountPoints, findGitDirectories } from '../../../../src/backends/shares/contents.ts';
+import { createMountPoints, findGitDirectories, readWorktrees } from '../../../../src/backends/shares/contents.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 function createShare(script) {
@@ -15,7 +15,10 @@ repository() { git init -q "$1"; git -C "$1" commit -q --allow-empty -m one; }`;
 
 const worktreesIn = (share, limit = 100) =>
   Object.fromEntries(
-    findGitDirectories(share, limit).map(({ path, worktrees }) => [path, worktrees.map((each) => each.gitFile)]),
+    findGitDirectories(share, limit).map((path) => [
+      path,
+      readWorktrees(join(share, path)).map((each) => each.gitFile),
+    ]),
   );
 
 test('finds the worktrees of a checkout, its submodules, and nested and bare repositories', () => {
@@ -40,14 +43,15 @@ rm -r ../gone .git/worktrees/piped/gitdir; mkfifo .git/worktrees/piped/gitdir`);
   expect(worktreesIn(share)).toEqual({ '.git': [] });
 });
 
-test('creates mount points, but none through a link, and parents only on request', () => {
+test('creates mount points, with their parents, but none through a link, and never the share itself', () => {
   const root = temporaryDirectory('paddock-contents-');
   const [share, outside] = [join(root, 'share'), join(root, 'outside')];
   for (const directory of [share, outside]) mkdirSync(directory);
   symlinkSync(outside, join(share, 'link'));
   writeFileSync(join(share, 'file'), '');
-  const create = (withParents) =>
-    createMountPoints(share, ['a/b', 'file', 'link', 'link/x', 'new'], { withParents }).map(({ path }) => path);
-  expect([create(false), existsSync(join(share, 'a'))]).toEqual([['new'], false]);
-  expect([create(true), readdirSync(outside)]).toEqual([['a/b', 'new'], []]);
+  createMountPoints(share, ['a/b', 'file', 'link', 'link/x', 'new']);
+  expect(readdirSync(share, { recursive: true }).sort()).toEqual(['a', 'a/b', 'file', 'link', 'new']);
+  expect(readdirSync(outside)).toEqual([]);
+  createMountPoints(join(root, 'deleted'), ['node_modules']);
+  expect(existsSync(join(root, 'deleted'))).toBe(false);
 });

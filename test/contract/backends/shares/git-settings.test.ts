@@ -28,7 +28,7 @@ function createHost(script, { samePath = false, variables = {} } = {}) {
   if (!samePath) execFileSync('cp', ['-a', share, guestShare]);
   const read = () =>
     readGitFiles(
-      findGitDirectories(share, 100).map(({ path }) => ({
+      findGitDirectories(share, 100).map((path) => ({
         gitDirectory: join(share, path),
         guestPaths: [join(guestShare, path)],
       })),

@@ -49,22 +49,37 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
   for (const path of ['marker', ...files]) write(path, 'first');
   prepare?.(host);
   writeFileSync(join(folder, 'ssh'), bridge, { mode: 0o755 });
-  const guest = { lines: [] as string[], lagMs: 0, seenUntilMs: 0, onRaise: (_path: string): unknown => undefined };
+  const guest = {
+    lines: [] as string[],
+    /** How far the clock is behind, and how much of that the guest has spent without running. */
+    lagMs: 0,
+    pausedMs: 0,
+    seenUntilMs: 0,
+    mounts: 0,
+    outcome: 'done',
+    /** The output of each task of the upkeep. */
+    taskOutput: '',
+    onRaise: (_path: string): unknown => undefined,
+  };
+  const scripts = (name: string) => guest.lines.filter((line) => line.startsWith('run ') && line.includes(name));
   const paths = (verb: string) =>
     guest.lines.filter((line) => line.startsWith(`${verb} `)).map((line) => line.split(' ').at(-1));
   const sockets = new Set<{ destroy(): void }>();
   const server = createServer((socket) => {
     sockets.add(socket.on('error', () => undefined));
     const reply = (text = '') => socket.write(`paddock-reply ${text}\n`);
+    const outcomes: string[] = [];
     createInterface({ input: socket }).on('line', (line) => {
-      const [verb, first, , path] = line.split(' ');
-      guest.lines.push(line);
+      const [verb, first, second, , path] = line.split(' ');
+      guest.lines.push(verb === 'run' ? line.replaceAll("'", '') : line);
       if (verb === 'hello') reply(`boot-1 1.0 ${guest.seenUntilMs > 0 ? 'yes' : 'no'} ${guest.seenUntilMs}`);
-      if (verb === 'time') reply(String(Date.now() - guest.lagMs));
-      if (verb === 'step') guest.lagMs -= Number(first);
-      if (verb === 'run') reply(line.includes('dir:/failing') ? '256' : '0');
+      if (verb === 'time') reply(`${Date.now() - guest.lagMs} ${(performance.now() - guest.pausedMs) / 1000}`);
+      if (verb === 'run' && first === 'step_clock') guest.lagMs -= Number(second);
+      if (verb === 'run') reply(`${guest.taskOutput};`.repeat(line.split('printf failed').length - 1));
+      if (verb === 'mounts') reply(String(guest.mounts));
       if (verb === 'raise') guest.onRaise(path);
-      if (verb === 'step' || verb === 'finish') reply();
+      if (verb === 'raise') outcomes.push(`${first}:${guest.outcome}`);
+      if (verb === 'finish') reply(outcomes.splice(0).join(' '));
     });
   }).listen(join(folder, 'guest'));
   const control = join(folder, 'control');
@@ -82,26 +97,32 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
   const config = {
     vmPid: process.pid,
     login: { uuid: randomUUID(), user: 'dba', port: 1, keysDirectory: folder },
-    shares: [{ host: join(folder, 'src'), guest: '/src', raisesEvents: true, skipped: [], ...share }],
-    nodeShares: [{ host: join(folder, 'src'), guest: '/src', readonly: false }],
+    shares: [
+      {
+        ...{ host: join(folder, 'src'), guest: '/src', readonly: false, guestDirs: [], covered: [], tag: 'share' },
+        ...{ identity: `${lstatSync(host('')).dev}:${lstatSync(host('')).ino}`, isUsable: true },
+        ...{ raisesEvents: true, isCached: false, gitTag: null, ...share },
+      },
+    ],
+    gitEnvironment: { HOME: folder },
   };
   const start = (more = {}) => ask('start', { config: { ...config, ...more } });
   /** The watcher has handled all earlier edits once it has handled a later one. */
   async function settle() {
-    const count = paths('refresh').filter((path) => path === 'marker').length;
+    const count = paths('raise').filter((path) => path === 'marker').length;
     write('marker', randomUUID());
-    await until('the marker', () => paths('refresh').filter((path) => path === 'marker').length > count, 60_000);
-    await ask('flush');
+    await until('the marker', () => paths('raise').filter((path) => path === 'marker').length > count, 60_000);
+    await ask('prepare');
   }
   await poll(start, 60_000);
   // The watcher vouches for a time only after its first scan.
-  const hasScanned = async () => (await start()) && guest.lines.some((line) => /^time \d/u.test(line));
-  await poll(async () => (await hasScanned()) || (await ask('inspect')).exhaustedLimit, 60_000);
+  const hasScanned = () => guest.lines.some((line) => /^time \d/u.test(line));
+  await poll(async () => hasScanned() || (await ask('inspect')).exhaustedLimit, 60_000);
   const raised = () => [...new Set(paths('raise'))].filter((path) => path !== 'marker').sort();
   const disconnect = () => {
     for (const socket of sockets) socket.destroy();
   };
-  return { host, write, guest, paths, raised, ask, start, settle, disconnect, child, control };
+  return { host, write, guest, paths, scripts, raised, ask, start, settle, disconnect, child, control };
 }
 
 beforeAll(() => buildCommand());
@@ -110,7 +131,7 @@ test('skips .git, guest_dirs and ignored directories, but not ignored files, and
   const files = ['.git/HEAD', 'deps/a', 'out/a', 'pkg/out/a', 'pkg/out/sub/a', 'pkg/tmp/a', 'local/a', '.env', 'a'];
   const watcher = await openWatcher({
     files,
-    share: { skipped: ['deps'] },
+    share: { guestDirs: ['deps'] },
     prepare(host) {
       writeFileSync(host('.gitignore'), 'out/\n.env\n');
       writeFileSync(host('pkg/.gitignore'), '!out\n/tmp\n');
@@ -131,72 +152,95 @@ test('skips .git, guest_dirs and ignored directories, but not ignored files, and
   expect(watcher.raised()).not.toContain('pkg/out/new');
 });
 
-test('an edit whose modification time the guest has overwritten gets a new time and a new event', async () => {
+test('an edit that keeps the size and the time raises an event, and its file keeps that time', async () => {
   const watcher = await openWatcher({ files: ['a'] });
-  const raisedTexts: string[] = [];
+  let count = 0;
   watcher.guest.onRaise = (path) => {
-    if (path !== 'a') return;
-    if (raisedTexts.push(path) > 1) return;
+    if (path !== 'a' || (count += 1) > 1) return;
     watcher.write('a', 'second');
     lutimesSync(watcher.host('a'), past, past);
   };
-  const startedMs = Date.now();
   watcher.write('../draft', 'first!');
   lutimesSync(watcher.host('../draft'), past, past);
   renameSync(watcher.host('../draft'), watcher.host('a'));
-  await until('the second event', () => raisedTexts.length > 1, 60_000);
-  expect(lstatSync(watcher.host('a')).mtimeMs).toBeGreaterThanOrEqual(startedMs);
+  await until('the second event', () => count > 1, 60_000);
+  await watcher.settle();
+  expect(lstatSync(watcher.host('a')).mtimeMs).toBe(past * 1000);
 });
 
 releaseTest('an echo raises nothing, but a new mode does', async () => {
   const watcher = await openWatcher({ files: ['a'] });
   const count = () => watcher.paths('raise').filter((path) => path === 'a').length;
+  watcher.guest.outcome = 'echo';
   watcher.write('a');
   await watcher.settle();
   execFileSync('touch', ['-m', '-r', watcher.host('a'), watcher.host('a')]);
   await watcher.settle();
   expect(count()).toBe(1);
-  chmodSync(watcher.host('a'), 0o700);
+  chmodSync(watcher.host('a'), 0o600);
   await watcher.settle();
   expect(count()).toBe(2);
 });
 
-releaseTest('reports new trees, deletions and replaced inodes, and only refreshes a large file', async () => {
-  const watcher = await openWatcher({ files: ['old/a', 'big/a'] });
+releaseTest('reports new trees, deletions and replaced inodes', async () => {
+  const watcher = await openWatcher({ files: ['old/a'] });
   const { ino } = lstatSync(watcher.host('old/a'));
   watcher.write('new/deep/a');
   rmSync(watcher.host('old/a'));
-  watcher.write('big/a', 'x'.repeat(9 * 1024 * 1024));
-  await expect.poll(watcher.raised, { timeout: 60_000 }).toEqual(['.', 'big', 'new', 'new/deep', 'new/deep/a', 'old']);
-  expect(watcher.guest.lines).toEqual(expect.arrayContaining([`replaced ${ino} old/a`, 'refresh big/a']));
+  await expect.poll(watcher.raised, { timeout: 60_000 }).toEqual(['.', 'new', 'new/deep', 'new/deep/a', 'old']);
+  expect(watcher.guest.lines).toContain(`replaced ${ino} old/a`);
 });
 
-releaseTest('a flush delivers the edit before it, also in a read-only share', async () => {
-  const watcher = await openWatcher({ files: ['a'], share: { raisesEvents: false } });
+releaseTest('a program is opened only after it has rested, and never gets a chown', async () => {
+  const watcher = await openWatcher({ files: ['run'], prepare: (host) => chmodSync(host('run'), 0o755) });
+  watcher.write('run');
+  await until('the event', () => watcher.raised().includes('run'), 60_000);
+  expect(Date.now() - lstatSync(watcher.host('run')).ctimeMs).toBeGreaterThan(290);
+  expect(watcher.guest.lines).toContainEqual(expect.stringMatching(/^raise \d+ 1 0 run$/u));
+});
+
+test('a command refreshes the ignored files of a cached share, and a repository there gets its mount', async () => {
+  const share = { isCached: true, gitTag: 'git' };
+  const watcher = await openWatcher({
+    files: ['out/a'],
+    share,
+    prepare: (host) => writeFileSync(host('.gitignore'), 'out'),
+  });
+  watcher.write('out/a');
+  await watcher.ask('prepare');
+  expect([watcher.paths('refresh').includes('out/a'), watcher.raised()]).toEqual([true, []]);
+  execFileSync('git', ['init', '-q', watcher.host('out/deep/er')]);
+  await expect
+    .poll(() => watcher.scripts('mount_git_directory git out/deep/er/.git'), { timeout: 60_000 })
+    .not.toEqual([]);
+});
+
+releaseTest('the preparation of a command delivers the edit before it, also in a read-only share', async () => {
+  const watcher = await openWatcher({ files: ['a'], share: { raisesEvents: false, isCached: true } });
   watcher.write('a');
-  await watcher.ask('flush');
+  await watcher.ask('prepare');
   expect([watcher.paths('refresh'), watcher.raised()]).toEqual([['a'], []]);
 });
 
-releaseTest('a flush does not wait for a file that never rests', async () => {
+releaseTest('the preparation of a command does not wait for a file that never rests', async () => {
   const watcher = await openWatcher({ files: ['log'] });
   watcher.guest.onRaise = () => watcher.write('log', randomUUID());
   watcher.write('log');
-  await watcher.ask('flush');
+  await watcher.ask('prepare');
   expect(watcher.paths('raise').length).toBeLessThan(10);
 });
 
 releaseTest('a directory that becomes a link does not lead out of the share', async () => {
-  const watcher = await openWatcher({ files: ['sub/a', '../outside/a'] });
+  const watcher = await openWatcher({ files: ['sub/a', '../outside/a'], share: { isCached: true } });
   await watcher.ask('hold', { pid: process.pid });
   watcher.write('sub/a');
-  await watcher.ask('flush');
+  await watcher.ask('prepare');
   renameSync(watcher.host('sub'), watcher.host('../away'));
   symlinkSync('../outside', watcher.host('sub'));
   await watcher.start();
   await watcher.settle();
   expect(watcher.paths('refresh')).toContain('sub/a');
-  expect(watcher.raised()).toEqual(['.']);
+  expect(watcher.raised()).toEqual(['.', 'sub']);
 });
 
 releaseTest('a hold lasts until the next start or the end of its process, and loses nothing', async () => {
@@ -209,7 +253,7 @@ releaseTest('a hold lasts until the next start or the end of its process, and lo
   ] as const) {
     await watcher.ask('hold', { pid: holder.pid });
     watcher.write(name);
-    await watcher.ask('flush');
+    await watcher.ask('prepare');
     expect(watcher.raised()).not.toContain(name);
     await release();
     await until(name, () => watcher.raised().includes(name), 60_000);
@@ -235,18 +279,23 @@ releaseTest('events wait while Git rebases', async () => {
   expect(Date.now() - lstatSync(watcher.host('.git/index')).mtimeMs).toBeGreaterThan(1_900);
 });
 
-releaseTest('sets the clock unless it is kept in this boot', async () => {
+releaseTest('makes up for a pause unless the clock is kept in this boot, and leaves a clock that was set', async () => {
   const watcher = await openWatcher();
-  await watcher.ask('hold', { pid: process.pid });
-  for (const [bootId, isKept] of [
-    [null, true],
-    ['boot-1', true],
-    ['boot-0', false],
+  const checks = () => watcher.paths('time').length;
+  for (const [bootId, pausedMs, isLeft] of [
+    [null, 60_000, true],
+    ['boot-1', 60_000, true],
+    ['boot-0', 60_000, false],
+    ['boot-0', 0, true],
   ] as const) {
-    watcher.guest.lagMs = 60_000;
+    await watcher.ask('hold', { pid: process.pid });
+    const [count, lagMs] = [checks(), watcher.guest.lagMs];
+    watcher.guest.lagMs += 60_000;
+    watcher.guest.pausedMs += pausedMs;
     await watcher.start({ keptClock: { bootId } });
-    await watcher.ask('flush');
-    expect(watcher.guest.lagMs > 1_000, String(bootId)).toBe(isKept);
+    await until('a check of the clock', () => checks() > count, 60_000);
+    await watcher.ask('prepare');
+    expect(watcher.guest.lagMs - lagMs > 1_000, `${bootId} ${pausedMs}`).toBe(isLeft);
   }
 });
 
@@ -278,17 +327,42 @@ releaseTest('refuses the settings of another VM', async () => {
   expect(existsSync(watcher.control)).toBe(true);
 });
 
-test('the upkeep before a command succeeds only if the guest has done it', async () => {
-  const { ask } = await openWatcher();
-  const run = (task) => ask('upkeep', { tasks: [task] });
-  expect(await Promise.all(['fresh:/src', 'dir:/failing'].map(run))).toEqual([{ isDone: true }, { isDone: false }]);
+test('a command learns what the upkeep could not do, and must do it itself during a hold', async () => {
+  const { ask, guest } = await openWatcher({ share: { guestDirs: ['deps'] } });
+  expect(await ask('prepare')).toMatchObject({ upkeep: [] });
+  Object.assign(guest, { mounts: 1, taskOutput: 'failed' });
+  expect(await ask('prepare')).toMatchObject({ upkeep: [{ kind: 'failed', path: '/src/deps' }] });
   await ask('hold', { pid: process.pid });
-  expect(await run('fresh:/src')).toEqual({ isDone: false });
+  expect(await ask('prepare')).toEqual({});
+});
+
+test("a change of the guest's mount table alone repeats the upkeep, and a mount point returns with its parents", async () => {
+  const { host, guest, scripts } = await openWatcher({ share: { guestDirs: ['api/deps'] } });
+  guest.lines.length = 0;
+  guest.mounts = 1;
+  await until('the upkeep', () => scripts('mount_guest_dir dba /src/api/deps').length > 0, 60_000);
+  rmSync(host('api'), { recursive: true });
+  await expect.poll(() => existsSync(host('api/deps')), { timeout: 60_000 }).toBe(true);
+});
+
+test('a checkout that was moved away is not created again, and has events when it is back', async () => {
+  const watcher = await openWatcher({ files: ['sub/a'], share: { guestDirs: ['deps'] } });
+  renameSync(watcher.host(''), watcher.host('../away'));
+  await watcher.ask('prepare');
+  expect(existsSync(watcher.host(''))).toBe(false);
+  mkdirSync(watcher.host(''));
+  await watcher.ask('prepare');
+  expect(existsSync(watcher.host('deps'))).toBe(false);
+  renameSync(watcher.host('../away'), watcher.host(''));
+  watcher.write('sub/a');
+  await until('the event', () => watcher.raised().includes('sub/a'), 60_000);
 });
 
 test('a worktree that the host adds gets its placeholder without a command', async () => {
   const { host, write, guest, start } = await openWatcher({ files: ['.git/HEAD', '.git/objects/x', '../fix/.git'] });
   write('.git/worktrees/fix/gitdir', `${host('../fix/.git')}\n`);
   await start();
-  await expect.poll(() => guest.lines.join('\n'), { timeout: 60_000 }).toContain(`place:${host('../fix/.git')}`);
+  await expect
+    .poll(() => guest.lines.join('\n'), { timeout: 60_000 })
+    .toContain(`create_placeholder dba ${host('../fix/.git')}`);
 });

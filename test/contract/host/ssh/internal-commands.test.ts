@@ -35,7 +35,6 @@ const script = { script: 'set-up', arguments: [], timeoutMs: 1_000, signal };
 const login = { term: longName, colorTerm: 'truecolor', gitConfig: longPath, gitConfigDigest: '0'.repeat(12) };
 const enterDirectory = enterWorkdir({ host: '/h', guest: longPath, tag: 'paddock-share-0' }, `/h${longPath}`);
 const loginTarget = { ...target, login, enterDirectory };
-const withUpkeep = (count) => ({ ...loginTarget, upkeep: Array(count).fill(`place:${longPath}`) });
 const copy = (direction, sources, destination) => (guest) =>
   guest.copy(target, { direction, sources, destination, recursive: true, preserve: true, progress: 'never', signal });
 const capture = (command) => (guest) => guest.capture(target, { command, isInternal: true, signal, onOutput });
@@ -53,9 +52,6 @@ const cases = {
   'run of a shell with defaults': (guest) => guest.run(loginTarget, [], { terminal: 'auto', signal }),
   'run with the login environment': (guest) => guest.run(loginTarget, ['true'], { terminal: 'never', signal }),
   'capture of a job': (guest) => guest.capture(loginTarget, { command: ['true'], isJob: true, signal, onOutput }),
-  'run with the upkeep of a few shares': (guest) => guest.run(withUpkeep(3), ['true'], { terminal: 'never', signal }),
-  'run with the upkeep of many worktrees': (guest) =>
-    guest.run(withUpkeep(80), ['true'], { terminal: 'never', signal }),
   'capture of open shared files': capture(findWriterCommand),
   'capture that settles shares': capture(settleSharesCommand({ isCached: true })),
   'capture of a write probe': capture(writeProbeCommand(Array(8).fill(longPath))),

@@ -1,32 +1,32 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { clockStepMs } from '../../../../src/backends/shares/watcher/clock.ts';
+import { wantedLeadMs } from '../../../../src/backends/shares/watcher/clock.ts';
 
-const sample = (leadMs: number, thereMs: number, backMs: number) => ({
-  sentMs: 0,
-  guestMs: thereMs + leadMs,
-  receivedMs: thereMs + backMs,
+const sample = (hostMs: number, uptimeMs: number, leadMs: number, errorMs = 5) => ({
+  hostMs,
+  errorMs,
+  uptimeMs,
+  guestMs: hostMs + leadMs,
 });
+const day = 86_400_000;
 
 test.each([
-  [-28_800_000, 'tolerant', 28_800_075],
-  [-20, 'tolerant', 95],
-  [20, 'after_step', 110],
-  [0, 'tolerant', 0],
-  [0, 'exact', 75],
-  [150, 'exact', 0],
-  [400, 'tolerant', -325],
-] as const)('a lead of %i ms in the mode %s gives a step of %i ms', (leadMs, mode, stepMs) => {
-  expect(clockStepMs(sample(leadMs, 0, 0), mode)).toBe(stepMs);
+  ['a guest that has just started', null, sample(0, 0, -900), 75],
+  ['a clock that was set before the watcher started', null, sample(0, 0, -day), null],
+  ["the host's sleep", sample(0, 0, 75), sample(day, 3_000, 3_075 - day), 75],
+  ['a pause after date -s', sample(0, 0, -day), sample(13_000, 3_000, -day - 10_000), -day],
+  ['a pause after which setup has set the clock', sample(0, 0, -day), sample(13_000, 3_000, -700), 75],
+  ['a pause after which the user has set the clock', sample(0, 0, 75), sample(13_000, 3_000, day), null],
+  ['a slow reply', sample(0, 0, 75), sample(4_000, 3_000, -925, 1_000), null],
+])('the lead after %s', (_name, previous, current, expected) => {
+  expect(wantedLeadMs(previous, current)).toBe(expected);
 });
 
-test('however slow the reply, a step never takes the clock further from its lead', () => {
-  const delay = fc.nat(100_000);
-  const modes = fc.constantFrom('exact', 'tolerant');
+test('while the guest runs, no step or slew by a user or a time service is answered', () => {
+  const lead = fc.oneof(fc.integer({ min: -1_000, max: 1_000 }), fc.integer({ min: -day, max: day }));
   fc.assert(
-    fc.property(fc.integer({ min: -200_000, max: 200_000 }), delay, delay, modes, (leadMs, thereMs, backMs, mode) => {
-      const stepMs = clockStepMs(sample(leadMs, thereMs, backMs), mode);
-      expect(Math.abs(leadMs + stepMs - 75)).toBeLessThanOrEqual(Math.abs(leadMs - 75));
+    fc.property(lead, lead, fc.integer({ min: -240, max: 240 }), (beforeMs, afterMs, slewMs) => {
+      expect(wantedLeadMs(sample(0, 0, beforeMs), sample(3_000, 3_000 + slewMs, afterMs))).toBeNull();
     }),
   );
 });

@@ -1,16 +1,26 @@
 import { expect, test } from 'vitest';
-import { upkeepTasks } from '../../../../src/core/shares/upkeep.ts';
+import { mountTasks, placeholderTasks, readOutcomes } from '../../../../src/core/shares/upkeep.ts';
 
-const plain = { host: '/home/me/shop', guest: '/src', readonly: false };
+const plain = {
+  host: '/home/me/shop',
+  guest: '/src',
+  readonly: false,
+  guestDirs: [],
+  covered: [],
+  tag: 't',
+  gitTag: null,
+};
 const same = { ...plain, samePath: plain.host };
-const tasksOf = (share, facts) =>
-  upkeepTasks([share], [{ share, isCached: false, mountPoints: [], gitDirectories: [], ...facts }]);
-const withWorktree = (gitFile) => ({ gitDirectories: [{ path: '.git', worktrees: [{ name: 'fix', gitFile }] }] });
-const placeholders = (share, gitFile) =>
-  tasksOf(share, withWorktree(gitFile)).flatMap((task) => (task.startsWith('place:') ? [task.slice(6)] : []));
+function placeholders(share, gitFile) {
+  const gitDirectories = [{ path: '.git', worktrees: [{ name: 'fix', gitFile }] }];
+  return placeholderTasks([share], [{ share, guestDirs: [], gitDirectories }], { prunes: false }).map(
+    ({ path }) => path,
+  );
+}
+const repositories = (...paths) => paths.map((path) => ({ path, worktrees: [] }));
 
-test('an uncached share without a repository needs nothing', () => {
-  expect(tasksOf(same, {})).toEqual([]);
+test('an uncached share without guest_dirs needs no mount', () => {
+  expect(mountTasks({ share: same, guestDirs: [], gitDirectories: repositories('.git') })).toEqual([]);
 });
 
 test.each([
@@ -25,17 +35,19 @@ test.each([
   expect(placeholders(share, gitFile)).toEqual(expected);
 });
 
-test('the cache is refreshed before a mount is checked', () => {
-  const mountPoints = [
-    { path: 'new', isNew: true },
-    { path: 'old', isNew: false },
-  ];
-  expect(tasksOf({ ...same, watch: true }, { isCached: true, mountPoints })).toEqual([
-    ...['fresh:/src', 'look:/src/new', 'dir:/src/new', 'same:/home/me/shop/new'],
-    ...['dir:/src/old', 'same:/home/me/shop/old'],
+test('a cached share gets a mount for each outermost Git directory that the guest can see', () => {
+  const share = { ...same, gitTag: 'g', guestDirs: ['deps', 'tracked'], covered: ['data'] };
+  const gitDirectories = repositories('.git/modules/a', 'lib/.git', '.git', 'deps/x/.git', 'data/.git', 'tracked/.git');
+  expect(mountTasks({ share, guestDirs: ['deps'], gitDirectories })).toMatchObject([
+    { kind: 'unmount_others', tag: 't', kept: ['deps', '.git', 'lib/.git', 'tracked/.git'] },
+    { kind: 'guest_dir', targets: ['/src/deps', '/home/me/shop/deps'] },
+    { kind: 'git_directory', tag: 'g', path: '.git', targets: ['/src/.git', '/home/me/shop/.git'] },
+    { kind: 'git_directory', path: 'lib/.git' },
+    { kind: 'git_directory', path: 'tracked/.git' },
   ]);
 });
 
-test('without a watcher, the open files at both paths are refreshed', () => {
-  expect(tasksOf(same, { isCached: true })).toEqual(['fresh:/src', 'open:/src', 'open:/home/me/shop']);
+test('a task that the output does not reach has failed', () => {
+  const outcomes = readOutcomes(Array.from({ length: 4 }), ';mounted ;mounted failed;mounted ');
+  expect(outcomes).toEqual(['kept', 'mounted', 'failed', 'failed']);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { watchedShares, watchNotices } from '../../../../src/core/shares/watch.ts';
+import { declaredShare, hasWatcher, watchNotices } from '../../../../src/core/shares/watch.ts';
 
 const shares = [
   { host: '/h/app', guest: '/src', readonly: false, watch: true, guestDirs: ['node_modules'] },
@@ -8,12 +8,23 @@ const shares = [
 ];
 const spec = { name: 'dev', shares, disks: [{ path: '/src/db' }, { path: '/srcs' }] };
 
-test('a watcher skips the directories that other mounts hide, and has no shares on 9p', () => {
-  expect(watchedShares(spec, 'virtiofs')).toEqual([
-    { host: '/h/app', guest: '/src', raisesEvents: true, skipped: ['node_modules', 'data', 'db'] },
-    { host: '/h/docs', guest: '/docs', raisesEvents: false, skipped: [] },
+test('a watcher knows the directories that other mounts hide, and raises no events on 9p or without write access', () => {
+  expect(shares.map((share) => declaredShare(share, spec, 'virtiofs'))).toMatchObject([
+    { guest: '/src', raisesEvents: true, guestDirs: ['node_modules'], covered: ['data', 'db'] },
+    { guest: '/docs', raisesEvents: false, covered: [] },
+    { guest: '/src/data', raisesEvents: false },
   ]);
-  expect(watchedShares(spec, '9p')).toEqual([]);
+  expect(declaredShare(shares[0], spec, '9p').raisesEvents).toBe(false);
+});
+
+test.each([
+  [{}, false],
+  [{ samePath: '/h', guestDirs: [] }, false],
+  [{ watch: true }, true],
+  [{ cache: true }, true],
+  [{ guestDirs: ['tmp'] }, true],
+])('a share with %j needs a watcher: %s', (fields, expected) => {
+  expect(hasWatcher({ shares: [{ host: '/h', guest: '/src', readonly: false, ...fields }] })).toBe(expected);
 });
 
 test.each([

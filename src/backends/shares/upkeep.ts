@@ -1,0 +1,191 @@
+// Gathers the host's facts for the upkeep of a node's shares, and judges its outcome. A watcher keeps one instance for as
+// long as the VM runs. Without a watcher, each command has its own.
+import { createHash } from 'node:crypto';
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import {
+  escapeBytes,
+  mountTasks,
+  placeholderTasks,
+  protectedPath,
+  readOutcomes,
+  type ShareFacts,
+  type UpkeepProblem,
+  type UpkeepTask,
+} from '../../core/shares/upkeep.ts';
+import { guestPaths, type KeptShare } from '../../core/shares/watch.ts';
+import type { UpkeepConfig } from '../../ports/shares.ts';
+import {
+  createMountPoints,
+  findGitDirectories,
+  hasChangesSince,
+  inspectMountPoint,
+  readWorktrees,
+  statPath,
+} from './contents.ts';
+import { findTrackedEntries, readGitFiles, type Sourced } from './git-settings.ts';
+
+/** The number of directories in which to look for repositories. A command must not wait for a large share. */
+const searchLimits = { start: 20_000, command: 100, poll: 2 };
+/** A script on the host gets this long to finish with a mount point that it has deleted or renamed. */
+const missingForMs = 700;
+const maxRemovalMs = 30_000;
+/** File systems stamp files with a coarse clock. */
+const stampMarginMs = 20;
+
+export interface Survey {
+  readonly tasks: readonly UpkeepTask[];
+  /** Changes with the tasks, and when the host replaces a mount point. */
+  readonly signature: string;
+  readonly tracked: readonly UpkeepProblem[];
+  /** When the first of the missing mount points will be created, or infinity. */
+  readonly dueInMs: number;
+}
+
+export class Upkeep {
+  readonly #config: UpkeepConfig;
+  /** By share, the Git directories that have been seen. A later search may be too short to find them again. */
+  readonly #gitDirectories = new Map<KeptShare, Set<string>>();
+  readonly #readings = new Map<unknown, Sourced<unknown> & { readonly key: string }>();
+  /** By host path, since when a mount point has been missing, and when its mount was last known to be in place. */
+  readonly #missingSinceMs = new Map<string, number>();
+  readonly #mountedAtMs = new Map<string, number>();
+  #surveyedAtMs = Date.now();
+
+  constructor(config: UpkeepConfig) {
+    this.#config = config;
+  }
+
+  gitDirectoriesOf(share: KeptShare): Set<string> {
+    const known = this.#gitDirectories.get(share) ?? new Set();
+    this.#gitDirectories.set(share, known);
+    return known;
+  }
+
+  /** Also creates missing mount points. A poll waits with that until `removedAtMs`, the last removal of a directory, is past. */
+  survey(occasion: keyof typeof searchLimits, { prunes = false, removedAtMs = 0 } = {}): Survey {
+    const { shares } = this.#config;
+    const facts: ShareFacts[] = [];
+    const tracked: UpkeepProblem[] = [];
+    const inodes: string[] = [];
+    let dueInMs = Infinity;
+    for (const share of shares.filter(isPresent)) {
+      const known = this.gitDirectoriesOf(share);
+      for (const path of findGitDirectories(share.host, searchLimits[occasion])) known.add(path);
+      const paths = [...known].filter((path) => existsSync(join(share.host, path, 'HEAD'))).sort();
+      // A checkout that has lost its repository is probably being deleted.
+      const isDoomed = known.has('.git') && !paths.includes('.git');
+      const hidden = this.#read(share, '', () => findTrackedEntries(share.host, share.guestDirs));
+      const guestDirs: string[] = [];
+      for (const path of share.guestDirs) {
+        const waitMs = occasion === 'poll' ? this.#waitForMountPoint(share.host, path, removedAtMs) : 0;
+        if (waitMs > 0) dueInMs = Math.min(dueInMs, waitMs);
+        else if (occasion !== 'poll' || !isDoomed) createMountPoints(share.host, [path]);
+        const { stats } = inspectMountPoint(share.host, path);
+        if (hidden.includes(path)) tracked.push({ kind: 'tracked', path: `${share.guest}/${path}` });
+        else if (stats !== null) guestDirs.push(path);
+        inodes.push([stats?.ino, stats?.birthtimeNs].join());
+      }
+      inodes.push(...paths.map((path) => String(statPath(join(share.host, path))?.ino)));
+      const gitDirectories = paths.map((path) => ({ path, worktrees: readWorktrees(join(share.host, path)) }));
+      facts.push({ share, guestDirs, gitDirectories });
+    }
+    // What belongs to a share that cannot be read now must stay.
+    const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
+    const tasks = [
+      ...facts.flatMap(mountTasks),
+      ...placeholderTasks(shares, facts, { prunes: prunes && hasGit }),
+      ...(hasGit ? [this.#gitSettingsTask(facts)] : []),
+    ];
+    this.#surveyedAtMs = Date.now();
+    return { tasks, signature: digestOf([tasks, inodes]), tracked, dueInMs };
+  }
+
+  /** Takes the output of the tasks' script, which has started at that time. */
+  judge({ tasks, tracked }: Survey, output: string, atMs: number): { problems: UpkeepProblem[]; hasMounted: boolean } {
+    const problems = [...tracked];
+    const outcomes = readOutcomes(tasks, output);
+    for (const [index, task] of tasks.entries()) {
+      const path = protectedPath(task);
+      if (outcomes[index] === 'failed' && path !== null) problems.push({ kind: 'failed', path });
+      if (task.kind !== 'guest_dir' || outcomes[index] === 'failed') continue;
+      const lostAtMs = (this.#mountedAtMs.get(task.host) ?? 0) - stampMarginMs;
+      if (outcomes[index] === 'mounted' && hasChangesSince(task.host, lostAtMs))
+        problems.push({ kind: 'leaked', path: task.host });
+      this.#mountedAtMs.set(task.host, outcomes[index] === 'mounted' ? Date.now() : atMs);
+    }
+    return { problems, hasMounted: outcomes.includes('mounted') };
+  }
+
+  /** The guest's mount table has shown that all of these tasks were still done at that time. */
+  confirm({ tasks }: Survey, atMs: number): void {
+    for (const task of tasks) if (task.kind === 'guest_dir') this.#mountedAtMs.set(task.host, atMs);
+  }
+
+  /** Returns the time until a missing mount point may be created. */
+  #waitForMountPoint(root: string, path: string, removedAtMs: number): number {
+    const key = join(root, path);
+    const { missing } = inspectMountPoint(root, path);
+    if (missing === null) {
+      this.#missingSinceMs.delete(key);
+      return 0;
+    }
+    // The removal has changed the parent, at some time after the last survey.
+    const changedMs = Math.min(Number(statPath(dirname(missing))?.ctimeMs ?? Infinity), Date.now());
+    const sinceMs = this.#missingSinceMs.get(key) ?? Math.max(changedMs, this.#surveyedAtMs);
+    const waitMs = Math.min(Math.max(sinceMs, removedAtMs), sinceMs + maxRemovalMs) + missingForMs - Date.now();
+    if (waitMs > 0) this.#missingSinceMs.set(key, sinceMs);
+    else this.#missingSinceMs.delete(key);
+    return waitMs;
+  }
+
+  #gitSettingsTask(facts: readonly ShareFacts[]): UpkeepTask {
+    const repositories = facts.flatMap(({ share, gitDirectories }) =>
+      gitDirectories.map(({ path }) => ({
+        gitDirectory: join(share.host, path),
+        guestPaths: guestPaths(share).map((root) => join(root, path)),
+      })),
+    );
+    return this.#read('git', digestOf(repositories), () => {
+      const { value, sources } = readGitFiles(repositories, this.#config.gitEnvironment, this.#config.shares);
+      const files = value.map(({ name, contents }) => ({ name, contents: escapeBytes(contents.toString('latin1')) }));
+      return { value: { kind: 'git_settings', digest: digestOf(files), files }, sources };
+    });
+  }
+
+  /** Asks Git again only if the input or the status of a source has changed. */
+  #read<T>(subject: unknown, input: string, read: () => Sourced<T>): T {
+    const keyOf = (stamps: readonly (readonly number[])[]): string => `${input} ${stamps.join()}`;
+    const last = this.#readings.get(subject);
+    if (last !== undefined && last.key === keyOf(last.sources.map(stampOf))) return last.value as T;
+    const startedMs = Date.now();
+    const reading = read();
+    const stamps = reading.sources.map(stampOf);
+    // A source that has changed during the reading may have been read too early.
+    const isSettled = stamps.every(
+      ([changedMs = 0]) => Math.abs(startedMs - changedMs) > stampMarginMs + Date.now() - startedMs,
+    );
+    this.#readings.set(subject, { ...reading, key: isSettled ? keyOf(stamps) : '' });
+    return reading.value;
+  }
+}
+
+/** False if the path no longer leads to the directory that the guest has. */
+export function isPresent({ host, identity, isUsable }: KeptShare): boolean {
+  const stats = statPath(`${host}/.`);
+  return isUsable && stats !== null && (identity === null || identity === `${stats.dev}:${stats.ino}`);
+}
+
+/** Follows links, because the user's configuration is often one. */
+function stampOf(path: string): readonly number[] {
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    return stats === undefined ? [] : [stats.ctimeMs, stats.ino];
+  } catch {
+    return [];
+  }
+}
+
+function digestOf(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex');
+}

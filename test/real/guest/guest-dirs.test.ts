@@ -1,0 +1,128 @@
+/** @module-tag root */
+// The mounts of `guest_dirs` while the host changes the checkout under an open session, in the node of `init dev`.
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { rootShell } from '../../lab/commands.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { watcherPids } from '../../lab/shares/share-watch.ts';
+import { until } from '../../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const commit = 'git -c user.name=Test -c user.email=test@example.invalid commit -qm';
+
+withRealQemu(() => {
+  describe.each([{ cache: false }, { cache: true }])('guest_dirs with %j', { timeout: 10 * 60_000 }, ({ cache }) => {
+    let lab: Lab;
+    let shop = '';
+    let session: ReturnType<Lab['start']>;
+    const onHost = (script: string) =>
+      execFileSync('sh', ['-ec', script], {
+        cwd: shop,
+        uid: lab.uid,
+        gid: lab.uid,
+        env: lab.env,
+        encoding: 'utf8',
+      }).trim();
+    const warnings = async () => (await lab.runJson('status --check')).json.nodes[0].warnings;
+
+    /** Runs a line in the shell that stays open, so that no command of Paddock repairs anything. */
+    async function inSession(line: string): Promise<string> {
+      const start = session.stdout().length;
+      session.child.stdin.write(`{ ${line}; } 2>&1; echo END\n`);
+      await until(line, () => session.stdout().slice(start).endsWith('END\n'), 60_000);
+      return session.stdout().slice(start, -4).trim();
+    }
+
+    beforeAll(async () => {
+      const base = openLab({ manifest: '', ordinaryUser: true });
+      shop = join(base.folder, 'shop');
+      lab = base.with({ cwd: shop, env: { PADDOCK_HOME: undefined }, trim: true, timeoutMs: 300_000 });
+      mkdirSync(join(shop, 'api'), { recursive: true });
+      for (const path of ['package.json', 'api/package.json']) writeFileSync(join(shop, path), '{}');
+      execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, shop]);
+      onHost('git init -q; echo node_modules >.gitignore');
+      await lab.check('init dev --image local-mini');
+      const manifest = readFileSync(join(shop, 'paddock.yml'), 'utf8').replace(/^ *cache: .*\n/mu, '');
+      const sized = manifest.replace(/vm_mem: \S+/u, 'vm_mem: 256MiB');
+      writeFileSync(join(shop, 'paddock.yml'), sized.replace(/^( *)guest: \/src\n/mu, `$&$1cache: ${cache}\n`));
+      onHost(`git add -A; ${commit} one`);
+      await lab.check('up');
+      session = lab.start(['exec', '--', 'sh'], { keepsStdinOpen: true, timeoutMs: 3_600_000 });
+      onHost('echo host >node_modules/HOST');
+      await inSession('touch node_modules/GUEST api/node_modules/GUEST');
+    }, 10 * 60_000);
+    afterAll(() => lab.close());
+
+    test('a mount returns after the host has renamed its directory away and back', async () => {
+      await inSession('while :; do ls node_modules; sleep 0.05; done >/dev/null 2>&1 & poller=$!');
+      onHost('mv node_modules nm; sleep 0.3; mv nm node_modules');
+      await inSession('kill $poller');
+      await expect.poll(() => inSession('ls node_modules /src/node_modules/GUEST')).toContain('node_modules:\nGUEST');
+      expect([onHost('ls node_modules'), await warnings()]).toEqual(['HOST', []]);
+    });
+
+    test('a mount that only the guest has lost returns', async () => {
+      await inSession('sudo umount -l node_modules');
+      await expect.poll(() => inSession('ls node_modules')).toBe('GUEST');
+    });
+
+    test('a mount returns with its parents, for an open session and before a command', async () => {
+      onHost('rm -rf api');
+      await expect.poll(() => existsSync(join(shop, 'api/node_modules'))).toBe(true);
+      await expect.poll(() => inSession('ls api/node_modules')).toBe('GUEST');
+      onHost('rm -rf api');
+      const fill = 'mkdir -p api/node_modules; cd api; for i in 1 2 3 4; do : >node_modules/r$i; sleep .25; done';
+      expect(await lab.guest('dev', `${fill}; ls node_modules | wc -l`)).toBe('5');
+      expect([onHost('ls api/node_modules; git checkout -q api'), await warnings()]).toEqual(['', []]);
+    });
+
+    test('the next command and status --check report files that have reached the host', async () => {
+      const [pid] = watcherPids(lab);
+      process.kill(pid, 'SIGSTOP');
+      await sleep(500);
+      await inSession('sudo umount -l node_modules; touch node_modules/LEAKED');
+      process.kill(pid, 'SIGCONT');
+      const leak = `files were written to ${shop}/node_modules`;
+      await expect.poll(warnings).toEqual([expect.stringContaining(leak)]);
+      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({ stderr: expect.stringContaining(leak) });
+      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({ stdout: 'GUEST\n', stderr: '' });
+      await lab.check('up');
+      expect([onHost('rm node_modules/LEAKED'), await warnings()]).toEqual(['', []]);
+    });
+
+    test('a file that becomes tracked is never hidden', async () => {
+      onHost('git add -f node_modules/HOST');
+      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({
+        stdout: 'HOST\n',
+        stderr: expect.stringContaining('Git now tracks a file in /src/node_modules'),
+      });
+      onHost('git rm -q --cached node_modules/HOST');
+      await expect.poll(() => inSession('ls node_modules')).toBe('GUEST');
+    });
+
+    test('without its watcher, a command restores the mount itself', async () => {
+      process.kill(watcherPids(lab)[0], 'SIGKILL');
+      onHost('rm -r node_modules');
+      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({ stdout: 'GUEST\n', stderr: '' });
+      await lab.check('up');
+    });
+
+    test('a mount that cannot return makes the node unhealthy', async () => {
+      await lab.guest('dev', 'cd /var/lib/paddock/guest-dirs/src; mv api api.kept; touch api', rootShell);
+      onHost('rm -r api/node_modules');
+      await expect.poll(async () => (await lab.runJson('status --check')).json.nodes[0].healthy).toBe(false);
+      await lab.guest('dev', 'cd /var/lib/paddock/guest-dirs/src; rm api; mv api.kept api', rootShell);
+      await expect.poll(warnings).toEqual([]);
+    });
+
+    test('a checkout that is deleted stays deleted', async () => {
+      onHost('rm -rf "$PWD"');
+      // Longer than any poll of the watcher.
+      await sleep(8_000);
+      expect(existsSync(shop)).toBe(false);
+    });
+  });
+});
