@@ -81,7 +81,7 @@ echo secret >.env; printf 'a\\r\\n' >dos.txt`);
       const status = await lab.runJson('status --check --exit-code');
       expect(JSON.stringify(status)).toContain('share_source_unusable');
       expect((await lab.run('status --check --exit-code')).exit).toBe(10);
-      expect((await lab.runJson('restart')).reason).toBe('share_source');
+      expect((await lab.runJson('restart')).json.reason).toBe('share_source');
       await lab.check('stop');
       expect((await lab.run('start')).stderr).toContain('is not the repository of the worktree');
       await lab.run('exec -- touch ../shop/.git/FROM_GUEST');
