@@ -74,7 +74,7 @@ export const shareWarningTexts = {
   share_events_lost: (f: OnNode & { refused: { count: number; path: string } | null }, run: CommandFormatter) =>
     f.refused === null
       ? `shares: the host lost file events, so the watcher had to search for the edits. Raise fs.inotify.max_queued_events with sysctl, or add busy directories to .gitignore. To clear this warning, run ${run(['up', f.node])}`
-      : `shares: the guest could not raise ${f.refused.count === 1 ? 'a file event,' : `${f.refused.count} file events, the last`} for ${JSON.stringify(f.refused.path)}. The file must be yours, and the share writable. To clear this warning, run ${run(['up', f.node])}`,
+      : `shares: the guest could not raise ${f.refused.count === 1 ? 'a file event,' : `${f.refused.count} file events, the last`} for ${JSON.stringify(f.refused.path)}. The file must be yours and in your primary group, and the share writable. To clear this warning, run ${run(['up', f.node])}`,
   /** `isApplied` is false if only the manifest gives the node a work directory. */
   session_starts_at_home: (f: OnNode & { isApplied: boolean }, run: CommandFormatter) =>
     f.isApplied

@@ -87,7 +87,7 @@ withRealQemu(() => {
       const bytes = (name: string) => Buffer.from(host(name), 'latin1');
       const create = (name: string) => {
         writeFileSync(join(lab.folder, 'draft'), `new ${name}`, 'latin1');
-        execFileSync('chown', [`${lab.uid}`, join(lab.folder, 'draft')]);
+        execFileSync('chown', [`${lab.uid}:${lab.uid}`, join(lab.folder, 'draft')]);
         renameSync(join(lab.folder, 'draft'), bytes(name));
       };
       writeFileSync(host('build/output'), 'ignored');
@@ -174,6 +174,18 @@ withRealQemu(() => {
       rmSync(host('foreign'));
       await lab.check('up');
       expect(await warnings()).toEqual([]);
+    });
+
+    test('with subordinate IDs, status reports a file of another group, which the guest cannot open', async () => {
+      const watch = await followEvents(lab, '/src');
+      writeFileSync(join(lab.folder, 'draft'), 'of another group');
+      execFileSync('chown', [`${lab.uid}:0`, join(lab.folder, 'draft')]);
+      renameSync(join(lab.folder, 'draft'), host('foreign'));
+      await watch.expectText('/src', '');
+      expect(await warnings()).toEqual([expect.stringContaining('src/foreign')]);
+      await watch.stop();
+      rmSync(host('foreign'));
+      await lab.check('up');
     });
 
     test('the clock catches up after the VM was paused, and keeps a time that the user has set', async () => {

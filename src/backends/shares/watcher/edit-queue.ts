@@ -97,7 +97,8 @@ export class EditQueue {
       if (outcome === 'echo') this.#echoes.set(path, describe(stats));
       else this.#echoes.delete(path);
       if (outcome !== 'missed' || this.tree.stat(path)?.ino !== stats.ino) continue;
-      if (!isOwn(stats)) refused.push(this.tree.hostPath(path).toString());
+      // A program that is running cannot be opened.
+      if (!stats.isSymbolicLink() && !isExecutable(stats)) refused.push(this.tree.hostPath(path).toString());
       if (stats.isDirectory()) continue;
       // The directory stands in for the file.
       this.#echoes.delete(dirname(path));
