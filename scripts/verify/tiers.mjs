@@ -158,6 +158,7 @@ const guestTests = [
   'real/compat/copies',
   'real/guest/cancellation',
   'real/guest/clock',
+  'real/guest/exact-checkout',
   'real/guest/like-host',
   'real/guest/login-fallback',
   'real/guest/share-watch',
@@ -168,7 +169,7 @@ const guestTests = [
   'real/recovery/crash-points',
   'real/remote/changes',
   'real/remote/lab',
-  'real/upgrade-0.9',
+  'real/upgrade-0.10',
   'wide/debian/settings',
   'stock/closed-node',
 ];

@@ -6,6 +6,8 @@ type CommandLine = string | readonly string[];
 
 export interface CommandOptions {
   readonly stdin?: string;
+  /** Lets the test write to the standard input of a command that it has started. */
+  readonly keepsStdinOpen?: boolean;
   readonly timeoutMs?: number;
   /** Overrides the working directory. */
   readonly cwd?: string;

@@ -50,6 +50,7 @@ export interface Lab extends Commands {
   readonly enterHost: readonly string[];
   /** The user who runs the commands. */
   readonly uid: number;
+  readonly gid: number;
   /** The same lab, with further options for every command. */
   readonly with: (options: CommandOptions) => Lab;
   /** Another lab of the same user, such as a clone. `vms` and `close` cover all labs in the test directory. */
@@ -73,9 +74,9 @@ export function openLab(options: LabOptions): Lab {
   writeFileSync(manifest, options.manifest);
   mkdirSync(join(folder, 'run'), { mode: 0o700 });
   const host = prepareTestHost(folder, sourceCache, options);
-  const { cache, uid } = host;
+  const { cache, uid, gid } = host;
   const enterAsRoot = [...host.enter, ...(options.isolateHostFiles === true ? withPrivateHostFiles(folder) : [])];
-  const enterHost = [...enterAsRoot, ...(options.ordinaryUser === true ? asUser(uid) : [])];
+  const enterHost = [...enterAsRoot, ...(options.ordinaryUser === true ? asUser(uid, gid) : [])];
   const children: RunningCommand[] = [];
   const usual = labEnvironment({ folder, home, cache });
   const network = options.isolateNetwork === true ? openNetworkNamespace(folder) : null;
@@ -105,7 +106,7 @@ export function openLab(options: LabOptions): Lab {
     const directory = defaults.env?.['PADDOCK_HOME'] ?? home;
     const withOptions = (more: CommandOptions) => labWith(mergeOptions(defaults, more));
     return {
-      ...{ folder, home: directory, cache, manifest, enterNetwork, enterHost, uid },
+      ...{ folder, home: directory, cache, manifest, enterNetwork, enterHost, uid, gid },
       env: Object.freeze({ ...usual, ...defaults.env }),
       ...commandsOf(spawn, defaults, () => consoleTails(directory), checkUnits),
       with: withOptions,

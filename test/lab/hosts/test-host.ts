@@ -11,6 +11,8 @@ export interface HostOptions {
   readonly ordinaryUser?: boolean;
   /** The uid and gid of the ordinary user. */
   readonly userId?: number;
+  /** Gives the ordinary user another gid. */
+  readonly groupId?: number;
   /** Replaces /usr and /etc with those of Debian 13, which has QEMU 10 and virtiofsd 1.13. */
   readonly qemu10?: boolean;
   /** Like `qemu10`, with QEMU 11.1 from the backports, also for arm64 guests. */
@@ -19,21 +21,22 @@ export interface HostOptions {
 
 const defaultUserId = 1700;
 const accountFiles = {
-  passwd: (userId: number, home: string) => `tester:x:${userId}:${userId}::${home}:/bin/sh`,
-  group: (userId: number) => `tester:x:${userId}:`,
+  passwd: (userId: number, groupId: number, home: string) => `tester:x:${userId}:${groupId}::${home}:/bin/sh`,
+  group: (_: number, groupId: number) => `tester:x:${groupId}:`,
   subuid: () => 'tester:1700000:65536',
   subgid: () => 'tester:1700000:65536',
 };
 
-export function asUser(userId: number) {
-  return ['setpriv', '--reuid', String(userId), '--regid', String(userId), '--clear-groups', '--'];
+export function asUser(userId: number, groupId = userId) {
+  return ['setpriv', '--reuid', String(userId), '--regid', String(groupId), '--clear-groups', '--'];
 }
 
 /** Prepares the host in the test directory. `enter` is the command prefix that runs a program on it. */
 export function prepareTestHost(folder: string, cache: string, options: HostOptions) {
-  const { ordinaryUser = false, userId = defaultUserId, qemu10 = false, qemu11 = false } = options;
+  const { ordinaryUser = false, userId = defaultUserId, groupId = userId, qemu10 = false, qemu11 = false } = options;
   const isDebian13 = qemu10 || qemu11;
-  const current = { enter: [] as string[], node: process.execPath, checkout, cache, uid: process.getuid?.() ?? 0 };
+  const ids = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  const current = { enter: [] as string[], node: process.execPath, checkout, cache, ...ids };
   if (!ordinaryUser && !isDebian13) return current;
   const directory = join(folder, '.host');
   const node = join(directory, 'node');
@@ -44,18 +47,23 @@ export function prepareTestHost(folder: string, cache: string, options: HostOpti
   if (!ordinaryUser) return { ...current, node, enter: withMounts(mounts) };
 
   for (const [name, line] of Object.entries(accountFiles)) {
-    writeFileSync(join(directory, name), `${line(userId, folder)}\n${readFileSync(join(root, 'etc', name), 'utf8')}`);
+    const others = readFileSync(join(root, 'etc', name), 'utf8');
+    writeFileSync(join(directory, name), `${line(userId, groupId, folder)}\n${others}`);
     mounts.push(join(directory, name), `/etc/${name}`);
   }
-  // The user may be unable to read the checkout.
-  for (const part of ['dist', 'qemu', 'ansible', 'package.json']) {
-    cpSync(join(checkout, part), join(directory, part), { recursive: true });
-  }
+  copyBuild(checkout, directory);
   copyMiniImages(cache, join(directory, 'cache'));
-  execFileSync('chown', ['-R', `${userId}:${userId}`, folder]);
+  execFileSync('chown', ['-R', `${userId}:${groupId}`, folder]);
   chmodSync(folder, 0o755);
   const enter = withMounts(mounts);
-  return { enter, node, checkout: directory, cache: join(directory, 'cache'), uid: userId };
+  return { enter, node, checkout: directory, cache: join(directory, 'cache'), uid: userId, gid: groupId };
+}
+
+/** Copies a build for an ordinary user, who may be unable to read the checkout. Returns the CLI script of the copy. */
+export function copyBuild(root: string, directory: string): string {
+  for (const part of ['dist', 'qemu', 'ansible', 'package.json'])
+    cpSync(join(root, part), join(directory, part), { recursive: true });
+  return join(directory, 'dist', 'paddock.cjs');
 }
 
 /** The command prefix that provides a private /etc/hosts, and a private /dev/net/tun with its usual mode. */

@@ -1,18 +1,19 @@
 import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { Version } from '../../compat/releases.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../build-command.ts';
 import { buildRelease } from './build-release.ts';
 import { checkExit } from '../commands.ts';
+import { copyBuild } from '../hosts/test-host.ts';
 import { type CommandOptions, type LabOptions, openLab } from '../open-lab.ts';
 import { spawnCommand } from '../run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
 interface UpgradeOptions
-  extends Pick<LabOptions, 'isolateNetwork' | 'qemu11' | 'homeName'>,
+  extends Pick<LabOptions, 'isolateNetwork' | 'ordinaryUser' | 'groupId' | 'qemu10' | 'qemu11' | 'homeName'>,
     Pick<CommandOptions, 'under' | 'env'> {
   /** The working directory of both builds, relative to the test directory. */
   readonly directory?: string;
@@ -29,9 +30,12 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
   const cwd = join(opened.folder, directory);
   const lab = opened.with({ under, env, cwd });
   onTestFinished(() => lab.close());
+  const { ordinaryUser = false, qemu10 = false, qemu11 = false } = options;
+  const node = ordinaryUser || qemu10 || qemu11 ? join(lab.folder, '.host/node') : process.execPath;
+  const root = dirname(dirname(release.program));
+  const program = ordinaryUser ? copyBuild(root, join(lab.folder, '.release')) : release.program;
   const runRelease = (...args: string[]) => {
-    const node = options.qemu11 === true ? join(lab.folder, '.host/node') : process.execPath;
-    const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, release.program, ...args];
+    const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, program, ...args];
     return spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;

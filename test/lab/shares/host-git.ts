@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import type { Lab } from '../open-lab.ts';
 
 /** Fills a directory that the guest has at /tools. Its `bin` goes on the guest's PATH. */
 export function stageHostGit(directory: string): void {
@@ -11,4 +12,13 @@ export function stageHostGit(directory: string): void {
   const loader = basename(libraries.find((file) => file.includes('/ld-')) ?? '');
   const wrapper = `#!/bin/sh\nGIT_EXEC_PATH=/tools/bin exec /tools/${loader} --library-path /tools /tools/git "$@"\n`;
   writeFileSync(join(directory, 'bin', 'git'), wrapper, { mode: 0o755 });
+}
+
+/** Copies the host's Git to the root disk of a running guest, whose manifest then needs no share for it. */
+export async function installHostGit(lab: Lab, node: string): Promise<void> {
+  const tools = join(lab.folder, 'git-tools');
+  stageHostGit(tools);
+  await lab.check(['cp', '-r', tools, `${node}:/tmp/git-tools`]);
+  const script = 'mv /tmp/git-tools /tools; ln -s /tools/bin/git /usr/bin/git; sync';
+  await lab.guest(node, script, { sudo: true, errexit: true });
 }
