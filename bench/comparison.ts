@@ -6,6 +6,8 @@ export interface Row {
   readonly series: string;
   /** The series to divide by. If only this build records it, both builds use those samples. */
   readonly baseline?: string;
+  /** Divides by the same series of the other build. The ratio and its goal apply only if that build has this commit. */
+  readonly baselineCommit?: string;
   readonly target?: { readonly goal: number; readonly limit?: number };
   /** Defaults to `ms`. Higher is better only for `MiB/s`. */
   readonly unit?: 'ms' | 'MiB' | 'MiB/s' | 'count';

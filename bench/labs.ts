@@ -5,7 +5,7 @@ import { prepareDebianImage } from '../test/lab/images/debian-image.ts';
 import { copyImages, prepareMiniImage } from '../test/lab/images/mini-image.ts';
 import { type Lab, type LabOptions, openLab } from '../test/lab/open-lab.ts';
 import type { Finished } from '../test/lab/run-command.ts';
-import type { HostOptions } from '../test/lab/hosts/test-host.ts';
+import { copyBuild, type HostOptions } from '../test/lab/hosts/test-host.ts';
 import type { Subject } from './subject.ts';
 
 /** A Paddock lab or a Vagrant project. */
@@ -48,9 +48,10 @@ export async function openDebianLab(subject: Subject, manifest = debianManifest,
 
 /** The lab closes with the subject, unless the caller closes it earlier. */
 function openSubjectLab(subject: Subject, options: LabOptions): Lab {
-  const lab = openLab({ ...options, script: subject.build.program });
+  const { program, root } = subject.build;
+  const lab = openLab({ ...options, script: program });
   subject.defer(() => lab.close());
-  return lab;
+  return options.ordinaryUser === true ? lab.with({ script: copyBuild(root, join(lab.folder, '.build')) }) : lab;
 }
 
 function miniCache(subject: Subject): Promise<string> {

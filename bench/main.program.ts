@@ -44,7 +44,7 @@ function prepareBuilds(options: Options): Build[] {
   const name = commit.slice(0, 8);
   progress(`preparing the build of ${name}`);
   const root = buildCommit(commit);
-  return [...builds, { name, root, program: join(root, 'dist', 'paddock.cjs'), isCurrent: false }];
+  return [...builds, { name, root, commit, program: join(root, 'dist', 'paddock.cjs'), isCurrent: false }];
 }
 
 function elapsed(): string {

@@ -19,9 +19,11 @@ interface BuildSamples extends Samples {
 }
 
 /** `subjects` starts with this build. Returns null for an optional row without samples. */
-export function reportRow(row: Row, subjects: readonly Subject[]) {
+export function reportRow(declared: Row, subjects: readonly Subject[]) {
+  const lacksBaseline = declared.baselineCommit !== undefined && declared.baselineCommit !== subjects[1]?.build.commit;
+  const row = lacksBaseline ? { ...declared, baselineCommit: undefined, target: undefined } : declared;
   const builds = subjects
-    .map((subject) => samplesOf(row, subject, subjects[0]))
+    .map((subject) => samplesOf(row, subject, subjects))
     .filter(({ values }) => !row.isOptional || values.length > 0);
   if (builds.length === 0) return null;
   const verdict = judge(row, builds[0], builds[1]);
@@ -39,12 +41,13 @@ export function reportRow(row: Row, subjects: readonly Subject[]) {
 
 function describeGoal(row: Row): string {
   if (row.target === undefined) return '';
-  if (row.baseline === undefined) return quantity(row, row.target.goal);
+  if ((row.baseline ?? row.baselineCommit) === undefined) return quantity(row, row.target.goal);
   return `${isHigherBetter(row) ? 'at least ' : ''}${row.target.goal}×`;
 }
 
-function samplesOf(row: Row, { build, samples }: Subject, current: Subject): BuildSamples {
+function samplesOf(row: Row, { build, samples }: Subject, [current, other]: readonly Subject[]): BuildSamples {
   const own = { name: build.name, values: samples[row.series] ?? [] };
+  if (row.baselineCommit !== undefined && build.isCurrent) return { ...own, baseline: other.samples[row.series] ?? [] };
   if (row.baseline === undefined) return own;
   return { ...own, baseline: samples[row.baseline] ?? current.samples[row.baseline] ?? [] };
 }

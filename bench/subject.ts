@@ -1,6 +1,8 @@
 export interface Build {
   readonly name: string;
   readonly root: string;
+  /** The full hash. Only the build that this one is compared with has it. */
+  readonly commit?: string;
   /** The path of its paddock.cjs. */
   readonly program: string;
   /** False for the build that this one is compared with. */

@@ -11,6 +11,7 @@ import { networkSuites } from './groups/network.ts';
 import { provisionSuites } from './groups/provision.ts';
 import { restoreScaleSuites } from './groups/restore-scale.ts';
 import { shareSuites } from './groups/share.ts';
+import { shareGitSuites } from './groups/share-git.ts';
 import { shareWatchSuites } from './groups/share-watch.ts';
 import { startupSuites } from './groups/startup.ts';
 import { upSuites } from './groups/up.ts';
@@ -25,6 +26,7 @@ const withGuests = [
   fileCopySuites,
   clientSuites,
   shareSuites,
+  shareGitSuites,
   shareWatchSuites,
   networkSuites,
   restoreScaleSuites,

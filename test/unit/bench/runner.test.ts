@@ -3,7 +3,7 @@ import { runSuites } from '../../../bench/runner.ts';
 
 const builds = [
   { name: 'new', isCurrent: true },
-  { name: 'old', isCurrent: false },
+  { name: 'old', commit: 'abc', isCurrent: false },
 ];
 
 function measurement(name, sample, more = {}) {
@@ -68,4 +68,15 @@ test('an interruption ends a waiting round, closes its labs and starts nothing m
   const suites = [[measurement('a', null, { open })], [measurement('b', () => events.push('b'))]];
   expect((await run(suites, interruption.signal)).hasPassed).toBe(false);
   expect(events).toEqual(['closed']);
+});
+
+test.each([
+  ['abc', 7, /goal of 0\.8× met[^]* 0\.7× of 10 ms/u],
+  ['abc', 9, /goal of 0\.8× MISSED[^]* 0\.9× of 10 ms/u],
+  ['def', 9, /^[^×]*$/u],
+])('a row is divided by the other build only if that has its commit: %s, %i', async (baselineCommit, timeMs, text) => {
+  const rows = [{ name: 'a', series: 'a', baselineCommit, target: { goal: 0.8 } }];
+  const { output } = await run([[measurement('a', ({ isCurrent }) => (isCurrent ? timeMs : 10), { rows })]]);
+  expect(output).toMatch(text);
+  expect(output.includes('missed goal')).toBe(output.includes('MISSED'));
 });
