@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { releases } from '../../test/compat/releases.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
-import { installHostGit } from '../../test/lab/shares/host-git.ts';
+import { installHostGit, pathWithGit } from '../../test/lab/shares/host-git.ts';
 import { commandTimeoutMs, openMiniLab, rootSkipReason, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
@@ -102,7 +102,8 @@ async function openProject(subject: Subject, qemu10: boolean): Promise<Project> 
   const host = { ordinaryUser: true, groupId: 1800, qemu10, isolateNetwork: true };
   const opened = await openMiniLab(subject, { ...host, manifest: '' });
   const directory = join(opened.folder, 'project');
-  const project = { lab: opened.with({ cwd: directory, timeoutMs: commandTimeoutMs }), directory };
+  const env = { PATH: pathWithGit(join(opened.folder, 'git')) };
+  const project = { lab: opened.with({ cwd: directory, env, timeoutMs: commandTimeoutMs }), directory };
   writeFile(join(directory, 'package.json'), '{ "name": "project" }\n');
   writeFile(join(directory, '.gitignore'), 'node_modules\npaddock.yml\n');
   for (let index = 2; index < trackedFiles; index += 1)

@@ -3,8 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
-import { installHostGit } from '../lab/shares/host-git.ts';
+import { installHostGit, pathWithGit } from '../lab/shares/host-git.ts';
 import { expectBothStaged, openGuestShell, openHostShell } from '../lab/shares/open-shells.ts';
 import { watcherPids } from '../lab/shares/share-watch.ts';
 
@@ -26,7 +27,7 @@ async function openReleasedCheckout() {
     groupId: 1800,
     qemu10: true,
     isolateNetwork: true,
-    env: { PADDOCK_HOME: undefined },
+    env: { PADDOCK_HOME: undefined, PATH: pathWithGit(temporaryDirectory('paddock-git-')) },
     directory: 'shop',
   });
   const { lab, released } = upgrade;

@@ -1,16 +1,16 @@
 // Gives a mini guest the host's Git, whose commands for worktrees and maintenance are all built in.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Lab } from '../open-lab.ts';
 
-/** Fills a directory that the guest has at /tools. Its `bin` goes on the guest's PATH. */
-export function stageHostGit(directory: string): void {
+/** Fills a directory that the guest has at `root`. Its `bin` goes on the guest's PATH. */
+export function stageHostGit(directory: string, root = '/tools'): void {
   mkdirSync(join(directory, 'bin'), { recursive: true });
   const libraries = execFileSync('ldd', ['/usr/bin/git'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
   for (const file of ['/usr/bin/git', ...libraries]) copyFileSync(file, join(directory, basename(file)));
   const loader = basename(libraries.find((file) => file.includes('/ld-')) ?? '');
-  const wrapper = `#!/bin/sh\nGIT_EXEC_PATH=/tools/bin exec /tools/${loader} --library-path /tools /tools/git "$@"\n`;
+  const wrapper = `#!/bin/sh\nGIT_EXEC_PATH=${root}/bin exec ${root}/${loader} --library-path ${root} ${root}/git "$@"\n`;
   writeFileSync(join(directory, 'bin', 'git'), wrapper, { mode: 0o755 });
 }
 
@@ -21,4 +21,11 @@ export async function installHostGit(lab: Lab, node: string): Promise<void> {
   await lab.check(['cp', '-r', tools, `${node}:/tmp/git-tools`]);
   const script = 'mv /tmp/git-tools /tools; ln -s /tools/bin/git /usr/bin/git; sync';
   await lab.guest(node, script, { sudo: true, errexit: true });
+}
+
+/** The host of `qemu10` has no Git. This copies Git to `directory`, and returns a PATH that also has it. */
+export function pathWithGit(directory: string, path = '/usr/bin:/bin'): string {
+  stageHostGit(directory, directory);
+  chmodSync(directory, 0o755);
+  return `${path}:${directory}/bin`;
 }

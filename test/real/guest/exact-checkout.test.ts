@@ -12,7 +12,7 @@ import { asUser } from '../../lab/hosts/test-host.ts';
 import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { mixedOperations, type Scenario, stagingOperations } from '../../lab/shares/checkout-operations.ts';
-import { installHostGit } from '../../lab/shares/host-git.ts';
+import { installHostGit, pathWithGit } from '../../lab/shares/host-git.ts';
 import { expectBothStaged, gitEnvironment, openGuestShell, openHostShell } from '../../lab/shares/open-shells.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { seed } from '../../setup/sampling.ts';
@@ -89,7 +89,8 @@ withRealQemu(() => {
       const is9p = share.transport === '9p';
       const images = is9p && (await buildChangedMini(lab, { name: 'whole', changes: fullKernel }));
       project = createProject(lab, script);
-      const env = { ...images, ...(hasOlderOptions && withoutTranslation(lab)), PADDOCK_HOME: undefined };
+      const path = pathWithGit(join(lab.folder, 'git'), hasOlderOptions && withoutTranslation(lab).PATH);
+      const env = { ...images, PATH: path, PADDOCK_HOME: undefined };
       lab = lab.with({ cwd: project, env });
       await lab.check(['init', 'dev', '--image', is9p ? 'local-whole' : 'local-mini']);
       const manifest = parseDocument(readFileSync(join(project, 'paddock.yml'), 'utf8'));
