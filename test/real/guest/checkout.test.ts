@@ -130,8 +130,7 @@ withRealQemu(() => {
         const text = String(edit).repeat(edit);
         const replace = edit % 2 === 0 ? 'cp held new; mv new polled' : 'cat held >polled';
         onHost(shop, `echo ${text} >held; ${replace}`);
-        // The cat of BusyBox uses sendfile, which on 9p can end a pipe early.
-        expect(await inNode(shop, 'head -q polled held')).toBe(`${text}\n${text}`);
+        expect(await inNode(shop, 'cat polled held')).toBe(`${text}\n${text}`);
       }
       await inNode(shop, 'kill $(cat /tmp/poller); rm polled held');
     });

@@ -64,6 +64,11 @@ withRealQemu(() => {
       expect([onHost('ls node_modules'), await warnings()]).toEqual(['HOST', []]);
     });
 
+    test("cat of a shared file does not end the session's output", async () => {
+      const output = await inSession('for i in $(seq 50); do cat .gitignore; done');
+      expect(output.split('\n')).toEqual(Array(50).fill('node_modules'));
+    });
+
     test('a mount that only the guest has lost returns', async () => {
       await inSession('sudo umount -l node_modules');
       await expect.poll(() => inSession('ls node_modules')).toBe('GUEST');

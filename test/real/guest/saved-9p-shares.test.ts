@@ -135,8 +135,7 @@ withRealQemu(() => {
       for (const line of ['snapshot save nested', 'snapshot restore nested --yes']) {
         await lab.check(line);
         await expectWorkingShare(lab, line);
-        // The cat of BusyBox uses sendfile. At the end of a 9p file, that can make Dropbear close the output.
-        expect(await lab.guest('meta', 'grep -h . "/src/in ner/name" "/data/a b/name"')).toBe('inner\nother\n');
+        expect(await lab.guest('meta', 'cat "/src/in ner/name" "/data/a b/name"')).toBe('inner\nother\n');
         expect(await mountTable(lab)).toBe(mounts);
       }
     });

@@ -12,7 +12,6 @@ import { asUser } from '../../lab/hosts/test-host.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-// The guests read with grep. BusyBox's cat can end a session's output when Linux 6.1 splices from an uncached share.
 const project = '{ host: project, guest: /vagrant, readonly: false }';
 const reference = '{ host: reference, guest: /reference }';
 const step = 'vm_provision: [{ name: build, run: "echo built >/vagrant/built" }]';

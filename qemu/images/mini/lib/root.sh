@@ -98,6 +98,7 @@ needed_libraries() {
 install_busybox() {
   cp "$guest_busybox" "$root/usr/bin/busybox"
   "$busybox" wget --help 2>&1 | grep -q -- '-T SEC' || install -m 755 "$recipe/wget" "$root/usr/bin/wget"
+  install -m 755 "$recipe/cat" "$root/usr/bin/cat"
   "$busybox" --list >"$work/applets"
   while read -r applet; do
     case $applet in busybox | dpkg* | rpm* | linux32 | linux64) continue ;; esac
