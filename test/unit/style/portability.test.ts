@@ -11,13 +11,13 @@ function filesMatching(pattern: RegExp) {
 
 test('only the Linux modules mention /proc on the host', () => {
   // Guests always run Linux.
-  const aboutGuests = /^(core\/(guest|changes)\/|core\/errors\/manifest\.ts$|api\/boot-check\/steps\.ts$)/u;
+  const aboutGuests = /^(core\/(guest|changes|shares)\/|core\/errors\/manifest\.ts$|api\/boot-check\/steps\.ts$)/u;
   const inAdvice = ['core/errors/state.ts', 'engine/commands/state/adopt.ts'];
   const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
   expect(others).toEqual([
+    'backends/process/scope.ts',
     'backends/qemu/host/kvm.ts',
     'backends/qemu/host/linux.ts',
-    'backends/process/scope.ts',
     'backends/shares/watcher/linux.ts',
     'host/system/linux.ts',
   ]);
