@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Lab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
-import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
+import { cacheShare, openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Holds files open until it is told to write to them, and reports the descriptors that still work. */
-const holder = `exec 3>>edited 4>>replaced 5>>deleted 6>>recreated 7>>moved 8>truncated; echo first >&8; : >/tmp/held
+const holder = `exec 3>>edited 4>>replaced 5>>deleted 6>>recreated 7>>moved 8>>truncated; echo a long first line >&8; : >/tmp/held
 until [ -e /tmp/write ]; do sleep 0.2; done
 for fd in 3 4 5 6 7 8; do if (echo guest >&$fd); then printf $fd; fi; done >/tmp/partial; mv /tmp/partial /tmp/written`;
-const mapper = `open F, "+<", "mapped" or die $!; syscall(9, 0, 4096, 3, 1, fileno F, 0) != -1 or die $!;
+const mapper = `open F, "+<", "mapped" or die $!; syscall(9, 0, 4096, 3, 1, fileno F, 0) != -1 or die $!; close F;
 open P, ">", "/tmp/held"; print P $$; close P; sleep 900`;
 const hostVersion = {
   edited: 'a longer host edit\n',
@@ -27,7 +27,7 @@ const hostVersion = {
 
 /** Stops the thread of virtiofsd that takes requests, as a busy host would. Returns a function that releases it. */
 async function holdShareServer(lab: Lab) {
-  const pids = execFileSync('pgrep', ['-f', `virtiofsd.*--socket-path=${lab.folder}/`], { encoding: 'utf8' });
+  const pids = execFileSync('pgrep', ['-f', `virtiofsd.*--socket-path=${lab.folder}/[^ ]*fs0`], { encoding: 'utf8' });
   const threads = pids.match(/\d+/gu).flatMap((pid) => readdirSync(`/proc/${pid}/task`));
   const worker = threads.find((id) => readFileSync(`/proc/${id}/comm`, 'utf8') === 'vring_worker\n');
   const tracer = spawn('strace', ['-p', worker, '-e', 'inject=all:delay_enter=600s']);
@@ -75,7 +75,7 @@ withRealQemu(() => {
       // The new file usually gets the inode number of the old one.
       rmSync(path('recreated'));
       renameSync(path('moved'), path('moved.old'));
-      for (const name of ['recreated', 'moved', 'edited']) write(name, hostVersion[name]);
+      for (const name of ['recreated', 'moved', 'edited', 'truncated']) write(name, hostVersion[name]);
       for (const name of ['replaced', 'closed']) {
         write('new', hostVersion[name]);
         renameSync(path('new'), path(name));
@@ -101,9 +101,8 @@ withRealQemu(() => {
     beforeAll(async () => {
       lab = (await openSharingLab({ qemu10: true, ordinaryUser }, suite)).with({ trim: true });
       createDirectory(path());
+      if (suite === 'bookworm') cacheShare(lab);
       await lab.check('up');
-      // An old kernel gets its cache with the second boot.
-      if (suite === 'bookworm') await lab.check('restart');
     }, 15 * 60_000);
     afterAll(() => lab.close());
 
@@ -149,6 +148,21 @@ withRealQemu(() => {
       await lab.check('suspend');
       await lab.check('resume');
       await expect.poll(() => lab.guest('meta', 'cat /tmp/answer'), { timeout: 30_000 }).toBe('copy');
+    });
+
+    test.each([
+      ['for writing', [], '3>'],
+      ['for both reading and writing, in another mount namespace', ['sudo', 'unshare', '-m'], '3<>'],
+    ])('a file that is open %s prevents a save', async (_, prefix, redirection) => {
+      const script = `exec ${redirection}'a log'; echo $$ >/tmp/pid; mv /tmp/pid /tmp/held; exec sleep 900`;
+      await startInGuest('/src', [...prefix, 'sh', '-c', script]);
+      for (const line of ['suspend', 'snapshot save refused']) {
+        expect((await lab.runJson(line)).json).toMatchObject({
+          reason: 'memory_not_savable',
+          message: expect.stringMatching(/\(pid \d+\) has \/src\/a log open/u),
+        });
+      }
+      await lab.guest('meta', 'sudo kill $(cat /tmp/held); sudo rm /tmp/held');
     });
 
     test('a writable mapping prevents a save until its program ends', async () => {

@@ -2,9 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { expectFreshReads } from '../../lab/shares/fresh-reads.ts';
+import { expectFreshHeldFile, expectFreshReads } from '../../lab/shares/fresh-reads.ts';
 import type { Lab } from '../../lab/open-lab.ts';
-import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
+import type { Finished } from '../../lab/run-command.ts';
+import { cacheShare, openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 
 const setupTimeoutMs = 15 * 60_000;
 const openFileLimit = 2048;
@@ -18,9 +19,9 @@ const lockScript = `open F, ">", "locked" or die $!; flock F, 2 or die "flock: $
 my $lock = pack "ssx4qqix4", 1, 0, 0, 0, 0; fcntl F, 7, $lock or die "fcntl: $!"`;
 
 /** Without CAP_SYS_RESOURCE, even root's server cannot raise its limit. */
-function runLimited(lab: Lab, command: string) {
+function runLimited(lab: Lab, ...command: string[]) {
   const dropCapability = lab.uid === 0 ? ['setpriv', '--bounding-set=-sys_resource'] : [];
-  return lab.run([command], { under: ['prlimit', `--nofile=${openFileLimit}`, ...dropCapability] });
+  return lab.run(command, { under: ['prlimit', `--nofile=${openFileLimit}`, ...dropCapability] });
 }
 
 const inShare = (lab: Lab, words: readonly string[], stdin = '') =>
@@ -39,22 +40,34 @@ async function expectSharedMmap(lab: Lab): Promise<void> {
   expect(readFileSync(join(lab.folder, 'src', 'mapped'), 'utf8')).toBe('guest');
 }
 
+async function expectNoSharedMmap(lab: Lab, upOutput: string): Promise<void> {
+  expect((await inShare(lab, [...perl, mmapScript], 'guest')).stderr).toContain('mmap: No such device');
+  expect(upOutput.match(/WAL mode/gu)).toHaveLength(1);
+  expect((await lab.json('plan')).notices).toMatchObject([{ reason: 'share_mmap_unavailable' }]);
+}
+
 withRealQemu(() => {
   describe.each([
     { name: 'the host QEMU', host: { ordinaryUser: true } },
     { name: 'virtiofsd 1.13 and Linux 6.12', host: { qemu10: true, ordinaryUser: true } },
   ] as const)('a share with $name', ({ host }) => {
     let lab: Lab;
+    let up: Finished;
     beforeAll(async () => {
       lab = await openSharingLab(host, 'trixie', fileCount);
-      const up = await runLimited(lab, 'up');
+      up = await runLimited(lab, 'up');
       expect(up.exit, up.stderr).toBe(0);
     }, setupTimeoutMs);
     afterAll(() => lab.close());
 
     test('shows a host edit at the next open', () => expectFreshReads(lab, join(lab.folder, 'src'), '/src'));
 
-    test('supports shared mmap', () => expectSharedMmap(lab));
+    test('shows an edit of equal size and time to a program that holds the file open', () =>
+      expectFreshHeldFile(lab, join(lab.folder, 'src'), '/src'));
+
+    // The host's own virtiofsd can be of any version.
+    test('supports shared mmap, or says that it does not', () =>
+      'qemu10' in host || !up.stderr.includes('WAL mode') ? expectSharedMmap(lab) : expectNoSharedMmap(lab, up.stderr));
 
     test('grants blocking locks, and they exclude other processes of the node', async () => {
       const locked = await inShare(lab, [...perl, `${lockScript}; open G, "<", "locked"; exit(flock(G, 6) ? 9 : 0)`]);
@@ -75,19 +88,26 @@ withRealQemu(() => {
     { tags: ['root'] },
     ({ ordinaryUser }) => {
       let lab: Lab;
+      let up: Finished;
       beforeAll(async () => {
         lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
-        const up = await runLimited(lab, 'up');
-        expect(up).toMatchObject({ exit: 0, stderr: expect.stringContaining('shared mmap fails') });
+        up = await runLimited(lab, 'up');
+        expect(up.exit, up.stderr).toBe(0);
       }, setupTimeoutMs);
       afterAll(() => lab.close());
 
-      test('gets shared mmap from the restart that status suggests, and plan names the cost', async () => {
-        expect(await warningReasons(lab)).toEqual(['share_mmap_unavailable']);
+      test('stays exact after a restart', async () => {
         expect(await runLimited(lab, 'restart')).toMatchObject({ exit: 0 });
+        await expectFreshReads(lab, join(lab.folder, 'src'), '/src');
+        await expectFreshHeldFile(lab, join(lab.folder, 'src'), '/src');
+      });
+
+      test('gets shared mmap from the cache that up and plan name', async () => {
+        await expectNoSharedMmap(lab, up.stderr);
+        cacheShare(lab);
+        expect(await runLimited(lab, 'reload', '--shares')).toMatchObject({ exit: 0 });
         expect(await warningReasons(lab)).toEqual([]);
         await expectSharedMmap(lab);
-        expect((await lab.run(['plan', '--json'])).stdout).toContain('"share_cached"');
       });
 
       test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
