@@ -1,0 +1,43 @@
+import { spawnSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+import { settleSharesCommand, shareInUseStatus } from '../../../src/core/shares/files-in-use.ts';
+import { findWriterCommand, writerFoundStatus } from '../../../src/core/shares/writers.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+
+/** A tmpfs stands in for the share. The PID namespace hides the host's processes. */
+test.each([
+  ["3>'share/a log'", true],
+  ["3<>'share/a log'", true],
+  ["3>>'share/a log'", false],
+  ["3<'share/a log'", false],
+  ['3>outside', false],
+])('a descriptor from %s could overwrite a shared file: %s', { tags: ['root'] }, (redirection, overwrites) => {
+  const cwd = temporaryDirectory('paddock-writers-');
+  const command = findWriterCommand.slice(2).map((word) => word.replace(' - virtiofs ', ' - tmpfs stand-in '));
+  const script = `mkdir share; mount -t tmpfs stand-in share; : >'share/a log'; exec ${redirection}; "$@" 3>&- & wait $!`;
+  const argv = ['--mount', '--pid', '--fork', '--mount-proc', 'sh', '-ec', script, 'sh', ...command];
+  expect(spawnSync('unshare', argv, { cwd, encoding: 'utf8' })).toMatchObject(
+    overwrites
+      ? { status: writerFoundStatus, stdout: `sh (pid 1) has ${cwd}/share/a log open\n` }
+      : { status: 0, stdout: '' },
+  );
+});
+
+const mounts = [
+  '30 1 0:30 / /src rw - virtiofs paddock-share-0 rw',
+  '31 1 0:31 / /run/paddock-git/paddock-git-0 rw - virtiofs paddock-git-0 rw',
+  '32 30 0:31 /.git /src/.git rw - virtiofs paddock-git-0 rw',
+];
+
+test.each([
+  ['lrwx------ 1 dev dev 64 Jan 1 00:00 3 -> /tmp/file', ''],
+  ['lr-x------ 1 dev dev 64 Jan 1 00:00 3 -> /src/.git/index', '/src/.git/index\n'],
+  ['33 1 0:30 /conf /etc/app rw - virtiofs paddock-share-0 rw', '/etc/app\n'],
+])('the mounts of Git directories keep no template from being saved, beside %s', (line, stdout) => {
+  const program = settleSharesCommand({ isCached: true }).at(-1);
+  const input = [...mounts, line, ''].join('\n');
+  expect(spawnSync('awk', [program], { input, encoding: 'utf8' })).toMatchObject({
+    status: stdout === '' ? 0 : shareInUseStatus,
+    stdout,
+  });
+});
