@@ -138,7 +138,7 @@ export const variables = {
     help: `User ID of the login user: ${ordinaryUids.min} to ${ordinaryUids.max}, or host for your own uid, which a new node with a writable 9p share gets by default.`,
     details: [
       'Only dba can have uid 88. Without this variable, the guest chooses the uid of any other user.',
-      'host has no effect for root. The login user shares its uid with any account of the image that has it.',
+      'host also gives a new node your gid, and has no effect for root. The login user shares its uid with any account of the image that has it.',
     ],
     example: '1000',
     defaultHelp: '88 for dba',
