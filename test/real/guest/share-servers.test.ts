@@ -47,7 +47,7 @@ withRealQemu(() => {
       await expect
         .poll(async () => (await lab.json('status')).nodes[0].warningDetails, { timeout: 60_000 })
         .toMatchObject([{ reason: 'share_server_exited', message: expect.stringContaining('/s7') }]);
-      const serverFiles = () => readdirSync(lab.home, { recursive: true }).filter((name) => /\.fs\d+/u.test(name));
+      const serverFiles = () => readdirSync(lab.folder, { recursive: true }).filter((name) => /\.fs\d+/u.test(name));
       expect(serverFiles()).not.toEqual([]);
       await lab.check('destroy --yes');
       expect(serverFiles()).toEqual([]);
