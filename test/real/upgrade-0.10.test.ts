@@ -72,7 +72,8 @@ test('running and suspended nodes from init dev of 0.10 keep their memory and da
   await expectNoCheckStat('dev');
   await expectNoDrift(names);
   await host.check('echo second >message');
-  await expectTakeover(names);
+  // The running node keeps the release's server, and with it the cached Git directory.
+  await expectTakeover(names, { dev: [expect.stringContaining('paddock restart dev')] });
   expect(lab.vms()).toEqual(expect.arrayContaining(vms));
   await expectNoCheckStat('suspended');
   await expectMarks('latest');

@@ -47,15 +47,15 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
       nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
     });
   };
-  /** `up` must make every node ready, without a warning or a repair. */
-  const expectTakeover = async (names: readonly string[]) => {
+  /** `up` must make every node ready, without a repair, and with only these warnings for each node. */
+  const expectTakeover = async (names: readonly string[], warnings: Record<string, unknown[]> = {}) => {
     await expectNoDrift(names);
     const { nodes } = JSON.parse(await current('up', '--json'));
-    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: [] })));
+    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: warnings[name] ?? [] })));
     // The clock of a guest stops while its memory is saved.
     expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
     const checked = JSON.parse(await current('status', '--check', '--json'));
-    expect(checked.nodes).toMatchObject(names.map(() => ({ warnings: [] })));
+    expect(checked.nodes).toMatchObject(names.map((name) => ({ warnings: warnings[name] ?? [] })));
   };
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
