@@ -105,11 +105,11 @@ class Events:
         parameters = ctypes.create_string_buffer(120)
         self.ring = libc.syscall(IO_URING_SETUP, 1, parameters)
         self.raises_modify = False
-        if self.ring < 0:
+        self.queues = self.ring >= 0 and attempt(lambda ring: mmap.mmap(ring, mmap.PAGESIZE), self.ring)
+        if not self.queues:
             return
         # The offsets of sq_off.tail and cq_off.head in struct io_uring_params.
         self.counters = struct.unpack_from("44xI32xI", parameters)
-        self.queues = mmap.mmap(self.ring, mmap.PAGESIZE)
         self.entry = mmap.mmap(self.ring, mmap.PAGESIZE, offset=IORING_OFF_SQES)
         self.count = 0
         # Kernels before 5.15 raise no event.

@@ -12,11 +12,13 @@ make_directory() {
 }
 
 # bind_directory SOURCE TARGET...: prints `mounted` for each new mount. A mount can propagate from one target to the next.
+# The guest may have refused `same_path`, and then has no second target.
 bind_directory() {
-  local source="$1" target
+  local source="$1" first="$2" target
   shift
+  # shellcheck disable=SC3013  # dash and BusyBox have -ef
   for target; do
-    # shellcheck disable=SC3013  # dash and BusyBox have -ef
+    [ "$target" = "$first" ] || [ "${target%/*}" -ef "${first%/*}" ] || continue
     [ "$target" -ef "$source" ] || { mount --bind "$source" "$target" && printf 'mounted '; } || return
   done
 }

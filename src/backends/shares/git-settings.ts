@@ -233,13 +233,14 @@ export function findTrackedFiles(
 }
 
 /** The output, which is empty on a host without Git. Null if Git fails. */
-function runGit(args: readonly string[], env: Env): string | null {
+export function runGit(args: readonly string[], env: Env): string | null {
   // A partial clone would fetch a missing object with a command from its configuration.
   const variables = { ...env, PATH: process.env['PATH'], GIT_ALLOW_PROTOCOL: '' };
   const limits = { timeout: timeoutMs, maxBuffer: maxOutputBytes };
   const { status, stdout, error } = spawnSync('git', args, { cwd: '/', env: variables, encoding: 'utf8', ...limits });
-  // Without the developer tools, macOS has a `git` that exits with 1.
-  if (status === 1 || (error !== undefined && 'code' in error && error.code === 'ENOENT')) return '';
+  // A missing program gives EACCES if PATH has a closed directory. Without the developer tools, macOS's `git` exits with 1.
+  const code = error !== undefined && 'code' in error ? error.code : null;
+  if (status === 1 || code === 'ENOENT' || code === 'EACCES') return '';
   return status === 0 ? stdout : null;
 }
 
@@ -281,7 +282,7 @@ function readSource(path: string, { sources }: Reading): Buffer {
 }
 
 /** Empty unless the path is a regular file within the limit. */
-function readSmallFile(path: string): Buffer {
+export function readSmallFile(path: string): Buffer {
   const stats = attempt(() => statSync(path));
   const isSmall = stats?.isFile() === true && stats.size <= maxFileBytes;
   return (isSmall ? attempt(() => readFileSync(path)) : null) ?? Buffer.alloc(0);

@@ -32,6 +32,8 @@ const missingForMs = 700;
 const maxRemovalMs = 30_000;
 /** File systems stamp files with a coarse clock. */
 const stampMarginMs = 20;
+/** Git may have failed only because the host was busy. */
+const readingLifetimeMs = 10_000;
 
 export interface Survey {
   readonly tasks: readonly UpkeepTask[];
@@ -153,9 +155,10 @@ export class Upkeep {
     });
   }
 
-  /** Asks Git again only if the input or the status of a source has changed. */
+  /** Asks Git again only if the input or the status of a source has changed, or the answer is old. */
   #read<T>(subject: unknown, input: string, read: () => Sourced<T>): T {
-    const keyOf = (stamps: readonly (readonly number[])[]): string => `${input} ${stamps.join()}`;
+    const keyOf = (stamps: readonly (readonly number[])[]): string =>
+      [input, Math.floor(Date.now() / readingLifetimeMs), stamps].join();
     const last = this.#readings.get(subject);
     if (last !== undefined && last.key === keyOf(last.sources.map(stampOf))) return last.value as T;
     const startedMs = Date.now();

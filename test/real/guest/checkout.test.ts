@@ -33,7 +33,15 @@ withRealQemu(() => {
         { host: join(lab.folder, 'tools'), guest: '/tools' },
       ];
       const vm_image = transport === '9p' ? 'local-whole' : 'local-mini';
-      const vars = { vm_image, vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [], vm_shares };
+      const vars = {
+        vm_image,
+        vm_cpu: 1,
+        vm_mem: '256MiB',
+        vm_disk: '1GiB',
+        vm_disks: [],
+        vm_shares,
+        node_admin_uid: 'host',
+      };
       const manifest = { all: { vars, hosts: { '10.10.10.10': { nodename: 'meta' } } } };
       writeFileSync(join(shop, 'paddock.yml'), JSON.stringify(manifest));
     };
@@ -151,10 +159,12 @@ withRealQemu(() => {
       await from(fix).check('purge --yes');
     });
 
-    test('Git rereads no file after the host has written the index', async () => {
-      onHost(shop, 'touch -d "1 hour ago" shop "web app/main" .gitignore; git status');
-      expect(await inNode(shop, 'git diff-files --name-only')).toBe('');
-    });
+    // 9p does not pass the host's inode numbers.
+    if (transport !== '9p')
+      test('Git rereads no file after the host has written the index', async () => {
+        onHost(shop, 'touch -d "1 hour ago" shop "web app/main" .gitignore; git status');
+        expect(await inNode(shop, 'git diff-files --name-only')).toBe('');
+      });
 
     test('a restart, a snapshot and a clone keep the mounts and the contents', async () => {
       const expectContents = async (each, label) => {

@@ -1,13 +1,11 @@
 // What the watcher needs to know about the Git repository of a share: its ignored directories, and whether Git is at work.
-import { spawnSync } from 'node:child_process';
-import { closeSync, constants, existsSync, fstatSync, openSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import ignore, { type Ignore } from 'ignore';
 import { statPath } from '../contents.ts';
+import { readSmallFile, runGit } from '../git-settings.ts';
 
-const gitTimeoutMs = 3_000;
-const maxRulesBytes = 1024 * 1024;
 /** The longest pause between two steps of a rebase that is waited out. */
 const gitPauseMs = 2_000;
 const signsOfWork = ['index.lock', 'rebase-merge', 'rebase-apply', 'sequencer'];
@@ -36,7 +34,7 @@ export class Repository {
     const [global] = askGit(top, ['config', '--path', 'core.excludesFile']);
     this.#gitDirectory = resolve(top, gitDirectory ?? '.git');
     const files = [global ?? join(homedir(), '.config', 'git', 'ignore'), exclude ?? '.git/info/exclude'];
-    this.#excludes = files.map((file) => readRules(resolve(top, file), 0)).join('\n');
+    this.#excludes = files.map((file) => readSmallFile(resolve(top, file))).join('\n');
   }
 
   /** The parents of the directory are not checked. */
@@ -88,27 +86,10 @@ function findTop(directory: string): string | null {
 }
 
 /** Returns no lines if Git is missing or fails. */
-function askGit(cwd: string, args: readonly string[]): readonly string[] {
-  const { status, stdout } = spawnSync('git', args, { cwd, encoding: 'utf8', timeout: gitTimeoutMs });
-  return status === 0 ? stdout.split('\n').filter((line) => line !== '') : [];
+function askGit(top: string, args: readonly string[]): readonly string[] {
+  return (runGit(['-C', top, ...args], process.env) ?? '').split('\n').filter((line) => line !== '');
 }
 
-/** Like Git, this does not follow a link. */
 function readGitignore(directory: string): string {
-  return readRules(join(directory, '.gitignore'), constants.O_NOFOLLOW);
-}
-
-function readRules(path: string, flags: number): string {
-  if (!existsSync(path)) return '';
-  try {
-    const file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | flags);
-    try {
-      const stats = fstatSync(file);
-      return stats.isFile() && stats.size <= maxRulesBytes ? readFileSync(file, 'utf8') : '';
-    } finally {
-      closeSync(file);
-    }
-  } catch {
-    return '';
-  }
+  return readSmallFile(join(directory, '.gitignore')).toString();
 }
