@@ -11,7 +11,7 @@
 #   replaced INODE PATH       Says that PATH no longer leads to INODE, which a program may still watch. Needs Python.
 #   finish                    Replies with `ID:missed` for each failed `raise`, and `ID:echo` for each that changed a ctime.
 #   time [SEEN_UNTIL]         Stores SEEN_UNTIL for `hello`. Replies with the time in milliseconds, and with the uptime.
-#   mounts                    Replies with a checksum of the mount table.
+#   mounts                    Replies with a number that changes with the mount table.
 #   run SCRIPT                Replies with the script's output, which must have no line break.
 # Global REPLY: the result of a function whose comment says so.
 set -u
@@ -64,7 +64,7 @@ has_watches() {
 
 # The search for watches is slow, so a result that has found one lasts until the next check of the clock.
 serve() {
-  local line rest root='' outcomes='' is_watched='' uptime
+  local line rest root='' outcomes='' is_watched='' uptime table='' tables=0
   while IFS= read -r line; do
     rest=${line#* }
     case $line in
@@ -90,7 +90,14 @@ serve() {
         reply "$REPLY $uptime"
         [ -z "$rest" ] || echo "$rest" >"$STATE_DIR/seen-until"
         ;;
-      mounts) reply "$(sha256sum </proc/self/mountinfo)" ;;
+      mounts)
+        # Most shells read a file this way without starting a process. dash reads nothing.
+        # shellcheck disable=SC3034
+        rest=$(</proc/self/mountinfo)
+        [ -n "$rest" ] || rest=$(cat /proc/self/mountinfo)
+        [ "$rest" = "$table" ] || table=$rest tables=$((tables + 1))
+        reply "$tables"
+        ;;
       'run '*)
         unescape "$rest"
         reply "$(eval "$REPLY" </dev/null 2>/dev/null)"

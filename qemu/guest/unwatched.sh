@@ -4,7 +4,7 @@
 # find_unwatched PATH...: prints `INDEX:PID:NAME ` for each program that waits for new entries in the parent of a path, but
 # does not watch the path itself.
 find_unwatched() {
-  local path key keys='' index pid name
+  local path key keys='' index pid name inode device
   for path; do
     key=$(stat -c '%i %d' "${path%/*}/" "$path" | while read -r inode device; do
       printf 'ino:%x,sdev:%x ' "$inode" $((device & 255 | device >> 12 & ~255 | (device >> 8 & 4095) << 20))

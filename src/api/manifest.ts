@@ -20,7 +20,6 @@ import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state
 import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
-import { findTrackedFiles } from './compose.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { checkLocalPlays } from './ansible/local-plays.ts';
 
@@ -70,18 +69,6 @@ async function withInspectedShares(
     return directory;
   };
   return ok({ ...loaded.value, desired: withSharePaths(desired, inspect) });
-}
-
-/** Only the commands that apply a manifest check this, so an existing lab stays usable. */
-export function requireUntrackedGuestDirs(desired: ResolvedLab | null, scope: readonly string[] | null): Result<void> {
-  const failures: Failure[] = [];
-  for (const { spec } of desired?.nodes ?? []) {
-    for (const { host, guest, guestDirs = [] } of scope?.includes(spec.name) === false ? [] : spec.shares) {
-      for (const [entry, file] of findTrackedFiles(host, guestDirs).value)
-        failures.push(failure('share_guest_dir_tracked', { node: spec.name, guest, entry, file }));
-    }
-  }
-  return failures.length === 0 ? ok(undefined) : fail(...failures);
 }
 
 async function readManifest(

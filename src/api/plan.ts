@@ -33,12 +33,8 @@ import { findMissingImages } from '../engine/preflight/images.ts';
 import { withUnverifiedLabImages } from '../engine/preflight/lab-images.ts';
 import type { LabPorts, ReadOnlyPorts } from './environment.ts';
 import { withImageUrls } from './hosted-images.ts';
-import {
-  type AppliedSpecs,
-  loadManifestOrApplied,
-  type ProtectionRequest,
-  requireUntrackedGuestDirs,
-} from './manifest.ts';
+import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
+import { requireUntrackedGuestDirs } from './guest-dirs.ts';
 import { loadProvisioning, readSteps } from './provisioning.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {

@@ -18,13 +18,8 @@ import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { withImageUrls } from '../hosted-images.ts';
-import {
-  type AppliedSpecs,
-  loadManifest,
-  loadManifestOrApplied,
-  type ProtectionRequest,
-  requireUntrackedGuestDirs,
-} from '../manifest.ts';
+import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
+import { requireUntrackedGuestDirs } from '../guest-dirs.ts';
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './lifecycle.ts';
 import type { NodesRequest } from './nodes.ts';

@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { shellQuote } from '../../core/base/text.ts';
 import { lacksShareTransport } from '../../core/image/catalog.ts';
-import { sharesLimit } from '../../core/manifest/device-readers.ts';
+import { sharesLimit } from '../../core/spec/devices.ts';
 import { findReservedDirectory } from '../../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './rules.ts';
 import { reportLeavingLinks } from './links.ts';

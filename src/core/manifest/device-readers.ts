@@ -1,7 +1,7 @@
 // Readers for a node's disks, shares and forwarded ports. Each returns undefined after reporting an error.
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
-import { rootSerial, seedSerial, shareTransports } from '../spec/devices.ts';
+import { rootSerial, seedSerial, sharesLimit, shareTransports } from '../spec/devices.ts';
 import { isRawDisk } from '../spec/disks.ts';
 import {
   automaticPort,
@@ -206,9 +206,6 @@ function checksum(text: string): string {
   for (let index = 0; index < text.length; index += 1) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, '0');
 }
-
-/** One PCI slot each. */
-export const sharesLimit = 8;
 
 const shareExample = '{host: /home/me/src, guest: /src}';
 

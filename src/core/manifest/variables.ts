@@ -22,9 +22,9 @@ import {
   readDisks,
   readPorts,
   readShares,
-  sharesLimit,
   writeDisk,
 } from './device-readers.ts';
+import { sharesLimit } from '../spec/devices.ts';
 import { internetExample, readInternet } from './internet-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { readServerAddresses, serverAddressesExample } from './server-address-readers.ts';

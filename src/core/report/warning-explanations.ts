@@ -187,11 +187,11 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_source_unusable:
     'The path of a share is no longer a usable directory, so the next start will fail. Restore the directory, or edit vm_shares and run paddock reload --shares NODE.',
   share_unprotected:
-    'Paddock could not mount a directory of guest_dirs or a Git directory, or could not write the files that Git needs in the node. Repair sudo or free space on the root disk. The next command tries again.',
+    'Paddock could not mount a directory of guest_dirs or a Git directory, or could not write the files that Git needs in the node. Repair sudo or free space on the root disk, and the next command tries again.',
   share_guest_dir_unmounted:
     "An entry of guest_dirs would hide a tracked file, which Git in the node would take for deleted. The node uses the host's directory until no file there is tracked, and keeps its own contents meanwhile.",
   share_guest_dir_leaked:
-    "The host removed or replaced a directory of guest_dirs, and files appeared in the host's directory before the mount returned. Check who wrote them. After a command has shown the warning, paddock up NODE clears it.",
+    "The host removed or replaced a directory of guest_dirs, and files appeared in the host's directory before the mount returned. Check who wrote them; paddock up NODE clears the warning once a command has shown it.",
   share_directory_unwatched:
     'No safe file event announces a directory that the host has created, so some programs miss the edits in it. Restart the named program.',
   share_watcher_stopped:

@@ -2,10 +2,9 @@
 import type { NodeName } from '../base/primitives.ts';
 import { parseJson } from '../base/schema.ts';
 import type { Failure } from '../errors/result.ts';
-import { sharesLimit } from '../manifest/device-readers.ts';
 import { type NodeRecord } from '../state/model.ts';
 import { type ProcessIdentity, processIdentitySchema } from '../state/process-identity.ts';
-import type { ShareTransport } from '../spec/devices.ts';
+import { sharesLimit, type ShareTransport } from '../spec/devices.ts';
 import { loginUid, type NodeSpec, type ShareSpec } from '../spec/spec.ts';
 import type { VmSockets } from '../spec/vm.ts';
 

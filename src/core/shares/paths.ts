@@ -1,6 +1,6 @@
 // Decides where a share with `same_path` appears in the guest, and which Git directory comes with it.
 import { compareText } from '../base/text.ts';
-import { sharesLimit } from '../manifest/device-readers.ts';
+import { sharesLimit } from '../spec/devices.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { findReservedDirectory, isFilePath } from '../manifest/value-readers.ts';

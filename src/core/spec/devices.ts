@@ -90,3 +90,6 @@ export function diskSerial(id: string, sha256: Sha256): string {
   if (id.length <= serialBytes) return id;
   return `${id.slice(0, 9)}_${sha256(`disk ${id}`).slice(0, 10)}`;
 }
+
+/** One PCI slot each. */
+export const sharesLimit = 8;
