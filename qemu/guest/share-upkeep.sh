@@ -28,6 +28,21 @@ mount_guest_dir() {
   make_directory "$GUEST_DIRS$2" "$1" /dev/null && shift && bind_directory "$GUEST_DIRS$1" "$@"
 }
 
+# move_tracked_files USER PATH FILE...: overwrites nothing. A bind mount of the parent shows the host's directory below
+# the mount, so the files never look deleted.
+move_tracked_files() {
+  local user="$1" store="$GUEST_DIRS$2" path="$2" view=/run/paddock-tracked file
+  shift 2
+  # shellcheck disable=SC3013  # dash and BusyBox have -ef
+  [ "$path" -ef "$store" ] || return 0
+  mkdir -p "$view" && mount --bind "${path%/*}" "$view" || return
+  tar -cf - -C "$store" -- "$@" | sudo -n -u "$user" tar -xkf - -C "$view/${path##*/}"
+  for file; do
+    if cmp -s "$store/$file" "$view/${path##*/}/$file"; then rm "$store/$file"; fi
+  done
+  umount "$view"
+}
+
 # mount_git_directory TAG RELATIVE_PATH TARGET...: TAG is that of the share's uncached server.
 mount_git_directory() {
   local tag="$1" path="$2" options=defaults

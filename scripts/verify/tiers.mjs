@@ -161,6 +161,7 @@ const guestTests = [
   'real/guest/exact-checkout',
   'real/guest/like-host',
   'real/guest/login-fallback',
+  'real/guest/guest-dirs',
   'real/guest/share-watch',
   'real/guest/shares',
   'real/library/clone',

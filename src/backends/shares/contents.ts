@@ -106,6 +106,16 @@ export function hasChangesSince(directory: string, sinceMs: number): boolean {
   return false;
 }
 
+/** A new directory can get the inode number of one that was just deleted. */
+export function identify({ ino, birthtimeNs }: BigIntStats): string {
+  return `${ino}:${birthtimeNs}`;
+}
+
+export function hasDirectory(parent: string, identity: string | undefined): boolean {
+  const found = listDirectory(parent).map((entry) => (entry.isDirectory() ? statPath(join(parent, entry.name)) : null));
+  return found.some((stats) => stats !== null && identify(stats) === identity);
+}
+
 /** Null if the path is missing or cannot be reached. */
 export function statPath(path: Buffer | string): BigIntStats | null {
   try {

@@ -2,7 +2,7 @@
 // A guest can write a repository's configuration and index. No program that they name runs, and no file that they name is copied.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 
@@ -52,6 +52,8 @@ const copiedKeys = [
   /^(?:pull\.(?:rebase|ff)|merge\.(?:ff|log|renormalize)|rebase\.auto(?:squash|stash))$/u,
   /^(?:(?:commit|tag|push)\.gpgsign|tag\.forcesignannotated|gpg\.format|user\.signingkey)$/u,
 ];
+const missingFilter =
+  "echo 'paddock: the host has this filter. Configure it in the node too, or use Git on the host' >&2; false";
 /** The settings that name a file of rules, and the name of the default file. */
 const ruleFiles = { 'core.excludesfile': 'ignore', 'core.attributesfile': 'attributes' };
 
@@ -80,8 +82,8 @@ export function readGitFiles(
 ): Sourced<readonly { readonly name: string; readonly contents: Buffer }[]> {
   const reading: Reading = { env: gitEnvironment(env), shares, sources: new Set(), files: new Map() };
   let config = '[gc]\n\tworktreePruneExpire = never\n';
-  const include = (name: string, settings: Settings, patterns: readonly string[]): void => {
-    reading.files.set(name, configText(translate(name, settings, reading)));
+  const include = (name: string, settings: Settings, patterns: readonly string[], ignored = ''): void => {
+    reading.files.set(name, configText(translate(name, settings, reading, ignored)));
     config += configText(patterns.map((pattern) => [`includeIf.gitdir:${pattern}.path`, name]));
   };
   // These also serve a repository that appears later. A condition can only add settings to them.
@@ -96,14 +98,30 @@ export function readGitFiles(
       const path = join(gitDirectory, below);
       const own = [join(gitDirectory, 'config'), join(path, 'config.worktree')];
       const text = own.map((file) => readSource(file, reading)).join('\n');
-      if (!hasConditions && !/include|filter|(?:excludes|attributes)file/iu.test(text)) continue;
+      const gitFile =
+        below === '' ? gitDirectory : resolve(path, readSource(join(path, 'gitdir'), reading).toString().trim());
+      const ignored = guestDirRules(dirname(gitFile), shares);
+      if (ignored === '' && !hasConditions && !/include|filter|(?:excludes|attributes)file/iu.test(text)) continue;
       const patterns = guestPaths.map((guest) => escapeGlob(join(guest, below)));
-      include(createHash('sha256').update(path).digest('hex').slice(0, 16), listSettings(path, reading), patterns);
+      include(
+        createHash('sha256').update(path).digest('hex').slice(0, 16),
+        listSettings(path, reading),
+        patterns,
+        ignored,
+      );
     }
   }
   reading.files.set('config', config);
   const value = [...reading.files].map(([name, contents]) => ({ name, contents: Buffer.from(contents) }));
   return { value, sources: [...reading.sources] };
+}
+
+/** Git in a node must ignore its `guest_dirs`. It cannot remove a mount point, and the host lacks the files that it would add. */
+function guestDirRules(checkout: string, shares: readonly ShareSpec[]): string {
+  const paths = shares.flatMap(({ host, guestDirs = [] }) =>
+    guestDirs.map((path) => relative(checkout, join(host, path))),
+  );
+  return paths.map((path) => (path.startsWith('../') ? '' : `\n/${escapeGlob(path)}/\n`)).join('');
 }
 
 function listSettings(gitDirectory: string, { env, sources }: Reading): Settings {
@@ -131,7 +149,7 @@ function listSettings(gitDirectory: string, { env, sources }: Reading): Settings
 }
 
 /** The guest's system-wide settings for one Git directory. The repository's own files outrank them there too. */
-function translate(name: string, settings: Settings, reading: Reading): ReadonlyMap<string, string> {
+function translate(name: string, settings: Settings, reading: Reading, ignored: string): ReadonlyMap<string, string> {
   // Git stops at an invalid value even if another file overrides it, and prints the value.
   const refuse = (problem: string): Map<string, string> => new Map([['core.ignoreCase', `paddock: ${problem}`]]);
   if (settings === null) return refuse('Git on the host cannot read its configuration. Run git config --list there');
@@ -150,9 +168,9 @@ function translate(name: string, settings: Settings, reading: Reading): Readonly
     if (required && required.scope !== 'user' && /^(?:false|no|off|0|)$/iu.test(required.value))
       return refuse(`Git would skip a filter that fails in the node. Run git config ${required.key} true on the host`);
     result.set(`${filter}.required`, 'true');
-    // A required filter needs both directions.
+    // A required filter needs both directions. Without a command, a checkout would skip it.
     for (const other of [`${filter}.clean`, `${filter}.smudge`])
-      if (!last.has(other) && !last.has(`${filter}.process`)) result.set(other, 'cat');
+      result.set(other, last.has(other) || last.has(`${filter}.process`) ? missingFilter : 'cat');
   }
   const copy = (key: string, suffix: string, contents: string | Buffer): void => {
     reading.files.set(`${name}.${suffix}`, contents);
@@ -165,7 +183,8 @@ function translate(name: string, settings: Settings, reading: Reading): Readonly
     const inGuest = /^(?:\/(?!dev\/null$)|~|%\(|\.\.\/)/u.test(path) ? guestPathOf(path, reading) : path;
     const isTrusted = scope === 'user' && isAbsolute(path) && ![file, path].some((each) => crossesShare(each, reading));
     if (inGuest !== null && (scope === 'user' || inGuest === value)) result.set(key, inGuest);
-    else if (isTrusted) copy(key, kind, readSource(path, reading));
+    else if (isTrusted)
+      copy(key, kind, Buffer.concat([readSource(path, reading), Buffer.from(kind === 'ignore' ? ignored : '')]));
     else return refuse(`${key} names a host file that the node cannot have. Set it in ~/.gitconfig, outside the share`);
   }
   // With the public key, ssh-keygen signs through a forwarded agent.
@@ -196,37 +215,31 @@ function crossesShare(path: string, reading: Reading, linksLeft = 8): boolean {
   return false;
 }
 
-/** The entries of `guest_dirs` below which Git tracks a file that exists on the host. */
-export function findTrackedEntries(shareRoot: string, guestDirs: readonly string[]): Sourced<readonly string[]> {
-  const { value, sources } = findTrackedFiles(shareRoot, guestDirs);
-  return { value: guestDirs.filter((entry) => value.has(entry)), sources };
-}
-
-/** One such file for each entry that has any, relative to the share. */
+/** By entry of `guest_dirs`, the files below it that Git tracks, relative to the share. An entry without any is absent. */
 export function findTrackedFiles(
   shareRoot: string,
   guestDirs: readonly string[],
-): Sourced<ReadonlyMap<string, string>> {
+): Sourced<ReadonlyMap<string, readonly string[]>> {
   const paths = guestDirs.map((entry) => join(shareRoot, entry));
-  // Most entries are empty mount points, which need no process.
-  const filled = paths.filter((path) => listDirectory(path).length > 0);
   const parents = new Set<string>();
-  for (const path of filled)
+  for (const path of paths)
     for (let up = path; relative(shareRoot, up) !== ''; up = dirname(up)) parents.add(dirname(up));
-  const sources = [...paths];
-  const value = new Map<string, string>();
+  const sources: string[] = [];
+  const value = new Map<string, readonly string[]>();
   for (const top of parents) {
     const link = /^gitdir: (.+)/u.exec(readSmallFile(join(top, '.git')).toString())?.[1];
     const index = resolve(top, link ?? '.git', 'index');
     sources.push(index);
     if (!existsSync(index)) continue;
-    const below = filled.map((path) => relative(top, path)).filter((path) => !/^(?:\.\.(?:\/|$)|$)/u.test(path));
+    const below = paths.map((path) => relative(top, path)).filter((path) => !/^(?:\.\.(?:\/|$)|$)/u.test(path));
     const options = [`--git-dir=${dirname(index)}`, '--work-tree=.', '--literal-pathspecs', '-c', 'core.fsmonitor='];
-    const files = (runGit(['-C', top, ...options, 'ls-files', '-z', '--', ...below], {}) ?? '').split('\0');
+    const lines = (runGit(['-C', top, ...options, 'ls-files', '-zt', '--', ...below], {}) ?? '').split('\0');
+    // S marks the files that a sparse checkout omits.
+    const files = lines.filter((line) => !line.startsWith('S')).map((line) => line.slice(2));
+    const inShare = (path: string): string => relative(shareRoot, join(top, path));
     for (const entry of below) {
       const inside = files.filter((each) => `${each}/`.startsWith(`${entry}/`));
-      const file = inside.find((each) => attempt(() => lstatSync(join(top, each))) !== null);
-      if (file !== undefined) value.set(relative(shareRoot, join(top, entry)), relative(shareRoot, join(top, file)));
+      if (inside.length > 0) value.set(inShare(entry), inside.map(inShare));
     }
   }
   return { value, sources };

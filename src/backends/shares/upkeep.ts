@@ -2,7 +2,7 @@
 // long as the VM runs. Without a watcher, each command has its own.
 import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import {
   escapeBytes,
   mountTasks,
@@ -19,11 +19,13 @@ import {
   createMountPoints,
   findGitDirectories,
   hasChangesSince,
+  hasDirectory,
+  identify,
   inspectMountPoint,
   readWorktrees,
   statPath,
 } from './contents.ts';
-import { findTrackedEntries, readGitFiles, type Sourced } from './git-settings.ts';
+import { findTrackedFiles, readGitFiles, type Sourced } from './git-settings.ts';
 
 /** The number of directories in which to look for repositories. A command must not wait for a large share. */
 const searchLimits = { start: 20_000, command: 100, poll: 2 };
@@ -52,6 +54,8 @@ export class Upkeep {
   /** By host path, since when a mount point has been missing, and when its mount was last known to be in place. */
   readonly #missingSinceMs = new Map<string, number>();
   readonly #mountedAtMs = new Map<string, number>();
+  /** By host path, the identity that each parent of a mount point has last had. */
+  readonly #parents = new Map<string, string>();
   #surveyedAtMs = Date.now();
 
   constructor(config: UpkeepConfig) {
@@ -68,7 +72,6 @@ export class Upkeep {
   survey(occasion: keyof typeof searchLimits, { prunes = false, removedAtMs = 0 } = {}): Survey {
     const { shares } = this.#config;
     const facts: ShareFacts[] = [];
-    const tracked: UpkeepProblem[] = [];
     const inodes: string[] = [];
     let dueInMs = Infinity;
     for (const share of shares.filter(isPresent)) {
@@ -77,20 +80,24 @@ export class Upkeep {
       const paths = [...known].filter((path) => existsSync(join(share.host, path, 'HEAD'))).sort();
       // A checkout that has lost its repository is probably being deleted.
       const isDoomed = known.has('.git') && !paths.includes('.git');
-      const hidden = this.#read(share, '', () => findTrackedEntries(share.host, share.guestDirs));
+      const hidden = this.#read(share, '', () => findTrackedFiles(share.host, share.guestDirs));
       const guestDirs: string[] = [];
       for (const path of share.guestDirs) {
+        if (this.#hasRenamedParent(share.host, path)) continue;
         const waitMs = occasion === 'poll' ? this.#waitForMountPoint(share.host, path, removedAtMs) : 0;
         if (waitMs > 0) dueInMs = Math.min(dueInMs, waitMs);
         else if (occasion !== 'poll' || !isDoomed) createMountPoints(share.host, [path]);
         const { stats } = inspectMountPoint(share.host, path);
-        if (hidden.includes(path)) tracked.push({ kind: 'tracked', path: `${share.guest}/${path}` });
-        else if (stats !== null) guestDirs.push(path);
-        inodes.push([stats?.ino, stats?.birthtimeNs].join());
+        if (stats !== null && !hidden.has(path)) guestDirs.push(path);
+        inodes.push(stats === null ? '' : identify(stats));
       }
       inodes.push(...paths.map((path) => String(statPath(join(share.host, path))?.ino)));
       const gitDirectories = paths.map((path) => ({ path, worktrees: readWorktrees(join(share.host, path)) }));
-      facts.push({ share, guestDirs, gitDirectories });
+      const tracked = [...hidden].map(([path, files]) => ({
+        path,
+        missing: files.filter((file) => statPath(join(share.host, file)) === null).map((file) => relative(path, file)),
+      }));
+      facts.push({ share, guestDirs, tracked, gitDirectories });
     }
     // What belongs to a share that cannot be read now must stay.
     const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
@@ -99,6 +106,9 @@ export class Upkeep {
       ...placeholderTasks(shares, facts, { prunes: prunes && hasGit }),
       ...(hasGit ? [this.#gitSettingsTask(facts)] : []),
     ];
+    const tracked = facts.flatMap(({ share, tracked: entries = [] }) =>
+      entries.map(({ path }) => ({ kind: 'tracked', path: `${share.guest}/${path}` }) as const),
+    );
     this.#surveyedAtMs = Date.now();
     return { tasks, signature: digestOf([tasks, inodes]), tracked, dueInMs };
   }
@@ -122,6 +132,17 @@ export class Upkeep {
   /** The guest's mount table has shown that all of these tasks were still done at that time. */
   confirm({ tasks }: Survey, atMs: number): void {
     for (const task of tasks) if (task.kind === 'guest_dir') this.#mountedAtMs.set(task.host, atMs);
+  }
+
+  /** A parent that the user has renamed stays missing. Renaming it back would otherwise put it inside the new directory. */
+  #hasRenamedParent(root: string, path: string): boolean {
+    let isRenamed = false;
+    for (let parent = dirname(path); parent !== '.'; parent = dirname(parent)) {
+      const [directory, stats] = [join(root, parent), statPath(join(root, parent))];
+      if (stats !== null) this.#parents.set(directory, identify(stats));
+      else isRenamed ||= hasDirectory(dirname(directory), this.#parents.get(directory));
+    }
+    return isRenamed;
   }
 
   /** Returns the time until a missing mount point may be created. */
@@ -148,8 +169,12 @@ export class Upkeep {
         guestPaths: guestPaths(share).map((root) => join(root, path)),
       })),
     );
-    return this.#read('git', digestOf(repositories), () => {
-      const { value, sources } = readGitFiles(repositories, this.#config.gitEnvironment, this.#config.shares);
+    const shares = facts.map(({ share, tracked = [] }) => ({
+      ...share,
+      guestDirs: share.guestDirs.filter((path) => tracked.every((each) => each.path !== path)),
+    }));
+    return this.#read('git', digestOf([repositories, shares]), () => {
+      const { value, sources } = readGitFiles(repositories, this.#config.gitEnvironment, shares);
       const files = value.map(({ name, contents }) => ({ name, contents: escapeBytes(contents.toString('latin1')) }));
       return { value: { kind: 'git_settings', digest: digestOf(files), files }, sources };
     });

@@ -17,6 +17,8 @@ export interface ShareFacts {
   readonly share: KeptShare;
   /** The entries of `guest_dirs` that are directories on the host, and hide no tracked file. */
   readonly guestDirs: readonly string[];
+  /** The other entries, with the tracked files that the host lacks, relative to the entry. */
+  readonly tracked?: readonly { readonly path: string; readonly missing: readonly string[] }[];
   readonly gitDirectories: readonly GitDirectory[];
 }
 
@@ -24,6 +26,8 @@ export interface ShareFacts {
 export type UpkeepTask =
   /** Removes the binds that the share no longer needs. `kept` is relative to the share. */
   | { readonly kind: 'unmount_others'; readonly tag: string; readonly kept: readonly string[] }
+  /** Moves the tracked files that Git in the guest has written to a directory of the root disk into the share. */
+  | { readonly kind: 'tracked_files'; readonly path: string; readonly files: readonly string[] }
   /** Mounts a directory of the root disk. */
   | { readonly kind: 'guest_dir'; readonly host: string; readonly targets: readonly string[] }
   /** Mounts a Git directory from the share's uncached server. */
@@ -46,7 +50,7 @@ export interface UpkeepProblem {
   readonly path: string;
 }
 
-export function mountTasks({ share, guestDirs, gitDirectories }: ShareFacts): readonly UpkeepTask[] {
+export function mountTasks({ share, guestDirs, tracked = [], gitDirectories }: ShareFacts): readonly UpkeepTask[] {
   const { gitTag: tag } = share;
   if (tag === null && share.guestDirs.length === 0) return [];
   const targetsOf = (path: string): readonly string[] => guestPaths(share).map((root) => `${root}/${path}`);
@@ -64,7 +68,10 @@ export function mountTasks({ share, guestDirs, gitDirectories }: ShareFacts): re
     kept.push(path);
     covered.push(path);
   }
-  return [{ kind: 'unmount_others', tag: share.tag, kept }, ...tasks];
+  const moves = tracked
+    .filter(({ missing }) => missing.length > 0)
+    .map(({ path, missing }) => ({ kind: 'tracked_files', path: `${share.guest}/${path}`, files: missing }) as const);
+  return [...moves, { kind: 'unmount_others', tag: share.tag, kept }, ...tasks];
 }
 
 /** `shares` are all shares of the node, and `facts` describe those that the guest can use. */
@@ -101,6 +108,8 @@ function callOf(user: string, task: UpkeepTask): readonly string[] {
   switch (task.kind) {
     case 'unmount_others':
       return ['unmount_others', task.tag, task.kept.map(escapeMountPath).join('\n')];
+    case 'tracked_files':
+      return ['move_tracked_files', user, task.path, ...task.files];
     case 'guest_dir':
       return ['mount_guest_dir', user, ...task.targets];
     case 'git_directory':

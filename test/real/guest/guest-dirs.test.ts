@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { installHostGit } from '../../lab/shares/host-git.ts';
 import { watcherPids } from '../../lab/shares/share-watch.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -106,6 +107,30 @@ withRealQemu(() => {
       });
       onHost('git rm -q --cached node_modules/HOST');
       await expect.poll(() => inSession('ls node_modules')).toBe('GUEST');
+    });
+
+    test('a file that Git in the node writes below an entry reaches the host', async () => {
+      await installHostGit(lab, 'dev');
+      await inSession('mkdir node_modules/new; echo page >"node_modules/new/a b"; git add -f node_modules/new');
+      await expect.poll(() => inSession('ls node_modules')).toBe('HOST\nnew');
+      expect(onHost('git status -s; cat node_modules/new/*')).toBe('A  "node_modules/new/a b"\npage');
+      expect(await inSession('git status -s')).toBe('A  "node_modules/new/a b"');
+      onHost('git rm -qrf node_modules/new');
+      await expect.poll(() => inSession('find node_modules -type f')).toBe('node_modules/GUEST');
+      await inSession('rmdir node_modules/new');
+    });
+
+    test('git stash -u works beside an entry that the project does not ignore', async () => {
+      onHost(`git rm -q .gitignore; ${commit} two`);
+      const stash = 'touch new; git -c user.name=T -c user.email=t@example.invalid stash -qu; echo $?; ls node_modules';
+      expect(await inSession(stash)).toBe('0\nGUEST');
+    });
+
+    test('a parent that the host has renamed is not created again', async () => {
+      onHost('mv api service');
+      await lab.guest('dev', 'sleep 2');
+      onHost('test ! -e api; mv service api');
+      await expect.poll(() => inSession('ls api/node_modules/GUEST')).toBe('api/node_modules/GUEST');
     });
 
     test('without its watcher, a command restores the mount itself', async () => {

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { KeptShare } from '../../../core/shares/watch.ts';
 import type { WatcherReport } from '../../../ports/shares.ts';
-import { isGitDirectory, statPath } from '../contents.ts';
+import { identify, isGitDirectory, statPath } from '../contents.ts';
 import { isPresent } from '../upkeep.ts';
 import { Repository } from './repository.ts';
 
@@ -193,11 +193,6 @@ export class Tree {
 
 export function toText(path: BytePath): string {
   return Buffer.from(path, 'latin1').toString();
-}
-
-/** A new directory can get the inode number of one that was just deleted. */
-function identify({ ino, birthtimeNs }: BigIntStats): string {
-  return `${ino}:${birthtimeNs}`;
 }
 
 function forget({ watcher, children }: Directory): void {

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, realpathSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { findGitDirectories } from '../../../../src/backends/shares/contents.ts';
-import { findTrackedEntries, gitEnvironment, readGitFiles } from '../../../../src/backends/shares/git-settings.ts';
+import { findTrackedFiles, gitEnvironment, readGitFiles } from '../../../../src/backends/shares/git-settings.ts';
 import { gitDefaults } from '../../../../src/core/guest/job.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
@@ -13,7 +13,7 @@ user() { git config --global "$@"; }`;
 const date = '2020-01-01T00:00:00Z';
 
 /** `script` runs in the repository ~/share. The guest has a copy of it at another path, or with `samePath` the original. */
-function createHost(script, { samePath = false, variables = {} } = {}) {
+function createHost(script, { samePath = false, variables = {}, guestDirs = [] } = {}) {
   const root = realpathSync(temporaryDirectory('paddock-git-'));
   const [home, etc] = [join(root, 'home'), join(root, 'etc')];
   const share = join(home, 'share');
@@ -34,7 +34,7 @@ function createHost(script, { samePath = false, variables = {} } = {}) {
       })),
       env,
       [
-        { host: share, guest: guestShare, readonly: false },
+        { host: share, guest: guestShare, readonly: false, guestDirs },
         { host: join(home, 'data'), guest: '/data', readonly: false },
       ],
     );
@@ -218,7 +218,7 @@ test('the sources include the files that do not exist yet', () => {
 test('a host without Git still protects its worktrees', () => {
   const { read, share } = createHost('mkdir tmp; touch tmp/.keep; git add .');
   vi.stubEnv('PATH', '/nonexistent');
-  const [{ value }, tracked] = [read(), findTrackedEntries(share, ['tmp']).value];
+  const [{ value }, tracked] = [read(), [...findTrackedFiles(share, ['tmp']).value.keys()]];
   vi.unstubAllEnvs();
   expect(value.at(-1)).toMatchObject({ name: 'config' });
   expect(value.at(-1).contents.toString()).toContain('worktreePruneExpire = never');
@@ -226,16 +226,35 @@ test('a host without Git still protects its worktrees', () => {
   expect(tracked).toEqual([]);
 });
 
-describe('findTrackedEntries', () => {
-  test('finds the entries with a tracked file that exists', () => {
+test("a checkout in the guest refuses to skip the host's filter", () => {
+  const { guest } = createHost(`user filter.x.clean base64; user filter.x.smudge 'base64 -d'
+echo '*.dat filter=x' >.gitattributes; echo hello >s.dat; git add .; git commit -qm two; rm s.dat`);
+  expect(guest('git restore s.dat')).toMatchObject({
+    status: 128,
+    stderr: expect.stringContaining('paddock: the host has'),
+  });
+  const configured = `user filter.x.clean base64; user filter.x.smudge 'base64 -d'; git restore s.dat; cat s.dat`;
+  expect(guest(configured)).toMatchObject({ status: 0, stdout: 'hello\n' });
+});
+
+test('the guest ignores its guest_dirs, and no directory of that name elsewhere', () => {
+  const script = `printf .env >~/.config/git/ignore; repository nested; echo nested >.git/info/exclude
+mkdir -p .venv 'a [b]/out' sub/.venv nested/.venv; touch .env .venv/x 'a [b]/out/x' sub/.venv/x nested/.venv/x`;
+  const { guest } = createHost(script, { guestDirs: ['.venv', 'a [b]/out'] });
+  expect(guest('git status -s -uall; git -C nested status -s').stdout).toBe('?? sub/.venv/x\n?? .venv/\n');
+});
+
+describe('findTrackedFiles', () => {
+  test('finds the entries with a tracked file, also if the host lacks that file', () => {
     const { share } = createHost(`repository nested; repository ~/library
 mkdir -p ~/library/log tmp/cache nested/out gone '[t]mp' tmp2; touch ~/library/log/.keep tmp/.keep nested/out/a gone/a
 git -C ~/library add .; git -C ~/library commit -qm two; git submodule add -q ~/library lib/x
 git -C nested add .; git add tmp gone; rm gone/a; touch gone/b tmp/cache/a '[t]mp/.keep' tmp2/a`);
-    const tracked = ['tmp', 'nested/out', 'lib/x/log', 'lib/x', 'lib'];
-    const { value, sources } = findTrackedEntries(share, [...tracked, 'tmp/cache', 'gone', '[t]mp', 'tmp2', 'missing']);
-    expect(value).toEqual(tracked);
-    const names = ['.git/index', 'nested/.git/index', '.git/modules/lib/x/index', 'missing'];
+    const tracked = ['tmp', 'nested/out', 'lib/x/log', 'lib/x', 'lib', 'gone'];
+    const { value, sources } = findTrackedFiles(share, [...tracked, 'tmp/cache', '[t]mp', 'tmp2', 'missing']);
+    expect([...value.keys()].sort()).toEqual(tracked.sort());
+    expect(value.get('nested/out')).toEqual(['nested/out/a']);
+    const names = ['.git/index', 'nested/.git/index', '.git/modules/lib/x/index'];
     expect(sources).toEqual(expect.arrayContaining(names.map((name) => join(share, name))));
   });
 
@@ -249,7 +268,7 @@ git config remote.origin.url ~; git config remote.origin.uploadpack "touch $HOME
     ],
   ])('runs no program that the repository names as %s', (_, script) => {
     const { share, home, host } = createHost(`mkdir tmp; touch tmp/.keep; git add .; git commit -qm two; ${script}`);
-    findTrackedEntries(share, ['tmp']);
+    findTrackedFiles(share, ['tmp']);
     expect(existsSync(join(home, 'ran'))).toBe(false);
     host('git ls-files tmp');
     expect(existsSync(join(home, 'ran'))).toBe(true);
