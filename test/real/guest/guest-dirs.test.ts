@@ -58,6 +58,8 @@ withRealQemu(() => {
     afterAll(() => lab.close());
 
     test('a mount returns after the host has renamed its directory away and back', async () => {
+      // The first upkeep of a watcher would also restore the mount.
+      await sleep(7_000);
       await inSession('while :; do ls node_modules; sleep 0.05; done >/dev/null 2>&1 & poller=$!');
       onHost('mv node_modules nm; sleep 0.3; mv nm node_modules');
       await inSession('kill $poller');
