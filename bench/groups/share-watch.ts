@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { installPython } from '../../test/lab/shares/host-programs.ts';
 import { followEvents, installTools, watcherPids, watchManifest } from '../../test/lab/shares/share-watch.ts';
 import { openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
@@ -29,6 +30,7 @@ export function shareWatchSuites({ guestRounds }: Options): Suite[] {
       createTree(join(lab.folder, 'src'));
       await run(lab, ['up']);
       await installTools(lab);
+      await installPython(lab, 'meta');
       const events = await followEvents(lab, '/src/0/0');
       const [watcher] = watcherPids(lab);
       const pids = [
