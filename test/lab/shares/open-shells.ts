@@ -16,8 +16,13 @@ export const gitEnvironment = {
   GIT_COMMITTER_NAME: 'Test',
   GIT_COMMITTER_EMAIL: 'test@example.invalid',
   GIT_COMMITTER_DATE: '2020-01-01T00:00:00Z',
-  // A slow command would print a progress meter.
+  // A slow command would print a progress meter, or advice with the time that it took.
   GIT_PROGRESS_DELAY: '3600',
+  GIT_CONFIG_COUNT: '2',
+  GIT_CONFIG_KEY_0: 'advice.resetNoRefresh',
+  GIT_CONFIG_VALUE_0: 'false',
+  GIT_CONFIG_KEY_1: 'advice.statusUoption',
+  GIT_CONFIG_VALUE_1: 'false',
   LC_ALL: 'C',
   TERM: 'dumb',
   TZ: 'UTC0',
