@@ -25,8 +25,6 @@ const furtherCases = [
   'sequence/advice',
   // sequence/random, which predicts the refusals under faults
   'unit/cli/vm-conditions',
-  // compat/stored-data and unit/core/plan
-  'compat/planner',
   // contract/backends/switch/filter
   'contract/backends/switch/filter-load',
   // contract/vagrant/command
@@ -85,7 +83,7 @@ const furtherCases = [
   'contract/engine/lock/clocks',
   'contract/engine/lock/obstructed-queue',
   'crash/held-lock',
-  // compat/switch and contract/backends/switch/learning-switch
+  // contract/backends/switch/learning-switch
   'contract/backends/switch/carriers',
   'contract/backends/switch/supervisor',
   // contract/cli/built-command and contract/scripts/package

@@ -5,8 +5,9 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { rootShell } from '../lab/commands.ts';
+import { expectBaseline } from './baseline.ts';
 import { keysOf } from './json-lines.ts';
-import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runCompat } from './released.ts';
+import { expectPortable, fixtures, openRealCompatLab, runCompat } from './released.ts';
 import { homeWithState, portableState } from './state-files.ts';
 
 /** The mini image has neither dpkg nor systemd, so scripts print what those programs would. */
@@ -76,7 +77,7 @@ test('released records can be compared', async () => {
       'files modified /srv/',
     ]);
     expect(changes.find(({ name }) => name === '/etc/app.conf').patch).toContain('-workers = 1\n+workers = 2');
-    await expectReleasedBy(version, 'json-keys-changes.txt', keysOf(report));
+    expectBaseline('json-keys-changes.txt', keysOf(report));
     expect(await compare('before', 'before')).toMatchObject({ exit: 0, report: { nodes: [{ status: 'unchanged' }] } });
   }
 });

@@ -1,4 +1,4 @@
-// The files below `golden/`. A release has a list of lines only if it differs from the earlier releases.
+// The files below `golden/`. They hold the stored data of each release, and the results of opening it.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { releases, type Version } from './releases.ts';
@@ -20,20 +20,15 @@ export function readFixtures(name: string, last?: string): Fixture[] {
     .map((version) => ({ version, text: readFileSync(fixturePath(version, name), 'utf8') }));
 }
 
-export const linesOf = ({ text }: Fixture) => text.trimEnd().split('\n');
-
 export const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
 
-/** The lines that none of the earlier fixtures has. */
-export function addedLines(earlier: readonly Fixture[], actual: readonly string[]): string[] {
-  const known = new Set(earlier.flatMap(linesOf));
-  return actual.filter((line) => !known.has(line));
-}
-
 /** The lines of a fixture that no longer hold. */
-export function missingLines(fixture: Fixture, actual: readonly string[]): string[] {
+export function missingLines(text: string, actual: readonly string[]): string[] {
   // A key that was null is recorded without a type, and may have any type now.
   const untyped = actual.map((line) => line.replace(/ (string|number|boolean|array|object)$/u, ''));
   const lines = new Set([...actual, ...untyped]);
-  return linesOf(fixture).filter((line) => !lines.has(line));
+  return text
+    .trimEnd()
+    .split('\n')
+    .filter((line) => !lines.has(line));
 }

@@ -5,27 +5,28 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { expectBaseline } from './baseline.ts';
 import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
-import { expectReleased, openCompatLab, packageRoot, runCompat } from './released.ts';
+import { openCompatLab, packageRoot, runCompat } from './released.ts';
 
 const { lab, run, json, close } = await openCompatLab();
 afterAll(close);
 
 test('released commands and flags exist', async () => {
-  await expectReleased('flags.txt', await flagsOf([]));
+  expectBaseline('flags.txt', await flagsOf([]));
 });
 
-test('released reason codes keep their class and exit code', async () => {
+test('released reason codes keep their class and exit code', () => {
   // Another test keeps the files in schemas/ equal to the source.
   const table = readFileSync(join(packageRoot, 'schemas', 'reasons.md'), 'utf8');
   const rows = [...table.matchAll(/^\| `(\w+)` \| (\w+) \| (\d+) \|/gmu)];
-  await expectReleased(
+  expectBaseline(
     'reasons.txt',
     rows.map((row) => row.slice(1).join(' ')),
   );
 });
 
-test('the published output schemas keep their keys, types and codes', async () => {
+test('the published output schemas keep their keys, types and codes', () => {
   const names = ['changes', 'destruction', 'disk-export', 'disk-list', 'plan', 'recover', 'validate'];
   const lines = names.flatMap((name) => {
     const schema: unknown = JSON.parse(readFileSync(join(packageRoot, 'schemas', `${name}.schema.json`), 'utf8'));
@@ -35,11 +36,11 @@ test('the published output schemas keep their keys, types and codes', async () =
       return keyword === undefined || typeof value === 'object' ? [key] : [key, `${key}: ${keyword} ${value}`];
     });
   });
-  await expectReleased('schema-keys.txt', lines);
+  expectBaseline('schema-keys.txt', lines);
 });
 
 test('released manifest variables exist', async () => {
-  await expectReleased('variables.txt', valuesOf(await json('explain'), /^\.variables/u));
+  expectBaseline('variables.txt', valuesOf(await json('explain'), /^\.variables/u));
 });
 
 test('init keeps its templates and their sizes', async () => {
@@ -49,7 +50,7 @@ test('init keeps its templates and their sizes', async () => {
     const values = valuesOf(await json('validate', '-f', `${template}.yml`), /^\.(envelope|nodes)/u);
     lines.push(...values.map((line) => `${template}: ${line}`));
   }
-  await expectReleased('templates.txt', lines);
+  expectBaseline('templates.txt', lines);
 });
 
 test('init --share keeps its manifest', async () => {
@@ -65,7 +66,7 @@ test('init --share keeps its manifest', async () => {
     `data disks = ${resolved.nodes[0].disks.length}`,
   ];
   const dependsOnHost = /\.(vm_cpu|vm_mem|node_admin_username|cpus|memoryBytes|user) = /u;
-  await expectReleased('init-share.txt', [
+  expectBaseline('init-share.txt', [
     ...keysOf(JSON.parse(stdout)).map((key) => `init: ${key}`),
     ...values.filter((line) => !dependsOnHost.test(line)),
   ]);
@@ -81,7 +82,7 @@ test('PADDOCK_MIRROR keeps the layout of a mirror', async () => {
   await once(mirror, 'listening');
   const env = { PADDOCK_MIRROR: `http://127.0.0.1:${(mirror.address() as AddressInfo).port}/mirror` };
   await lab.run(['image', 'import', 'https://images.invalid/a/b.qcow2', '--sha256', '0'.repeat(64)], { env });
-  await expectReleased('mirror.txt', requests);
+  expectBaseline('mirror.txt', requests);
 });
 
 test('commands keep their exit codes and JSON keys through a life cycle', async () => {
@@ -110,7 +111,7 @@ test('commands keep their exit codes and JSON keys through a life cycle', async 
     'destroy db --yes',
   ]);
   await observe('retained disk', ['status', 'disk delete db /data --yes', 'purge --yes']);
-  await expectReleased('json-keys.txt', lines);
+  expectBaseline('json-keys.txt', lines);
 });
 
 /** Lists a command, its flags and those of its subcommands, as the help shows them. */

@@ -3,18 +3,18 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { expectBaseline, readBaseline } from './baseline.ts';
 import { breakingChanges } from './breaking-changes.ts';
 import { flatten, keysOf, valuesOf } from './json-lines.ts';
-import { expectReleased, fixtures, openCompatLab, packageRoot } from './released.ts';
+import { openCompatLab, packageRoot } from './released.ts';
 
 const { lab, close } = await openCompatLab();
 afterAll(close);
 
 const declarations = readFileSync(join(packageRoot, 'dist', 'library.d.cts'), 'utf8');
 
-test('a program written against released declarations still compiles', async () => {
-  for (const { version, text } of await fixtures('library.d.cts.txt', () => declarations))
-    expect(compare(text, [declarations]), version).toEqual([[]]);
+test('a program written against the released declarations still compiles', () => {
+  expect(compare(readBaseline('library.d.cts.txt', declarations), [declarations])).toEqual([[]]);
 });
 
 test('the comparison follows the recursive type of the manifest', () => {
@@ -33,7 +33,7 @@ test('the library keeps its entry points, exports, methods and error keys', asyn
   expect(error).toBeInstanceOf(library.PaddockError);
   const { bin, main, types, exports } = require('./package.json');
   const { name, reason, failures, next } = error;
-  await expectReleased('library.txt', [
+  expectBaseline('library.txt', [
     ...valuesOf({ package: { bin, main, types, exports } }, /./u),
     ...flatten({ exports: { ...library }, lab: opened, node: opened.node('db') })
       .map(([path, value]) => `${path} ${typeof value}`)
@@ -75,12 +75,11 @@ describe('the comparison of declarations', () => {
   let results: string[][] = [];
 
   beforeAll(() => {
-    // The edits quote these declarations, also in a run that records another release.
-    const text = readFileSync(join(import.meta.dirname, 'golden', '0.2', 'library.d.cts.txt'), 'utf8');
-    for (const [name, from] of edits) expect(text, name).toContain(from);
+    const sample = readFileSync(join(import.meta.dirname, 'sample.d.cts.txt'), 'utf8');
+    for (const [name, from] of edits) expect(sample, name).toContain(from);
     results = compare(
-      text,
-      edits.map(([, from, to]) => text.replaceAll(from, to)),
+      sample,
+      edits.map(([, from, to]) => sample.replaceAll(from, to)),
     );
   });
 

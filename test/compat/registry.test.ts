@@ -2,8 +2,9 @@ import { copyFileSync, mkdirSync, readFileSync, readdirSync, renameSync, statSyn
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { expectBaseline } from './baseline.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
-import { expectReleased, expectReleasedBy, fixtures, openCompatLab, runCompat } from './released.ts';
+import { expectReleasedBy, fixtures, openCompatLab, runCompat } from './released.ts';
 
 const { lab, close } = await openCompatLab();
 afterAll(close);
@@ -46,7 +47,7 @@ test('the commands that manage labs keep their exit codes and JSON keys', async 
   const { lines, observe } = observeCommands((...args) => run('web', args.join(' ')));
   await observe('no lab', ['list', 'init --image u24 --lab web']);
   await observe('registered', ['list', 'plan', 'status --lab absent', 'attach web src', 'forget web']);
-  await expectReleased('json-keys-labs.txt', lines);
+  expectBaseline('json-keys-labs.txt', lines);
 });
 
 /** A user's home directory with two projects. `placeholders` pairs a fixture's names with the values on this host. */

@@ -7,7 +7,7 @@ import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
 import { type Lab, type LabOptions, openLab } from '../lab/open-lab.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
-import { addedLines, type Fixture, fixturePath, missingLines, readFixtures, toText } from './golden.ts';
+import { type Fixture, fixturePath, missingLines, readFixtures, toText } from './golden.ts';
 import { releases } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */
@@ -24,27 +24,14 @@ export const manifestPath = (name: string) => join(import.meta.dirname, 'manifes
  */
 export async function fixtures(name: string, record: () => Promise<string> | string): Promise<Fixture[]> {
   if (isRecording) await recordFixture(name, record);
-  const found = checkedFixtures(name);
+  const found = readFixtures(name).filter(({ version }) => !isRecording || version === recordingVersion());
   expect(found.length, `releases with ${name}`).toBeGreaterThan(0);
   return found;
 }
 
 /**
- * Requires every line that any release has added to this list among `actual`: additions pass, removals and changes
- * fail. A recording run stores the lines that its release adds, if there are any.
- */
-export async function expectReleased(name: string, actual: readonly string[]): Promise<void> {
-  if (isRecording) {
-    const added = addedLines(readFixtures(name, recordingVersion()), actual);
-    if (added.length > 0) await recordFixture(name, () => toText(added));
-  }
-  expect(readFixtures(name).length, `releases with ${name}`).toBeGreaterThan(0);
-  for (const fixture of checkedFixtures(name)) expectLines(name, fixture, actual);
-}
-
-/**
- * Like `expectReleased`, for the result of opening a fixture of one release. A release without this list had the same
- * result as the release before it.
+ * Requires every recorded line of the result of opening a fixture of this release among `actual`. A release without
+ * this list had the same result as the release before it.
  */
 export async function expectReleasedBy(version: string, name: string, actual: readonly string[]): Promise<void> {
   const latest = () => readFixtures(name, version).at(-1);
@@ -55,13 +42,9 @@ export async function expectReleasedBy(version: string, name: string, actual: re
   expectLines(name, { ...fixture, version }, actual);
 }
 
-function checkedFixtures(name: string): Fixture[] {
-  return readFixtures(name).filter(({ version }) => !isRecording || version === recordingVersion());
-}
-
-function expectLines(name: string, fixture: Fixture, actual: readonly string[]): void {
+export function expectLines(name: string, fixture: Fixture, actual: readonly string[]): void {
   const subject = `lines of ${name} from ${fixture.version} that no longer hold`;
-  expect.soft(missingLines(fixture, actual), subject).toEqual([]);
+  expect.soft(missingLines(fixture.text, actual), subject).toEqual([]);
 }
 
 async function recordFixture(name: string, record: () => Promise<string> | string): Promise<void> {

@@ -2,8 +2,9 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { expectBaseline } from './baseline.ts';
 import { observeCommands } from './json-lines.ts';
-import { expectReleased, fixtures, openCompatLab } from './released.ts';
+import { fixtures, openCompatLab } from './released.ts';
 
 const { lab, close } = await openCompatLab();
 afterAll(close);
@@ -30,7 +31,7 @@ test('a released remote.json reaches its lab, and remote commands keep their JSO
     expect(JSON.parse(readFileSync(record, 'utf8'))).toMatchObject(JSON.parse(text));
   }
   await observe('running', ['status', 'list', 'purge --yes']);
-  await expectReleased('json-keys-remote.txt', lines);
+  expectBaseline('json-keys-remote.txt', lines);
 });
 
 function installServer() {

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { toText } from './golden.ts';
 import { valuesOf } from './json-lines.ts';
-import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab, runCompat } from './released.ts';
+import { expectLines, expectReleasedBy, fixtures, manifestPath, openCompatLab, runCompat } from './released.ts';
 
 const { lab, json, close } = await openCompatLab();
 afterAll(close);
@@ -26,10 +27,12 @@ const manifests = [
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {
   const args = ['-f', manifestPath(name), '--home', temporaryDirectory('paddock-compat-')];
-  await expectReleased(`spec-${name}.txt`, [
+  const lines = [
     ...valuesOf(await json('validate', ...args), /^\.(envelope|nodes)/u),
     ...valuesOf(await json('plan', ...args), /\.(specHash|control)$/u),
-  ]);
+  ];
+  const file = `spec-${name}.txt`;
+  for (const fixture of await fixtures(file, () => toText(lines))) expectLines(file, fixture, lines);
 });
 
 test('a released image cache keeps its images', async () => {

@@ -1,8 +1,9 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { expectBaseline } from '../../compat/baseline.ts';
 import { observeCommands } from '../../compat/json-lines.ts';
-import { expectReleased, openRealCompatLab } from '../../compat/released.ts';
+import { openRealCompatLab } from '../../compat/released.ts';
 import { writeStepFiles } from '../../compat/step-files.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
@@ -25,7 +26,7 @@ test('commands that provision or copy running guests keep their exit codes and J
 
   expect(lines).toContain('template: up --cache: .cache.template string');
   // Waking a guest reports a repair only if its clock is wrong, which depends on the speed of the host.
-  await expectReleased(
+  expectBaseline(
     'json-keys-copies.txt',
     lines.filter((line) => !line.includes('.repairs[]')),
   );

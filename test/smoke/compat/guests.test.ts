@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
+import { expectBaseline } from '../../compat/baseline.ts';
 import { observeCommands } from '../../compat/json-lines.ts';
-import { expectReleased, openRealCompatLab } from '../../compat/released.ts';
+import { openRealCompatLab } from '../../compat/released.ts';
 
 withRealQemu(() => {
   if (lacksRoot('give the commands their own /etc/hosts')) return;
@@ -38,6 +39,6 @@ withRealQemu(() => {
 
     // An empty list would pin no type for the warnings.
     expect(lines).toContain('no lab: up: .nodes[].warnings[] string');
-    await expectReleased('json-keys-guests.txt', lines);
+    expectBaseline('json-keys-guests.txt', lines);
   });
 });
