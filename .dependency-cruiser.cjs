@@ -48,11 +48,11 @@ module.exports = {
     {
       name: 'core-packages',
       severity: 'error',
-      comment: 'core may import only these packages, and no Node.js modules',
+      comment: 'core may import only these packages, and of Node.js only node:path',
       from: { path: '^src/core/' },
       to: {
         pathNot:
-          '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|fast-json-stable-stringify|ipaddr\\.js)/)',
+          '^((node:)?path$|src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|fast-json-stable-stringify|ipaddr\\.js)/)',
       },
     },
     {

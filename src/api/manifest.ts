@@ -1,5 +1,6 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { basename, isAbsolute, resolve } from 'node:path';
+import { isBelow } from '../core/base/paths.ts';
 import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
 import { describeDefaultUserSettings } from '../core/guest/cloud-config.ts';
 import { type UserData, userDataKind } from '../core/guest/cloud-init.ts';
@@ -186,7 +187,7 @@ export async function lastManifestPath(
   const { path, savedCopy } = last;
   if (path === '-') return savedCopy;
   const discovered = await locateManifest(ports, { file: null, cwd });
-  const hasMoved = project !== null && !path.startsWith(`${project}/`);
+  const hasMoved = project !== null && !isBelow(path, project);
   for (const file of hasMoved ? [path, resolve(project, basename(path))] : [path]) {
     if (discovered === file) return null;
     if ((await locateManifest(ports, { file, cwd })) !== null) return file;

@@ -1,5 +1,6 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
-import { basename, dirname, isAbsolute, relative, resolve } from 'node:path';
+import { basename, dirname, relative, resolve } from 'node:path';
+import { isAtOrBelow } from '../core/base/paths.ts';
 import { gitDirectoryFilter, type ShareFiles } from '../core/copy/shares.ts';
 import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
@@ -121,7 +122,7 @@ async function readShares(
     const paths = same.flatMap(({ inputs = [] }) => inputs.map((written) => resolve(guest, written)));
     const named = [...new Set(paths.sort())]
       .map((name) => ({ name, path: resolve(host, relative(guest, name)) }))
-      .filter(({ path }) => !hiddenPaths.some((each) => `${path}/`.startsWith(`${each}/`)));
+      .filter(({ path }) => !hiddenPaths.some((each) => isAtOrBelow(path, each)));
     const read = await readInputs(ports, `inputs of the share ${guest}`, named, {
       secretFiles: excluded,
       hidden: hiddenPaths,
@@ -281,17 +282,12 @@ async function readStepFiles(
     if (file.ok) files.set(name, file.value);
     else if (manual === true && problem !== undefined) files.set(name, { ...unread, problem });
     else failures.push(...file.failures);
-    if (action.kind === 'playbook' && action.runOn === 'control' && isOutside(path, inventory.directory)) {
+    if (action.kind === 'playbook' && action.runOn === 'control' && !isAtOrBelow(path, inventory.directory)) {
       const outside = "is outside the manifest's directory, which is all that the control node receives";
       failures.push(failure('step_file_unusable', { ...named, problem: outside }));
     }
   }
   return failures.length > 0 ? fail(...failures) : ok(files);
-}
-
-function isOutside(path: string, directory: string): boolean {
-  const route = relative(directory, path);
-  return route.startsWith('../') || isAbsolute(route);
 }
 
 async function readCaFiles(

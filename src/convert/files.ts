@@ -1,5 +1,6 @@
 // A project's files as a conversion sees them.
 import { posix } from 'node:path';
+import { isAtOrBelow } from '../core/base/paths.ts';
 
 const maxVarsFiles = 1000;
 
@@ -71,7 +72,7 @@ export function findVarsFiles(
 }
 
 export function isWithin(paths: readonly string[], file: string): boolean {
-  return paths.some((path) => `${file}/`.startsWith(`${path}/`));
+  return paths.some((path) => isAtOrBelow(file, path));
 }
 
 export function isVariableFile(file: string): boolean {

@@ -1,6 +1,7 @@
 // Reads scripts and Ansible's files, and follows their references to other files of the project.
 import { posix } from 'node:path';
 import { type Document, isMap, isPair, isScalar, isSeq, parseDocument, visit } from 'yaml';
+import { isBelow } from '../core/base/paths.ts';
 import { type Location, type ProjectFiles, resolvePath } from './files.ts';
 import { readAnsibleConfig } from './inventory/config.ts';
 
@@ -133,7 +134,7 @@ export class SourceReader {
     const text = removePlays(document, source, this.#readsPlay);
     // The name of a task is prose.
     const lines = this.#addFile(path, text.replace(/^([ \t]*- name:) +[^\s{]+ +[^\s{].*$/gmu, '$1'));
-    if (scope.role !== null && path.startsWith(`${scope.role}/defaults/`)) {
+    if (scope.role !== null && isBelow(path, `${scope.role}/defaults`)) {
       let variable = '';
       for (const line of lines) {
         variable = /^(\w+):/u.exec(line.text)?.[1] ?? variable;
@@ -217,8 +218,7 @@ export class SourceReader {
   #locate(directory: string, path: string): readonly string[] {
     if (!/^[/~]/u.test(path)) return [posix.join(directory, path)];
     const isOnHost = this.user === 'ansible' || this.user === 'person';
-    if (isOnHost || path.startsWith(`${this.#project.root}/`))
-      return [resolvePath(this.#project, this.#project.root, path)];
+    if (isOnHost || isBelow(path, this.#project.root)) return [resolvePath(this.#project, this.#project.root, path)];
     const mapped = this.toHostPath(path);
     return mapped === null ? [] : [mapped];
   }

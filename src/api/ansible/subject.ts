@@ -1,5 +1,6 @@
 // Chooses the manifest and the nodes for the user's own Ansible command.
 import { resolve } from 'node:path';
+import { isBelow } from '../../core/base/paths.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
 import { commandFacts } from '../../core/ansible/facts.ts';
@@ -99,6 +100,6 @@ async function loadLabManifest(
   if (!allowed.ok) return allowed;
   const { inventory } = loaded.value;
   // The overrides mirror the project, and a saved copy is not in it.
-  const isSaved = inventory.directory.startsWith(`${ports.layout.absolute(labDirectories.operations)}/`);
+  const isSaved = isBelow(inventory.directory, ports.layout.absolute(labDirectories.operations));
   return isSaved && cwd !== null ? ok({ ...loaded.value, inventory: { ...inventory, directory: cwd } }) : loaded;
 }

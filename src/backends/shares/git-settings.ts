@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { isAtOrBelow, isBelow } from '../../core/base/paths.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 
 type Env = { readonly [name: string]: string | undefined };
@@ -136,7 +137,7 @@ function listSettings(gitDirectory: string, { env, sources }: Reading): Settings
   addVariable('user.email', env['EMAIL']);
   for (const match of output.matchAll(/(\w+)\0[^:]*:([^\0]*)\0([^\n\0]*)(?:\n([^\0]*))?\0/gu)) {
     const [, scope, file = '', key = '', value = 'true'] = match;
-    const isOwn = /^config(?:\.worktree)?$/u.test(basename(file)) && `${gitDirectory}/`.startsWith(`${dirname(file)}/`);
+    const isOwn = /^config(?:\.worktree)?$/u.test(basename(file)) && isAtOrBelow(gitDirectory, dirname(file));
     const local = isOwn ? 'local' : 'included';
     settings.push({ scope: scope === 'local' || scope === 'worktree' ? local : 'user', file, key, value });
     if (file !== '') sources.add(file);
@@ -199,7 +200,7 @@ function translate(name: string, settings: Settings, reading: Reading, ignored: 
 /** Where the guest has a host file. Null if it is in no share. */
 function guestPathOf(path: string, { shares }: Reading): string | null {
   const real = realPath(path);
-  const share = shares.find(({ host }) => isAbsolute(path) && real.startsWith(`${host}/`));
+  const share = shares.find(({ host }) => isAbsolute(path) && isBelow(real, host));
   return share === undefined ? null : join(share.samePath ?? share.guest, relative(share.host, real));
 }
 
@@ -207,7 +208,7 @@ function guestPathOf(path: string, { shares }: Reading): string | null {
 function crossesShare(path: string, reading: Reading, linksLeft = 8): boolean {
   for (let part = path; part !== dirname(part); part = dirname(part)) {
     const parent = realPath(dirname(part));
-    if (reading.shares.some(({ host, readonly }) => !readonly && `${parent}/`.startsWith(`${host}/`))) return true;
+    if (reading.shares.some(({ host, readonly }) => !readonly && isAtOrBelow(parent, host))) return true;
     const target = attempt(() => readlinkSync(part));
     if (target !== null && (linksLeft === 0 || crossesShare(resolve(parent, target), reading, linksLeft - 1)))
       return true;
@@ -238,7 +239,7 @@ export function findTrackedFiles(
     const files = lines.filter((line) => !line.startsWith('S')).map((line) => line.slice(2));
     const inShare = (path: string): string => relative(shareRoot, join(top, path));
     for (const entry of below) {
-      const inside = files.filter((each) => `${each}/`.startsWith(`${entry}/`));
+      const inside = files.filter((each) => isAtOrBelow(each, entry));
       if (inside.length > 0) value.set(inShare(entry), inside.map(inShare));
     }
   }

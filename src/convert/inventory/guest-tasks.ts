@@ -1,5 +1,6 @@
 // Tells the tasks that can run in a node from those that run only on this computer.
 import { posix } from 'node:path';
+import { isBelow } from '../../core/base/paths.ts';
 import { argumentsOf, type AnsibleTask } from './tasks.ts';
 
 const roleModules = ['include_role', 'import_role'];
@@ -38,9 +39,7 @@ function listIncludes(
     const base = posix.dirname(task.at.file).replace(/\/tasks(?:\/.*)?$/u, '');
     const isIncluded = (file: string): boolean =>
       roles.some((role) => file.includes(role + start) || file.includes(`${role}handlers/`)) ||
-      (file.startsWith(`${base}/`) &&
-        !file.includes('/roles/', base.length) &&
-        names.some((end) => file.endsWith(end)));
+      (isBelow(file, base) && !file.includes('/roles/', base.length) && names.some((end) => file.endsWith(end)));
     return { task, files: known.filter((file) => file !== task.at.file && !playbooks.has(file) && isIncluded(file)) };
   });
 }

@@ -1,5 +1,6 @@
 // Turns the playbooks of a project into steps, and reports what they need in order to run.
 import { posix } from 'node:path';
+import { isBelow } from '../../core/base/paths.ts';
 import { listFirst, shellQuote } from '../../core/base/text.ts';
 import { miniImage } from '../../core/manifest/presets.ts';
 import { type Location, portablePath, relativePath } from '../files.ts';
@@ -85,7 +86,7 @@ function environmentOf(
   const isKnown = (path: string): boolean =>
     config.rolePaths.includes(path) || playbooks.every((each) => posix.join(each, '../roles') === path);
   const added = roleDirectories.filter(
-    (path) => !isKnown(path) && readPlays(mainPlaybooks).lines.some(({ at }) => at.file.startsWith(`${path}/`)),
+    (path) => !isKnown(path) && readPlays(mainPlaybooks).lines.some(({ at }) => isBelow(at.file, path)),
   );
   // ansible-galaxy installs into the first directory.
   const rolePaths = [

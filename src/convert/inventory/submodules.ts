@@ -1,5 +1,6 @@
 // Reports the Git submodules that a checkout lacks. Ansible runs an empty role without an error.
 import { posix } from 'node:path';
+import { isBelow } from '../../core/base/paths.ts';
 import type { ProjectFiles } from '../files.ts';
 import type { Reporter } from '../findings.ts';
 
@@ -13,7 +14,7 @@ export function checkSubmodules(files: ProjectFiles, report: Reporter): void {
   if (list?.kind !== 'file') return;
   for (const [, path = ''] of list.text.matchAll(/^\s*path\s*=\s*"?(.*?)"?\s*$/gmu)) {
     const file = posix.join(repository, path);
-    if (!file.startsWith(`${files.root}/`) || files.list(file).length > 0) continue;
+    if (!isBelow(file, files.root) || files.list(file).length > 0) continue;
     report.note(
       'script',
       'submodule',

@@ -1,5 +1,6 @@
 // The options of a conversion, and the project's files as the translation sees them.
 import { posix } from 'node:path';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import type { Reporter } from '../findings.ts';
 import type { Machine } from './machine.ts';
 import type { Provider } from './recording.ts';
@@ -72,5 +73,5 @@ export function followLinks(project: Project, path: HostPath): HostPath {
 
 /** The rest of the path with its leading slash, or null if the path is outside the directory. */
 export function below(directory: string, path: string): string | null {
-  return `${path}/`.startsWith(`${directory}/`) ? path.slice(directory.length) : null;
+  return isAtOrBelow(path, directory) ? path.slice(directory === '/' ? 0 : directory.length) : null;
 }

@@ -25,28 +25,15 @@ export const maxStderrBytes = 4096;
 /** Returns the end of the text within the limits, starting at a line boundary if possible. */
 export function stderrTail(text: string): string {
   const tail = text.trimEnd().split('\n').slice(-maxStderrLines).join('\n');
-  const kept = lastBytes(tail);
-  if (kept.length === tail.length) return kept;
+  const bytes = Buffer.from(tail);
+  if (bytes.length <= maxStderrBytes) return tail;
+  // The cut can split a character.
+  const kept = bytes
+    .subarray(-maxStderrBytes)
+    .toString()
+    .replace(/^\ufffd+/u, '');
   const lineEnd = kept.indexOf('\n');
   return lineEnd === -1 ? kept : kept.slice(lineEnd + 1);
-}
-
-function lastBytes(text: string): string {
-  let kept = '';
-  let bytes = 0;
-  for (const character of Array.from(text.slice(-maxStderrBytes)).reverse()) {
-    bytes += utf8Length(character);
-    if (bytes > maxStderrBytes) break;
-    kept = character + kept;
-  }
-  return kept;
-}
-
-function utf8Length(character: string): number {
-  const code = character.codePointAt(0) ?? 0;
-  if (code < 0x80) return 1;
-  if (code < 0x800) return 2;
-  return code < 0x10000 ? 3 : 4;
 }
 
 /** C0 and C1 controls, DEL, Unicode line separators and bidirectional formatting marks. */

@@ -1,4 +1,5 @@
 // Compares the files of two records, and recognizes those that a package accounts for.
+import { posix } from 'node:path';
 import { displaySize } from '../base/text.ts';
 import { ownerNames } from './accounts.ts';
 import { findPackagedFiles, type PackagedFile, packagePath } from './packages.ts';
@@ -105,11 +106,10 @@ function fileReader(
 function isByProduct(path: string, file: File, before: SystemRecord, after: SystemRecord): boolean {
   const comesOrGoes = (other: string): boolean => before.files.has(other) !== after.files.has(other);
   if (file.target.startsWith('/etc/alternatives/')) return comesOrGoes(file.target);
-  const slash = path.lastIndexOf('/');
-  const row = after.files.get(`/etc/skel${path.slice(slash)}`);
+  const row = after.files.get(`/etc/skel/${posix.basename(path)}`);
   if (row === undefined || file.digest === '' || path.startsWith('/etc/')) return false;
   const { digest, mode } = parseEntry(row);
-  return digest === file.digest && mode === file.mode && comesOrGoes(path.slice(0, slash));
+  return digest === file.digest && mode === file.mode && comesOrGoes(posix.dirname(path));
 }
 
 /** A playbook often deletes the default configuration of a package that it has just installed. */

@@ -1,4 +1,5 @@
 // Shortens the list of changed files. Each class of file has its own limit, so that a crowd of one hides none of another.
+import { isBelow } from '../base/paths.ts';
 import { compareText } from '../base/text.ts';
 import type { FileDifference } from './files.ts';
 import { type Line, summarize } from './fold.ts';
@@ -58,7 +59,7 @@ export function foldFiles(
       continue;
     }
     const own = directories.get(name);
-    const members = entries.flatMap((entry) => entry.members).filter((file) => isBelow(name, file));
+    const members = entries.flatMap((entry) => entry.members).filter((file) => isBelow(file.name, name));
     const summary = summarize(name, members);
     const { length } = members.filter((file) => file.hasNotablePermissions === true);
     const notable = length > 0 ? [`${length} with changed or special permissions`] : [];
@@ -161,10 +162,6 @@ function directoryKind(name: string, records: readonly [SystemRecord, SystemReco
   );
   if (existed === exists) return 'modified';
   return exists === true ? 'added' : 'removed';
-}
-
-function isBelow(directory: string, { name }: FileDifference): boolean {
-  return name !== directory && name.startsWith(directory);
 }
 
 function parentOf(name: string): string {

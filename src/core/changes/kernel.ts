@@ -1,6 +1,7 @@
 // Compares the state of the running kernel: listening ports, mounts, settings and firewall rules.
 import { diffArrays } from 'diff';
 import ipaddr from 'ipaddr.js';
+import { isAtOrBelow } from '../base/paths.ts';
 import { unreadDirectories } from './noise.ts';
 import { type SystemRecord, linesOf } from './record.ts';
 import { type Difference, differingEntries, kindOf, transition } from './report.ts';
@@ -41,7 +42,7 @@ export function findUnreadMounts(record: SystemRecord): readonly string[] {
       /^\S+ (\/\S+) (?!ext[234] |xfs |vfat |f2fs |zfs |btrfs |autofs |overlay |squashfs )/u.exec(line)?.[1] ?? [],
   );
   const named = ['/proc', '/var/lib/docker', '/var/lib/kubelet', ...unreadDirectories];
-  return paths.filter((path) => !named.some((directory) => `${path}/`.startsWith(`${directory}/`)));
+  return paths.filter((path) => !named.some((directory) => isAtOrBelow(path, directory)));
 }
 
 export function* compareKernel(before: SystemRecord, after: SystemRecord, isNewBoot: boolean): Generator<Difference> {

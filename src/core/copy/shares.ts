@@ -1,4 +1,5 @@
 // What the key of a template covers of the shared directories, and whether a build has written to them.
+import { isAtOrBelow, isBelow } from '../base/paths.ts';
 import type { Sha256 } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { ProvisionStep } from '../provision/model.ts';
@@ -93,7 +94,7 @@ function stampsOf({ listing }: ShareFiles): Stamps {
 }
 
 function isDeclared({ inputs }: ShareFiles, path: string): boolean {
-  return inputs?.some(({ name }) => path === name || path.startsWith(`${name}/`)) === true;
+  return inputs?.some(({ name }) => isAtOrBelow(path, name)) === true;
 }
 
 /** User data may read a share as a step does. Without `inputs`, it may read every file. */
@@ -123,7 +124,7 @@ export function mentionedParts(shares: readonly ShareFiles[], step: ProvisionSte
   const found: (readonly [string, string])[] = [];
   for (const share of shares) {
     for (const path of paths) {
-      const root = [share.guest, share.samePath].find((each) => each !== undefined && path.startsWith(`${each}/`));
+      const root = [share.guest, share.samePath].find((each) => each !== undefined && isBelow(path, each));
       if (root === undefined) continue;
       const name = path.slice(root.length + 1);
       const stamp = isDeclared(share, `${share.guest}/${name}`) ? undefined : stampsOf(share).get(name);

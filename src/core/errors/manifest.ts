@@ -71,9 +71,9 @@ const manifestFileTexts = {
     message: (f) => `${f.path}: cannot be read (${f.code})`,
     explanation: 'The manifest cannot be read. Check its permissions and those of its directory.',
   }),
-  manifest_not_utf8: defineError<{ path: string; encoding: 'UTF-16' | 'UTF-32' | null }>({
+  manifest_not_utf8: defineError<{ path: string }>({
     class: 'usage',
-    message: (f) => `${f.path}: is ${f.encoding === null ? 'not UTF-8 text' : `${f.encoding} text`}. Save it as UTF-8`,
+    message: (f) => `${f.path}: is not UTF-8 text. Save it as UTF-8`,
     explanation: 'The manifest is not UTF-8 text. Save it as UTF-8.',
   }),
   /** `at` is the position of the node that uses the file. */
@@ -96,7 +96,7 @@ const manifestYamlTexts = {
     explanation: 'The file is not valid YAML. Check the indentation and quoting at the reported position.',
   }),
   control_character: positionedError<{ code: number }>({
-    message: (f) => `control character ${formatCodePoint(f.code)} is not allowed. Remove it`,
+    message: (f) => `control character ${formatCodePoint(f.code)} is not allowed. Remove it, or save the file as UTF-8`,
     explanation: 'The file contains a control character that YAML forbids. Remove it.',
   }),
   look_alike_character: positionedError<LookAlikeCharacter>({

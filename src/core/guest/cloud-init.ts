@@ -3,13 +3,6 @@ import { isMap, isScalar, isSeq, parseDocument } from 'yaml';
 import type { Uuid } from '../base/primitives.ts';
 import { resemblesCloudConfig } from './cloud-config.ts';
 
-// The core compiles without platform types, so these pure globals are declared here.
-declare const TextEncoder: new () => { encode(text: string): Uint8Array };
-declare function btoa(binary: string): string;
-declare function atob(base64: string): string;
-
-const utf8 = new TextEncoder();
-
 /** One file in the root directory of a seed volume. */
 export interface SeedFile {
   /** Printable ASCII without `/`. Long names are allowed. */
@@ -80,10 +73,10 @@ export const seedLabel = 'CIDATA';
  */
 export function cloudInitFiles(seed: GuestSeed): readonly SeedFile[] {
   return [
-    { name: 'meta-data', bytes: utf8.encode(metaData(seed)) },
+    { name: 'meta-data', bytes: Buffer.from(metaData(seed)) },
     { name: 'user-data', bytes: userData(seed) },
-    { name: 'network-config', bytes: utf8.encode(networkConfig(seed)) },
-    { name: 'vendor-data', bytes: utf8.encode(bootHook(seed)) },
+    { name: 'network-config', bytes: Buffer.from(networkConfig(seed)) },
+    { name: 'vendor-data', bytes: Buffer.from(bootHook(seed)) },
   ];
 }
 
@@ -94,7 +87,7 @@ function metaData(seed: GuestSeed): string {
 function userData(seed: GuestSeed): Uint8Array {
   const defaults = defaultConfig(seed);
   const overrides = identityConfig(seed);
-  if (seed.userData === null) return utf8.encode(joinLines([cloudConfigHeader, ...overrides, ...defaults]));
+  if (seed.userData === null) return Buffer.from(joinLines([cloudConfigHeader, ...overrides, ...defaults]));
   return multipartUserData(seed.userData, {
     defaults: joinLines([cloudConfigHeader, ...defaults]),
     overrides: joinLines([cloudConfigHeader, ...overrides]),
@@ -338,17 +331,17 @@ interface GeneratedConfig {
  * user's file does not affect them.
  */
 export function multipartUserData(file: Uint8Array, generated: GeneratedConfig): Uint8Array {
-  const text = latin1(file);
+  const text = Buffer.from(file).toString('latin1');
   const boundary = unusedBoundary(text);
   const head = `Content-Type: multipart/mixed; boundary="${boundary}"\nMIME-Version: 1.0\n\n--${boundary}\n`;
   const generatedParts = [
     cloudConfigPart(generated.defaults, 'list(prepend)+dict(no_replace,recurse_list)+str()'),
     cloudConfigPart(generated.overrides, 'dict(replace)+list()+str()'),
   ].map((part) => `\n--${boundary}\n${part}`);
-  return concatBytes([
-    utf8.encode(head),
+  return Buffer.concat([
+    Buffer.from(head),
     userPart(file, text),
-    utf8.encode(`${generatedParts.join('')}\n--${boundary}--\n`),
+    Buffer.from(`${generatedParts.join('')}\n--${boundary}--\n`),
   ]);
 }
 
@@ -356,11 +349,11 @@ export function multipartUserData(file: Uint8Array, generated: GeneratedConfig):
 export function userDataOfSeed(volume: Uint8Array): Uint8Array | null {
   const part =
     /Content-Type: multipart\/mixed; boundary="(paddock-\d+)"\nMIME-Version: 1\.0\n\n--\1\n([^]*?)\n--\1\n/u.exec(
-      latin1(volume),
+      Buffer.from(volume).toString('latin1'),
     )?.[2];
   if (part === undefined) return null;
-  const text = userDataKind(part) === 'multipart' ? part : atob(part.slice(part.indexOf('\n\n')));
-  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+  if (userDataKind(part) === 'multipart') return Buffer.from(part, 'latin1');
+  return Buffer.from(part.slice(part.indexOf('\n\n')), 'base64');
 }
 
 /** A MIME message is nested as it is. Any other file is encoded in base64 to preserve its bytes. */
@@ -372,7 +365,11 @@ function userPart(file: Uint8Array, text: string): Uint8Array {
     'Content-Transfer-Encoding: base64',
     'Content-Disposition: attachment; filename="user-data"',
   ];
-  return utf8.encode(`${headers.join('\n')}\n\n${base64Lines(file)}`);
+  // MIME allows 76 characters in a line (RFC 2045).
+  const body = Buffer.from(file)
+    .toString('base64')
+    .replace(/.{1,76}/g, '$&\n');
+  return Buffer.from(`${headers.join('\n')}\n\n${body}`);
 }
 
 function cloudConfigPart(document: string, mergeType: string): string {
@@ -385,52 +382,36 @@ function unusedBoundary(text: string): string {
   return `paddock-${number}`;
 }
 
-function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
-  const all = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    all.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return all;
-}
-
-/** Byte order marks, each with its diagnostic. */
-const byteOrderMarks: readonly (readonly [readonly number[], string])[] = [
+/** Byte order marks as Latin-1 text, each with its diagnostic. */
+const byteOrderMarks: readonly (readonly [RegExp, string])[] = [
   [
-    [0xef, 0xbb, 0xbf],
+    /^\xef\xbb\xbf/u,
     'starts with a byte order mark, which hides its first line from cloud-init. Save it as UTF-8 without one',
   ],
-  [[0xff, 0xfe], 'is UTF-16 text. Save it as UTF-8'],
-  [[0xfe, 0xff], 'is UTF-16 text. Save it as UTF-8'],
+  [/^(?:\xff\xfe|\xfe\xff)/u, 'is UTF-16 text. Save it as UTF-8'],
 ];
-const gzipMagic = [0x1f, 0x8b];
 
 /** Adds the header to a file that is clearly cloud-config. The result, and so its hash, equals the corrected file. */
 export function withCloudConfigHeader(bytes: Uint8Array): Uint8Array {
-  const text = latin1(bytes);
-  const hasMark = byteOrderMarks.some(([mark]) => startsWith(bytes, mark));
+  const text = Buffer.from(bytes).toString('latin1');
+  const hasMark = byteOrderMarks.some(([mark]) => mark.test(text));
   if (hasMark || userDataKind(text) !== null || !resemblesCloudConfig(text)) return bytes;
-  return concatBytes([utf8.encode(`${cloudConfigHeader}\n`), bytes]);
+  return Buffer.concat([Buffer.from(`${cloudConfigHeader}\n`), bytes]);
 }
 
 /** Describes a problem that is detectable without booting the guest, or returns null. */
 export function checkUserData(bytes: Uint8Array): string | null {
-  const marked = byteOrderMarks.find(([mark]) => startsWith(bytes, mark));
+  const text = Buffer.from(bytes).toString('latin1');
+  const marked = byteOrderMarks.find(([mark]) => mark.test(text));
   if (marked !== undefined) return marked[1];
-  if (startsWith(bytes, gzipMagic)) return 'is compressed with gzip. Decompress it first';
+  if (text.startsWith('\x1f\x8b')) return 'is compressed with gzip. Decompress it first';
   if (bytes.includes(0)) return 'contains NUL bytes, so it is not a text file';
-  const text = latin1(bytes);
   if (text.trim() === '') return 'is empty';
   const kind = userDataKind(text);
   if (kind === null) {
     return 'has no header that cloud-init recognizes, so it would be ignored. Start it with a line such as #cloud-config or #!/bin/sh';
   }
   return kind === 'cloud_config' ? checkCloudConfig(text) : null;
-}
-
-function startsWith(bytes: Uint8Array, start: readonly number[]): boolean {
-  return start.every((byte, index) => bytes[index] === byte);
 }
 
 /** Latin-1 text is sufficient here, because only the YAML structure is checked. */
@@ -468,14 +449,4 @@ const knownHeaders: readonly (readonly [string, UserDataKind])[] = [
 export function userDataKind(text: string): UserDataKind | null {
   const start = text.trimStart().slice(0, 64).toLowerCase();
   return knownHeaders.find(([header]) => start.startsWith(header))?.[1] ?? null;
-}
-
-/** Base64 in lines of at most 76 characters, as MIME requires (RFC 2045). */
-export function base64Lines(bytes: Uint8Array): string {
-  return btoa(latin1(bytes)).replace(/.{1,76}/g, '$&\n');
-}
-
-/** Maps each byte to the same code point. TextDecoder cannot do this: its `latin1` is Windows-1252. */
-function latin1(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
 }

@@ -1,4 +1,5 @@
 // The arguments of `paddock cp`, and the commands that it runs on the host and in a guest.
+import { posix } from 'node:path';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { compactScript } from './scripts.ts';
 import { fastShell } from './shell.ts';
@@ -62,7 +63,7 @@ export interface DirectoryCopy {
 /** The guest command that unpacks a directory. `unpacker` is the text of copy-upload-directory. */
 export function unpackCommand(unpacker: string, copy: DirectoryCopy): readonly string[] {
   const { source, destination, preserve } = copy;
-  const name = source.split('/').findLast((part) => part !== '') ?? '.';
+  const name = posix.basename(source) || '.';
   // The owner needs write access to fill the directory.
   const mode = (0o700 | (copy.mode & (preserve ? 0o777 : 0o755))).toString(8);
   const args = [

@@ -1,8 +1,5 @@
 // Scripts are started through their interpreter, because a guest may store them on a `noexec` mount.
 
-/** The core is compiled without the types of Node.js. This global has no effects. */
-declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
-
 /** Linux reads no more of a file to find its `#!` line. */
 const headerBytes = 256;
 

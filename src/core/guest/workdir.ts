@@ -1,4 +1,6 @@
 // Starts a user's session in the guest directory that matches the host's working directory.
+import { posix } from 'node:path';
+import { isAtOrBelow } from '../base/paths.ts';
 import { escapeMountPath } from '../shares/model.ts';
 import { remoteCommand } from './ssh.ts';
 
@@ -20,7 +22,7 @@ export function findWorkdirShare<Share extends Pick<WorkdirShare, 'host'>>(
   shares: readonly Share[],
   directory: string,
 ): Share | undefined {
-  const enclosing = shares.filter(({ host }) => `${directory}/`.startsWith(`${host}/`));
+  const enclosing = shares.filter(({ host }) => isAtOrBelow(directory, host));
   return enclosing.sort((a, b) => b.host.length - a.host.length)[0];
 }
 
@@ -37,7 +39,8 @@ export function enterWorkdir({ host, guest, samePath, tag }: WorkdirShare, direc
   // The last mount at a path hides the others.
   const check = (read: string): string =>
     quote(`_mounts=$(${read} /proc/self/mounts); case \${_mounts% ${mountPoint} *} in *${tag}) ;; *) false ;; esac`);
-  const enter = (root: string): string => `cd ${quote(root + directory.slice(host.length))} || exit ${failureStatus}; `;
+  const enter = (root: string): string =>
+    `cd ${quote(posix.resolve(root, posix.relative(host, directory)))} || exit ${failureStatus}; `;
   return [
     `test -n "$BASH_VERSION" && eval ${check('<')} || sh -c ${check('cat')} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
     enter(guest),

@@ -1,4 +1,5 @@
 // Disk image metadata, and the checks of backing files and imported base images.
+import { posix } from 'node:path';
 import type { Instant } from '../base/primitives.ts';
 import { isFrozenFileName } from '../state/frozen-files.ts';
 import { hasText } from './partitions.ts';
@@ -43,7 +44,7 @@ export function findBackingChainProblem(
 
 /** Like `findBackingChainProblem`. The data disk of a copy may refer to a frozen layer in `layerDirectory`. */
 export function findDataChainProblem(info: ImageInfo, layerDirectory: string): string | null {
-  const name = info.backingFile?.split('/').at(-1) ?? '';
+  const name = posix.basename(info.backingFile ?? '');
   const isOnLayer = isFrozenFileName(name) && info.backingFile === `${layerDirectory}/${name}`;
   return findBackingChainProblem(info, isOnLayer ? name : null);
 }

@@ -30,5 +30,5 @@ export function hasEfiSystemPartition(start: Uint8Array): boolean {
 
 /** Whether the bytes at `offset` are the character codes of `text`. */
 export function hasText(bytes: Uint8Array, offset: number, text: string): boolean {
-  return Array.from(text).every((character, index) => bytes[offset + index] === character.charCodeAt(0));
+  return Buffer.from(text, 'latin1').equals(bytes.subarray(offset, offset + text.length));
 }

@@ -1,4 +1,5 @@
 // The catalog of downloadable images, with each publisher's URL layout and checksum format.
+import { posix } from 'node:path';
 import * as z from 'zod';
 import type { ShareTransport } from '../spec/devices.ts';
 
@@ -268,9 +269,7 @@ function parseReleaseIndex(text: string): readonly ChecksumEntry[] {
       .parse(JSON.parse(text))
       .flatMap((item) => {
         const release = releaseShape.safeParse(item).data;
-        return release === undefined
-          ? []
-          : entry(release.link.slice(release.link.lastIndexOf('/') + 1), release.sha256);
+        return release === undefined ? [] : entry(posix.basename(release.link), release.sha256);
       });
   } catch {
     return [];

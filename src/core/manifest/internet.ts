@@ -90,8 +90,6 @@ export function checkClosedProxies(
   return failures;
 }
 
-declare const URL: { new (url: string): Readonly<Record<'hostname' | 'port', string>>; canParse(url: string): boolean };
-
 /** A proxy can lack its scheme. */
 function parseProxy(text: string): { readonly server: string; readonly port: number } {
   const url = text.includes('://') ? text : `http://${text}`;

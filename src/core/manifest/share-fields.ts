@@ -1,4 +1,5 @@
 // Reads the `guest_dirs` of a share, and writes shares as a manifest declares them.
+import { isBelow } from '../base/paths.ts';
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
 import type { ShareSpec } from '../spec/spec.ts';
@@ -44,7 +45,7 @@ function findListProblem(path: string, earlier: readonly string[]): string | nul
   if (earlier.includes(path)) return `${path} is listed twice`;
   for (const other of earlier) {
     const [outer, inner] = other.length < path.length ? [other, path] : [path, other];
-    if (inner.startsWith(`${outer}/`)) return `${inner} is inside ${outer}, which is also listed. Remove ${inner}`;
+    if (isBelow(inner, outer)) return `${inner} is inside ${outer}, which is also listed. Remove ${inner}`;
   }
   return earlier.length < guestDirsLimit ? null : `a share can have at most ${guestDirsLimit} guest_dirs`;
 }

@@ -1,4 +1,5 @@
 // Checks that involve several values: unique names and ports, usable addresses, mounts and the root disk size.
+import { isAtOrBelow } from '../base/paths.ts';
 import type { Position } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
@@ -148,7 +149,7 @@ export function checkMounts(
   report: (failure: Failure) => void,
 ): void {
   for (const { guest } of shares?.value ?? []) {
-    const disk = disks.find(({ path }) => `${path}/`.startsWith(`${guest}/`))?.path;
+    const disk = disks.find(({ path }) => isAtOrBelow(path, guest))?.path;
     if (shares === undefined || disk === undefined) continue;
     const location = { at: shares.at, subject, variable: 'vm_shares', shown: guest };
     if (disk === guest) report(failure('duplicate_share', { ...location, other: `the data disk ${guest}` }));

@@ -1,5 +1,6 @@
 // Readers that convert YAML nodes to typed values: scalars, collections, sizes, names and paths.
 // A reader returns undefined after reporting an error, so that validation can continue.
+import { isAtOrBelow, isBelow } from '../base/paths.ts';
 import { aliasPattern, type NodeName } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
 import { systemDirectories, type ValueLocation } from '../errors/manifest.ts';
@@ -428,7 +429,7 @@ export function readMountPoint(node: YamlNode, context: ReadContext, example: st
   return undefined;
 }
 
-/** Drops repeated and trailing slashes, and every `.` component but a leading one. */
+/** Drops extra slashes and every `.` but a leading one. Spec hashes cover the result, so `..` stays as written. */
 function normalizePath(path: string): string {
   const parts = path.split('/').filter((part, index) => index === 0 || (part !== '' && part !== '.'));
   return parts.join('/') || '/';
@@ -439,7 +440,7 @@ const loginDirectories = /^(?:\/home|(?:\/home\/[^/]+|\/root)(?:\/\.ssh(?:\/.*)?
 export function findReservedDirectory(path: string): string | undefined {
   if (path === '/' || loginDirectories.test(path)) return path;
   if (path.startsWith('/usr/local/')) return undefined;
-  return systemDirectories.find((folder) => `${path}/`.startsWith(`${folder}/`) || folder.startsWith(`${path}/`));
+  return systemDirectories.find((folder) => isAtOrBelow(path, folder) || isBelow(folder, path));
 }
 
 /** The fields that all errors about a value share. */

@@ -3,9 +3,6 @@ import ipaddr from 'ipaddr.js';
 import { gatewayAddress } from './gateway.ts';
 import { packageHosts } from './package-hosts.ts';
 
-// The core compiles without platform types.
-declare const URL: { new (url: string): { readonly hostname: string }; canParse(url: string): boolean };
-
 /** Stands for all of `packageHosts`. It is stored as it is, so that an update of those hosts causes no drift. */
 export const packagesEntry = 'packages';
 

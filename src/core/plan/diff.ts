@@ -1,4 +1,5 @@
 // Compares desired nodes with the state and lists the changes.
+import { isBelow } from '../base/paths.ts';
 import type { NodeName } from '../base/primitives.ts';
 import { pendingGuestUpdates } from '../guest/pending.ts';
 import { writeDisk } from '../manifest/device-readers.ts';
@@ -229,7 +230,7 @@ function hidesMount(added: DiskSpec, current: NodeSpec, desired: NodeSpec): bool
     ...disks.map(({ path }) => path),
     ...shares.flatMap(({ guest, samePath }) => [guest, samePath ?? guest]),
   ];
-  return mounts.some((mount) => mount.startsWith(`${added.path}/`));
+  return mounts.some((mount) => isBelow(mount, added.path));
 }
 
 function compareDisk(a: DiskSpec, b: DiskSpec): readonly NodeChange[] {

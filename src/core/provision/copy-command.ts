@@ -1,4 +1,5 @@
 // The launch text that puts the payload of a `copy` in its place in a guest.
+import { posix } from 'node:path';
 import { compactScript, type GuestScript } from '../guest/scripts.ts';
 import type { LoadedAction } from './model.ts';
 import { payloadFile, quote } from './quote.ts';
@@ -24,7 +25,7 @@ export function copyCommand(script: string, copy: Copy, id: string, payloadBytes
 }
 
 function fileArguments({ path, mode, to, fileMode }: Copy, payloadBytes: number): readonly string[] {
-  const name = path.slice(path.lastIndexOf('/') + 1);
+  const name = posix.basename(path);
   const kind = (mode & 0o100) === 0 ? 'plain' : 'executable';
   return [
     name,

@@ -1,4 +1,6 @@
 // Overlap checks, names and recorded servers of shared directories.
+import { posix } from 'node:path';
+import { isAtOrBelow } from '../base/paths.ts';
 import type { NodeName } from '../base/primitives.ts';
 import { parseJson } from '../base/schema.ts';
 import type { Failure } from '../errors/result.ts';
@@ -61,11 +63,7 @@ export function shareOverlaps(
 }
 
 function overlap(one: string, two: string): boolean {
-  return one === two || inside(one, two) || inside(two, one);
-}
-
-function inside(inner: string, outer: string): boolean {
-  return inner.startsWith(outer === '/' ? '/' : `${outer}/`);
+  return isAtOrBelow(one, two) || isAtOrBelow(two, one);
 }
 
 /** The host directory of the worktree for which Paddock has added a share. */
@@ -190,9 +188,8 @@ export function hasUnmappedShares(record: NodeRecord): boolean {
 
 /** Returns the server socket, next to the monitor socket of the VM. */
 export function shareSocket({ monitor }: Pick<VmSockets, 'monitor'>, slot: number): string {
-  const slash = monitor.lastIndexOf('/') + 1;
-  const stem = monitor.slice(slash).split('.')[0] ?? '';
-  return `${monitor.slice(0, slash)}${stem}.fs${slot}`;
+  const { dir, base } = posix.parse(monitor);
+  return posix.join(dir, `${base.split('.')[0] ?? ''}.fs${slot}`);
 }
 
 /** Returns the mount tag. Shares are numbered from the `firstShareTag` of their instance. */

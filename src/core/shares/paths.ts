@@ -1,4 +1,6 @@
 // Decides where a share with `same_path` appears in the guest, and which Git directory comes with it.
+import { posix } from 'node:path';
+import { isAtOrBelow } from '../base/paths.ts';
 import { compareText } from '../base/text.ts';
 import { sharesLimit } from '../spec/devices.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
@@ -87,7 +89,8 @@ function placeShares({ spec }: ResolvedNode, inspect: Inspect, layout: Layout): 
   }
   // Shares are mounted in this order, and the `same_path` of a read-only checkout would cover its writable Git directory.
   const isLate = ({ guest, gitDirectoryOf }: ShareSpec): boolean =>
-    gitDirectoryOf !== undefined && shares.some(({ samePath }) => samePath !== undefined && contains(samePath, guest));
+    gitDirectoryOf !== undefined &&
+    shares.some(({ samePath }) => samePath !== undefined && isAtOrBelow(guest, samePath));
   return shares.toSorted((a, b) => Number(isLate(a)) - Number(isLate(b)) || compareText(a.guest, b.guest));
 }
 
@@ -118,8 +121,8 @@ function warnAboutGuestDirs({ guest }: ShareSpec, { blocked, realPath }: SharedD
 function findGitMount({ guest, samePath }: ShareSpec, git: GitLink, mounts: readonly Mount[]): Mount | null {
   const [written, onHost] =
     git.kind === 'worktree' ? [`${git.written}/../..`, git.commonDirectory] : [git.written, git.target];
-  const path = resolvePath(samePath ?? guest, written);
-  const around = mounts.filter((mount) => contains(mount.guest, path));
+  const path = posix.resolve(samePath ?? guest, written);
+  const around = mounts.filter((mount) => isAtOrBelow(path, mount.guest));
   const [innermost] = around.sort((a, b) => b.guest.length - a.guest.length);
   return innermost && `${innermost.host}${path.slice(innermost.guest.length)}` === onHost ? innermost : null;
 }
@@ -161,30 +164,17 @@ const projectTrees = /^\/(?:usr\/local\/src|var\/(?:home|tmp|www))(?:\/|$)/u;
 /** Says why a host directory cannot appear at its own path in the guest. Null if it can. */
 function findConflict(path: string, { user, disks, mounts }: Layout): string | null {
   if (!isFilePath(path)) return 'has a control character or template markup in its real path';
-  if (contains(path, `/home/${user}`)) return `would cover the home directory of ${user} in the guest`;
-  if (contains('/root', path)) return `is in the home directory of the guest's root, which ${user} cannot enter`;
+  if (isAtOrBelow(`/home/${user}`, path)) return `would cover the home directory of ${user} in the guest`;
+  if (isAtOrBelow(path, '/root')) return `is in the home directory of the guest's root, which ${user} cannot enter`;
   const isSystem = parentDirectories.test(path) || (systemTrees.test(path) && !projectTrees.test(path));
   if (isSystem || findReservedDirectory(path) !== undefined) return 'belongs to the system in the guest';
-  const disk = disks.find((each) => contains(path, each));
+  const disk = disks.find((each) => isAtOrBelow(each, path));
   if (disk !== undefined) return `would cover the data disk ${disk}`;
   for (const { host, guest } of mounts) {
     // Directories that are nested in the same way on the host hide nothing and need no new mount point.
     if (host === guest && guest !== path) continue;
-    if (contains(path, guest)) return `would cover the share ${guest}`;
-    if (contains(guest, path)) return `would lie inside the share ${guest}`;
+    if (isAtOrBelow(guest, path)) return `would cover the share ${guest}`;
+    if (isAtOrBelow(path, guest)) return `would lie inside the share ${guest}`;
   }
   return null;
-}
-
-function contains(outer: string, path: string): boolean {
-  return outer === '/' || `${path}/`.startsWith(`${outer}/`);
-}
-
-export function resolvePath(base: string, path: string): string {
-  const parts: string[] = [];
-  for (const part of (path.startsWith('/') ? path : `${base}/${path}`).split('/')) {
-    if (part === '..') parts.pop();
-    else if (part !== '' && part !== '.') parts.push(part);
-  }
-  return `/${parts.join('/')}`;
 }

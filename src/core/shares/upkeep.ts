@@ -1,8 +1,9 @@
 // Lists the work that keeps the shares of a guest usable while the host changes them. share-upkeep.sh does that work.
+import { posix } from 'node:path';
+import { isAtOrBelow, isBelow } from '../base/paths.ts';
 import { unreachable } from '../base/primitives.ts';
 import { remoteCommand } from '../guest/ssh.ts';
 import { escapeMountPath } from './model.ts';
-import { resolvePath } from './paths.ts';
 import { guestPaths, type KeptShare } from './watch.ts';
 
 /** A Git directory in a share. */
@@ -63,7 +64,7 @@ export function mountTasks({ share, guestDirs, tracked = [], gitDirectories }: S
   // The host's directory does not show below another mount. Sorting puts a repository before those of its submodules.
   const covered = [...share.covered, ...guestDirs];
   for (const path of gitDirectories.map((each) => each.path).sort()) {
-    if (tag === null || covered.some((outer) => `${path}/`.startsWith(`${outer}/`))) continue;
+    if (tag === null || covered.some((outer) => isAtOrBelow(path, outer))) continue;
     tasks.push({ kind: 'git_directory', tag, path, targets: targetsOf(path) });
     kept.push(path);
     covered.push(path);
@@ -83,7 +84,7 @@ export function placeholderTasks(
   // A placeholder in a share would be a file on the host.
   const shared = shares.flatMap(guestPaths).map((root) => `${root}/`);
   const expected = new Set(facts.flatMap(worktreeGitFiles));
-  const paths = [...expected].filter((path) => !shared.some((root) => path.startsWith(root)));
+  const paths = [...expected].filter((path) => !shared.some((root) => isBelow(path, root)));
   const tasks = paths.map((path) => ({ kind: 'placeholder', path }) as const);
   return prunes ? [{ kind: 'prune_placeholders', kept: [...paths, ...shared] }, ...tasks] : tasks;
 }
@@ -93,7 +94,7 @@ function worktreeGitFiles({ share, gitDirectories }: ShareFacts): readonly strin
   const paths: string[] = [];
   for (const { path, worktrees } of share.readonly ? [] : gitDirectories) {
     for (const { name, gitFile } of worktrees)
-      paths.push(...guestPaths(share).map((root) => resolvePath(`${root}/${path}/worktrees/${name}`, gitFile)));
+      paths.push(...guestPaths(share).map((root) => posix.resolve(`${root}/${path}/worktrees/${name}`, gitFile)));
   }
   return paths;
 }

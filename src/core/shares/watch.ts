@@ -1,5 +1,6 @@
 // Decides which nodes have a watcher and what it knows about their shares, and notes the shares that cannot raise events.
 import * as z from 'zod';
+import { isBelow } from '../base/paths.ts';
 import type { Infer } from '../base/schema.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { ShareTransport } from '../spec/devices.ts';
@@ -46,9 +47,7 @@ export function declaredShare(
   transport: ShareTransport,
 ): Omit<KeptShare, 'tag' | 'identity' | 'isUsable' | 'isCached' | 'gitTag'> {
   const mountPoints = [...shares.map((share) => share.guest), ...disks.map(({ path }) => path)];
-  const covered = mountPoints
-    .filter((path) => path.startsWith(`${guest}/`))
-    .map((path) => path.slice(guest.length + 1));
+  const covered = mountPoints.filter((path) => isBelow(path, guest)).map((path) => path.slice(guest.length + 1));
   const raisesEvents = watch === true && !readonly && transport !== '9p';
   return { host, guest, ...(samePath !== undefined && { samePath }), readonly, guestDirs, covered, raisesEvents };
 }

@@ -1,4 +1,5 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
+import { posix } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type AnsibleHost, appliedHostFields } from '../../core/ansible/connections.ts';
 import { controlPlaybookCommand, renderFileWriter } from '../../core/ansible/control-playbook.ts';
@@ -119,7 +120,7 @@ async function controlPlaybook(
   const { directory, path, text } = inventory;
   const payload = await openPayload(context, job.step);
   if (!payload.ok) return payload;
-  const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
+  const manifest = posix.basename(path ?? '.paddock-manifest.yml');
   const peers = findPeers(context, job);
   const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
   const { stepArguments = [], ...settings } = playbookSettings(job.step);

@@ -1,5 +1,6 @@
 // Manages the base images that back root disks. A publisher may delete an image and a user may delete the cache, so
 // each lab keeps its own link or copy.
+import { posix } from 'node:path';
 import { neededFrozenFiles } from '../../core/copy/records.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
@@ -113,7 +114,7 @@ export async function releaseFrozenFiles(context: NodeContext, permit: Running<A
   // A data disk can pass to another instance or be missing from the state, so the disk itself names its layer.
   for (const file of disks.value.map((disk) => layout.absolute(disk))) {
     const image = await hypervisor.inspectImage(file);
-    if (image.ok) needed.add(image.value.backingFile?.split('/').at(-1) ?? '');
+    if (image.ok) needed.add(posix.basename(image.value.backingFile ?? ''));
     else if ((await nodeFiles.probe(file)).kind !== 'absent') return ok(undefined);
   }
   return frozen.remove(

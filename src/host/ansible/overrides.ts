@@ -1,8 +1,9 @@
 // Checks the directory that `vm_ansible.overrides` names.
 import { realpath, stat } from 'node:fs/promises';
 import { isAbsolute, join, relative } from 'node:path';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import type { OverridesDirectory } from '../../ports/host.ts';
-import { ancestorsOf, realPath } from '../files/fs.ts';
+import { realPath } from '../files/fs.ts';
 import { listTree, projectExclusions, UnusableFile } from '../provision/tree.ts';
 
 /** Throws UnusableFile and file system errors. */
@@ -10,16 +11,16 @@ export async function requireOverrides({ subject, path, project, sent }: Overrid
   const [directory, root] = [await realpath(path), realPath(project)];
   if (!(await stat(directory)).isDirectory())
     throw new UnusableFile('is not a directory; name a directory that mirrors the project, such as lab/');
-  if (ancestorsOf(root).includes(directory))
+  if (isAtOrBelow(root, directory))
     throw new UnusableFile('contains the project itself; name a separate directory, such as lab/');
   if (sent === undefined) return;
 
-  const excluded = sent.excluded.map(realPath).filter((each) => !ancestorsOf(root).includes(each));
+  const excluded = sent.excluded.map(realPath).filter((each) => !isAtOrBelow(root, each));
   const isSent = (real: string): boolean =>
     relative(root, real)
       .split('/')
       .every((name) => name !== '..' && !projectExclusions.has(name)) &&
-    !ancestorsOf(real).some((each) => excluded.includes(each));
+    !excluded.some((each) => isAtOrBelow(real, each));
   const problem = 'does not reach the control node with the project';
   const route = relative(project, path);
   if (route.startsWith('../') || directory !== join(root, route) || !isSent(directory))

@@ -16,6 +16,7 @@ import { type FileHandle, lstat, open, readdir, realpath, rm, rmdir, unlink } fr
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 
 /** Suffix of a file that is still being written. A crash may leave such a file, and the next write deletes it. */
@@ -265,8 +266,7 @@ async function findSymlink(root: string, target: string): Promise<{ path: string
 /** True if both paths exist and, with symlinks resolved, `path` is `ancestor` or lies below it. */
 export async function isInside(path: string, ancestor: string): Promise<boolean> {
   const [inner, outer] = await Promise.all([realpath(path).catch(() => null), realpath(ancestor).catch(() => null)]);
-  if (inner === null || outer === null) return false;
-  return inner === outer || inner.startsWith(outer.endsWith(sep) ? outer : `${outer}${sep}`);
+  return inner !== null && outer !== null && isAtOrBelow(inner, outer);
 }
 
 /** Lists an absolute path and its parents, nearest first. */

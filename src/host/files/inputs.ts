@@ -92,9 +92,9 @@ function toManifestText(
   source: Pick<ManifestText, 'file' | 'path' | 'folder'>,
 ): Result<ManifestText> {
   if (read.kind !== 'read') return fail(toManifestFailure(read, source.file));
-  const text = decodeManifest(read.bytes, source.file);
-  if (!text.ok) return text;
-  return ok({ ...source, text: text.value, sha256: createHash('sha256').update(read.bytes).digest('hex') });
+  if (!isUtf8(read.bytes)) return fail(failure('manifest_not_utf8', { path: source.file }));
+  const text = Buffer.from(read.bytes).toString();
+  return ok({ ...source, text, sha256: createHash('sha256').update(read.bytes).digest('hex') });
 }
 
 function toManifestFailure(read: FailedRead, path: string): Failure {
@@ -109,27 +109,6 @@ function toManifestFailure(read: FailedRead, path: string): Failure {
       }
       return failure('manifest_unreadable', { path, code: read.code });
   }
-}
-
-/** Decodes strict UTF-8. A byte order mark is kept for the YAML parser to handle. */
-function decodeManifest(bytes: Uint8Array, path: string): Result<string> {
-  const encoding = detectWideEncoding(bytes);
-  if (encoding !== null) return fail(failure('manifest_not_utf8', { path, encoding }));
-  try {
-    return ok(new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes));
-  } catch {
-    return fail(failure('manifest_not_utf8', { path, encoding: null }));
-  }
-}
-
-/** Detects the encoding from a byte order mark or the zero bytes around ASCII characters (YAML 1.2.2 §5.2). */
-function detectWideEncoding(bytes: Uint8Array): 'UTF-16' | 'UTF-32' | null {
-  const [a = 1, b = 1, c = 1, d = 1] = bytes;
-  const zeros = [a, b, c, d].map((byte) => (byte === 0 ? '0' : 'x')).join('');
-  if ((a === 0xff && b === 0xfe && c === 0 && d === 0) || zeros === 'x000' || zeros === '000x') return 'UTF-32';
-  if (zeros === '00xx' && c === 0xfe && d === 0xff) return 'UTF-32';
-  const hasUtf16Mark = (a === 0xff && b === 0xfe) || (a === 0xfe && b === 0xff);
-  return hasUtf16Mark || zeros === 'x0x0' || zeros === '0x0x' ? 'UTF-16' : null;
 }
 
 /** Reads `group_vars/` and `host_vars/` beside the manifest, in the order in which Ansible applies them. */

@@ -2,6 +2,7 @@
 import type { Stats } from 'node:fs';
 import { lstat, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import { isFilePath } from '../../core/manifest/value-readers.ts';
 import type { GitLink, SharedDirectory } from '../../core/shares/paths.ts';
 import { readBounded } from './fs.ts';
@@ -55,7 +56,7 @@ async function readGitLink(checkout: string): Promise<GitLink | null> {
   if (written === null) return null;
   const target = resolve(checkout, written);
   // A repository in the share needs nothing else, and a record that the guest can forge proves nothing.
-  if (`${target}/`.startsWith(`${checkout}/`)) return null;
+  if (isAtOrBelow(target, checkout)) return null;
   const link = { written, target };
   if (basename(dirname(target)) === 'worktrees') {
     const commonDirectory = dirname(dirname(target));

@@ -1,6 +1,7 @@
 // Finds the SSH agent that the user's own ssh would use, and asks it for its keys.
 import { connect } from 'node:net';
-import { dirname } from 'node:path';
+import { dirname, join, relative } from 'node:path';
+import { isBelow } from '../../core/base/paths.ts';
 import type { Programs } from '../../ports/host.ts';
 import { readFollowingSymlinks, readUserConfig } from '../ssh/user-config.ts';
 
@@ -51,9 +52,8 @@ export async function readIdentityAgent(
   // Older versions print the value as it was written. Newer ones expand it with the account's home instead of HOME.
   const homeToken = /^(?:~|%d)(?=\/)/u;
   const account = accountConfig === null ? home : dirname(dirname(accountConfig));
-  const isExpanded =
-    written.some((each) => homeToken.test(each)) && !written.some((each) => each.startsWith(`${account}/`));
-  if (isExpanded && value.startsWith(`${account}/`)) return home + value.slice(account.length);
+  const isExpanded = written.some((each) => homeToken.test(each)) && !written.some((each) => isBelow(each, account));
+  if (isExpanded && isBelow(value, account)) return join(home, relative(account, value));
   return value.replace(homeToken, () => home);
 }
 

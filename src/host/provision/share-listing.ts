@@ -2,6 +2,7 @@
 import { type BigIntStats, fstatSync, lstatSync, opendirSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { isBelow } from '../../core/base/paths.ts';
 import { directoryStamp, type ListingFilter, type ShareListing } from '../../core/copy/shares.ts';
 import { errorCode } from '../files/fs.ts';
 
@@ -45,7 +46,7 @@ function* walk(
       const stats = lstatSync(locate(name), { bigint: true, throwIfNoEntry: false });
       if (stats === undefined) continue;
       if (stats.isDirectory()) directories.push(`${name}/`);
-      if (!hidden.some((each) => each.startsWith(`${decoded}/`))) yield { name: decoded, stats };
+      if (!hidden.some((each) => isBelow(each, decoded))) yield { name: decoded, stats };
     }
   }
 }

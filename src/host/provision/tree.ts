@@ -13,9 +13,10 @@ import { readdir, readlink, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import { compareText, displaySize } from '../../core/base/text.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
-import { ancestorsOf, errorCode, realPath } from '../files/fs.ts';
+import { errorCode, realPath } from '../files/fs.ts';
 import { userHome } from '../state/layout.ts';
 
 /** Paddock 0.6 and earlier copied no larger tree. */
@@ -170,7 +171,7 @@ function guestMode(stats: BigIntStats, { fileMode }: FileTree): number {
 function sizeLimit({ source }: FileTree, root: TreeEntry): SizeLimit | null {
   if (source === 'input') return null;
   if (source === 'project') return { maxBytes: maxSmallTreeBytes, remedy: 'move large files out of the project' };
-  if (ancestorsOf(realPath(userHome(process.env))).includes(root.path))
+  if (isAtOrBelow(realPath(userHome(process.env)), root.path))
     return {
       maxBytes: maxSmallTreeBytes,
       remedy: 'it contains your whole home directory, so copy a directory below it',

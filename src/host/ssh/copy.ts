@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { basename, join, normalize } from 'node:path';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import { all, fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   bsdtarSendArgv,
@@ -213,7 +214,7 @@ async function compareSizes(
   if (!listed.ok) return null;
   const sizes = new Map<string, number>();
   for (const [, size, path = ''] of listed.value.stdout.matchAll(/^(\d+) (.*)$/gmu)) {
-    for (const source of sources.filter((each) => `${path}/`.startsWith(each.replace(/\/?$/u, '/'))))
+    for (const source of sources.filter((each) => isAtOrBelow(`${path}/`, each)))
       sizes.set(join(destination, isIntoDirectory ? basename(source) : '', path.slice(source.length)), Number(size));
   }
   return (path, sizeBytes) => sizes.get(normalize(path)) === sizeBytes;

@@ -1,6 +1,7 @@
 // The Linux adapter, which reads processes, locks, ports and memory from /proc.
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, statfsSync, statSync } from 'node:fs';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import type { PortHolder } from '../../core/errors/hints.ts';
 import type { ImageLock } from '../../core/recovery/evidence.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
@@ -313,7 +314,7 @@ export function isOnWindowsDrive(path: string, proc = '/proc'): boolean {
       String.fromCodePoint(Number.parseInt(octal, 8)),
     );
     // A later mount hides an earlier one at the same place.
-    if (point.length < longest || !`${path}/`.startsWith(point === '/' ? point : `${point}/`)) continue;
+    if (point.length < longest || !isAtOrBelow(path, point)) continue;
     [type, longest] = [mountType, point.length];
   }
   return windowsMountTypes.includes(type);

@@ -1,4 +1,5 @@
 // Recognizes QEMU processes and reads their configuration from their command lines.
+import { posix } from 'node:path';
 import type { NodeName, Uuid } from '../../../core/base/primitives.ts';
 import type { MachineRecord } from '../../../core/state/model.ts';
 import type { ListedVm } from '../../../ports/backend.ts';
@@ -41,7 +42,7 @@ export function hasUuidArgument(argv: readonly string[], uuid: string): boolean 
 }
 
 function isEmulator(path: string): boolean {
-  const name = path.slice(path.lastIndexOf('/') + 1).replace(/ \(deleted\)$/, '');
+  const name = posix.basename(path).replace(/ \(deleted\)$/, '');
   return name.startsWith('qemu-system-') || name === 'qemu-kvm';
 }
 

@@ -111,24 +111,23 @@ describe('a named file', () => {
 
 describe('the encoding', () => {
   test.each([
-    ['UTF-8 with a mark', Buffer.from(`\uFEFF${text}`), null],
-    ['UTF-8 beyond ASCII', Buffer.from('# ü 機\n'), null],
-    ['UTF-16 with a mark', Buffer.from(`\uFEFF${text}`, 'utf16le'), 'UTF-16'],
-    ['UTF-16 without a mark', Buffer.from(text, 'utf16le'), 'UTF-16'],
-    ['big-endian UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(), 'UTF-16'],
-    ['UTF-32', Buffer.from([0x61, 0, 0, 0, 0x3a, 0, 0, 0]), 'UTF-32'],
-  ])('%s', async (_name, bytes, encoding) => {
+    ['UTF-8 with a mark', Buffer.from(`\uFEFF${text}`), true],
+    ['UTF-8 beyond ASCII', Buffer.from('# ü 機\n'), true],
+    ['UTF-16 with a mark', Buffer.from(`\uFEFF${text}`, 'utf16le'), false],
+    ['big-endian UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(), false],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0, 0x3a, 0, 0, 0]), false],
+  ])('%s', async (_name, bytes, isRead) => {
     writeFileSync(join(cwd, 'lab.yml'), bytes);
     const result = await read('lab.yml');
-    if (encoding === null) expect(result).toMatchObject({ ok: true, value: { text: bytes.toString('utf8') } });
-    else expect(result).toEqual({ ok: false, failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml', encoding }] });
+    if (isRead) expect(result).toMatchObject({ ok: true, value: { text: bytes.toString('utf8') } });
+    else expect(result).toEqual({ ok: false, failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml' }] });
   });
 
   test('rejects invalid UTF-8', async () => {
     writeFileSync(join(cwd, 'lab.yml'), Buffer.from([0x61, 0x3a, 0x20, 0xff, 0xe9]));
     expect(await read('lab.yml')).toEqual({
       ok: false,
-      failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml', encoding: null }],
+      failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml' }],
     });
   });
 });

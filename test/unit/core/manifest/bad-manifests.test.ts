@@ -50,10 +50,16 @@ const control = [
   { name: 'a NUL', text: 'all:\n  hosts: { 10.10.10.10: { nodename: a\u0000 } }', at: '2:38', code: 'U+0000' },
   { name: 'an escape character', text: 'all: # \u001b[31m', at: '1:8', code: 'U+001B' },
   { name: 'a delete', text: '\u007f', at: '1:1', code: 'U+007F' },
+  {
+    name: 'UTF-16 without a byte order mark',
+    text: Buffer.from('all:\n', 'utf16le').toString(),
+    at: '1:2',
+    code: 'U+0000',
+  },
 ];
 
 test.each(control)('$name', ({ text, at, code }) => {
-  const expected = `control_character paddock.yml:${at}: control character ${code} is not allowed. Remove it`;
+  const expected = `control_character paddock.yml:${at}: control character ${code} is not allowed. Remove it, or save the file as UTF-8`;
   expect(diagnosticsOf(text).map(shown)).toEqual([expected]);
 });
 
