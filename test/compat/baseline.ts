@@ -2,13 +2,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { checkout } from '../lab/checkout.ts';
 import { missingLines, toText } from './golden.ts';
-import { expectPortable, isRecording } from './released.ts';
+import { expectPortable, isRecording, packageRoot } from './released.ts';
 
-/** Reads a file of the baseline. A recording run first replaces it with `actual`. */
+/** Reads a file of the baseline. The recording of a release first replaces it with `actual`. */
 export function readBaseline(name: string, actual: string): string {
   const file = join(import.meta.dirname, 'baseline', name);
-  if (isRecording) {
+  if (isRecording && packageRoot !== checkout) {
     expectPortable(name, actual);
     writeFileSync(file, actual);
   }

@@ -8,12 +8,15 @@ export interface Fixture {
   readonly text: string;
 }
 
+/** Stands for a version, and names the directory of the formats that no release has written yet. */
+export const unreleased = 'unreleased';
+
 export const fixturePath = (version: string, name: string) =>
-  join(import.meta.dirname, 'golden', releases[version as Version].fixtures, name);
+  join(import.meta.dirname, 'golden', version === unreleased ? version : releases[version as Version].fixtures, name);
 
 /** The fixtures of this name, oldest first, from every release or from those up to and including `last`. */
 export function readFixtures(name: string, last?: string): Fixture[] {
-  const all = Object.keys(releases);
+  const all = [...Object.keys(releases), unreleased];
   const versions = last === undefined ? all : all.slice(0, all.indexOf(last) + 1);
   return versions
     .filter((version) => existsSync(fixturePath(version, name)))

@@ -7,7 +7,7 @@ import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
 import { type Lab, type LabOptions, openLab } from '../lab/open-lab.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
-import { type Fixture, fixturePath, missingLines, readFixtures, toText } from './golden.ts';
+import { type Fixture, fixturePath, missingLines, readFixtures, toText, unreleased } from './golden.ts';
 import { releases } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */
@@ -62,6 +62,7 @@ export function expectPortable(name: string, text: string): void {
 }
 
 function recordingVersion(): string {
+  if (packageRoot === checkout) return unreleased;
   const { version } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { version: string };
   if (!(version in releases)) throw new Error(`add ${version} to releases.ts before recording it`);
   return version;

@@ -2,9 +2,15 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { stateSchemaVersion } from '../../src/core/state/model.ts';
+import { stateFormat } from '../../src/core/migrations/state.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
-import { decodeNodeFile, decodeStateFile, encodeNodeFile, encodeStateFile } from '../../src/core/state/serialize.ts';
+import {
+  decodeNodeFile,
+  decodeStateFile,
+  encodeNodeFile,
+  encodeStateFile,
+  isSameNodeFile,
+} from '../../src/core/state/serialize.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import type { Lab } from '../lab/open-lab.ts';
@@ -36,7 +42,7 @@ test('a state keeps its snapshots, suspended node and network faults', async () 
   }
 });
 
-test('a state with server addresses opens unchanged, and its node.json is encoded to the same bytes', async () => {
+test('a state with server addresses opens unchanged, and its node.json is recognized', async () => {
   for (const { version, text, nodeFile } of await statesWithNodeFile('addresses', recordAddresses)) {
     const lines = await inspectState(text, { status: /\.observed$/u });
     await expectReleasedBy(version, 'state-addresses.txt', lines);
@@ -44,9 +50,8 @@ test('a state with server addresses opens unchanged, and its node.json is encode
   }
 });
 
-test('a state of schema 8 keeps its SSH agent, work directory and forward to localhost', async () => {
+test('a state keeps its SSH agent, work directory and forward to localhost', async () => {
   for (const { version, text } of await fixtures('state-sessions.json', recordSessions)) {
-    expect(JSON.parse(text).schema).toBe(8);
     const { value: state } = await openFileStore(homeWithState(text)).read();
     expect(state.lab.applied.dev).toMatchObject({
       sessions: { forwardAgent: true, workdirs: ['/src'] },
@@ -58,9 +63,8 @@ test('a state of schema 8 keeps its SSH agent, work directory and forward to loc
   }
 });
 
-test('a state of schema 9 and a node.json of format 5 keep the share of a checkout and its saved memory', async () => {
+test('a state and a node.json keep the share of a checkout and its saved memory', async () => {
   for (const { version, text, nodeFile } of await statesWithNodeFile('checkout', recordCheckout)) {
-    expect([JSON.parse(text).schema, JSON.parse(nodeFile).format]).toEqual([9, 5]);
     const { value: state } = await openFileStore(homeWithState(text)).read();
     const shares = [{ samePath: '/usr/local/src', watch: true, cache: true, guestDirs: ['node_modules'] }];
     expect(state.lab.applied.dev.sessions).toMatchObject({ loginShell: true });
@@ -72,9 +76,8 @@ test('a state of schema 9 and a node.json of format 5 keep the share of a checko
   }
 });
 
-test('a state of schema 10 keeps the lost handlers of a node and of a snapshot', async () => {
+test('a state keeps the lost handlers of a node and of a snapshot', async () => {
   for (const { version, text } of await fixtures('state-lost-handlers.json', recordLostHandlers)) {
-    expect(JSON.parse(text).schema).toBe(10);
     const { value: state } = await openFileStore(homeWithState(text)).read();
     const lost = { provisioning: { lostHandlers: ['Reload'] } };
     expect(state).toMatchObject({ nodes: { meta: lost }, lab: { snapshots: [{ nodes: [lost] }] } });
@@ -89,8 +92,12 @@ const states = readdirSync(golden, { recursive: true, encoding: 'utf8' })
   .filter((name) => /(^|\/)state-[^/]*\.json$/u.test(name))
   .map((name) => ({ name, text: readFileSync(join(golden, name), 'utf8') }));
 
-test('every state since schema 2 is encoded to the same bytes through the model, except for its schema', () => {
-  const contents = (text: string) => text.replace(/"checksum":"\w+"/u, '').replace(/"schema":\d+/u, '');
+test('every state since schema 2 is encoded to the same bytes through the model, except for what a migration changes', () => {
+  const contents = (text: string) =>
+    withoutCacheMode(text)
+      .replace(/"checksum":"\w+"/u, '')
+      .replace(/"schema":\d+/u, '')
+      .replaceAll(/"diskUuid":"[\w-]+",(?="marks")/gu, '');
   const files = states.filter(({ text }) => JSON.parse(text).schema >= 2);
   expect(files.length).toBeGreaterThanOrEqual(3);
   for (const { name, text } of files) {
@@ -102,23 +109,41 @@ test('every state since schema 2 is encoded to the same bytes through the model,
   }
 });
 
-test.each(states.filter(({ text }) => JSON.parse(text).schema < stateSchemaVersion))(
+test.each(states.filter(({ text }) => JSON.parse(text).schema < stateFormat.current))(
   'the first commit upgrades $name and keeps the original',
   async ({ text }) => {
-    const { checksum: _, schema, version, writtenBy: __, ...contents } = JSON.parse(text);
+    const { checksum: _, schema, version, writtenBy: __, ...contents } = JSON.parse(withoutCacheMode(text));
     const home = homeWithState(text);
     const store = openFileStore(home);
     const { value: state } = await store.read();
     expect(await store.commit(state, state)).toMatchObject({ ok: true });
     const upgraded = JSON.parse(readFileSync(stateFile(home, version + 1), 'utf8'));
-    expect(upgraded).toMatchObject({ ...contents, schema: stateSchemaVersion });
+    expect(upgraded).toMatchObject({ ...contents, schema: stateFormat.current });
     expect(readFileSync(stateFile(home, version).replace(/json$/u, `schema-${schema}.json`), 'utf8')).toBe(text);
   },
 );
 
+test('every data disk of a released snapshot has the UUID of the attached disk', () => {
+  const pairs = states.flatMap(({ text }) => {
+    const { lab, nodes } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 }).state;
+    return (lab.snapshots ?? []).flatMap((each) => each.nodes).map((saved) => [saved, nodes[saved.name]]);
+  });
+  const uuids = ({ disks }) => disks.filter(({ disk }) => disk !== null).map(({ diskUuid }) => diskUuid);
+  expect(pairs.flatMap(([saved]) => uuids(saved)).length).toBeGreaterThan(0);
+  for (const [saved, node] of pairs) expect(uuids(saved)).toEqual(uuids(node));
+});
+
+/** The only key that a migration drops, which is the last one of the shares in saved memory. */
+function withoutCacheMode(text: string): string {
+  return text.replaceAll(
+    /("login":(?:null|\{[^}]*\})(?:,"specs":\[.*?\])(?:,"transport":"9p")?),"uncached":\w+/gu,
+    '$1',
+  );
+}
+
 /** Opens a state in an empty lab directory. Returns the plan's outcomes, and the matching values of other commands. */
 async function inspectState(text: string, commands: Record<string, RegExp> = {}): Promise<string[]> {
-  const { version, deployment, nodes, retained } = JSON.parse(text) as Record<string, unknown>;
+  const { version, deployment, nodes, retained } = JSON.parse(withoutCacheMode(text)) as Record<string, unknown>;
   const home = homeWithState(text);
   // There is no manifest in this directory, so plan uses the saved one.
   const run = async (command: string): Promise<unknown> =>
@@ -157,9 +182,9 @@ async function statesWithNodeFile(name: string, recordBoth: () => Promise<{ stat
 function expectSameNodeFile(text: string, node: string, nodeFile: string): void {
   const { format: _, ...contents } = JSON.parse(nodeFile);
   expect(decodeNodeFile(nodeFile)).toMatchObject(contents);
-  // A resumed creation recognizes its own file by its bytes.
+  // A resumed creation must recognize its own file.
   const { state } = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
-  expect(encodeNodeFile(state.nodes[node], contents.deploymentId)).toBe(nodeFile);
+  expect(isSameNodeFile(nodeFile, encodeNodeFile(state.nodes[node], contents.deploymentId))).toBe(true);
 }
 
 function portableStateWithNodeFile(real: Lab, node: string) {

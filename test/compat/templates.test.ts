@@ -20,11 +20,11 @@ const withCheckout = {
 };
 
 test.each([
-  ['template-list.json', 'one-node', ['meta'], { schema: 5 }],
-  ['template-addresses.json', 'addresses', ['db', 'web'], { schema: 6 }],
-  ['template-sessions.json', 'sessions', ['dev'], { schema: 7, frozen: { nodes: [{ applied: withSessions }] } }],
-  ['template-passwords.json', 'passwords', ['meta'], { schema: 7, passwords: expect.any(String) }],
-  ['template-checkout.json', 'checkout', ['dev'], { schema: 8, frozen: { nodes: [{ applied: withCheckout }] } }],
+  ['template-list.json', 'one-node', ['meta'], {}],
+  ['template-addresses.json', 'addresses', ['db', 'web'], {}],
+  ['template-sessions.json', 'sessions', ['dev'], { frozen: { nodes: [{ applied: withSessions }] } }],
+  ['template-passwords.json', 'passwords', ['meta'], { passwords: expect.any(String) }],
+  ['template-checkout.json', 'checkout', ['dev'], { frozen: { nodes: [{ applied: withCheckout }] } }],
 ])('a released %s is listed as intact', async (name, manifest, nodes, contents) => {
   for (const { version, text } of await fixtures(name, () => recordTemplate(manifest))) {
     expect(JSON.parse(text), version).toMatchObject(contents);

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { fail, failure, type Failure, ok, type Result } from '../../src/core/errors/result.ts';
-import { type Operation, type LabState, stateSchemaVersion } from '../../src/core/state/model.ts';
+import { stateFormat } from '../../src/core/migrations/state.ts';
+import type { Operation, LabState } from '../../src/core/state/model.ts';
 import { validateState } from '../../src/core/state/serialize.ts';
 import { holdsFence } from '../../src/core/state/operations.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
@@ -68,7 +69,7 @@ class Memory implements MemoryStore {
     if (fault !== undefined && fault.reason !== 'state_not_durable') return fail(fault);
     const version = (base?.version ?? 0) + 1;
     if (!isDeepStrictEqual(this.history.at(-1) ?? null, base)) return fail(failure('state_stale', { version }));
-    const state: LabState = { ...next, schema: stateSchemaVersion, version, writtenBy: this.#version };
+    const state: LabState = { ...next, schema: stateFormat.current, version, writtenBy: this.#version };
     if ((version - 1) % validationStride === 0 || state.operation === null) assertParses(state);
     this.history.push(state);
     return fault === undefined ? ok(state) : fail(fault);

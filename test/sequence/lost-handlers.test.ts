@@ -1,6 +1,4 @@
 // What a node remembers of lost handlers. Ansible is real, and its tasks need no guest.
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { writeProject } from '../lab/provision/ansible-project.ts';
 import { releaseTest } from '../setup/tiers.ts';
@@ -27,13 +25,6 @@ async function play(tasks, { before = [], after = [] } = {}) {
   const result = JSON.parse((await world.run([...before, '--json', 'ansible-playbook', 'site.yml', ...after])).stdout);
   expect(result.exitCode).toBe(tasks.includes(stop) ? 2 : 0);
   return names(result);
-}
-
-function storedSchema() {
-  const directory = join(world.labDirectory('default'), 'state');
-  const versions = readdirSync(directory).filter((name) => /^\d+\.json$/u.test(name));
-  const newest = versions.sort((a, b) => parseInt(a) - parseInt(b)).at(-1);
-  return JSON.parse(readFileSync(join(directory, newest), 'utf8')).schema;
 }
 
 beforeEach(async () => {
@@ -76,16 +67,11 @@ releaseTest('commands and steps accumulate lost handlers, until they run', async
   expect(await play([notify('A')])).toEqual(['web B']);
 });
 
-releaseTest('earlier releases can read the state while it has no list, and an archive always', async () => {
+releaseTest('an archive has no list', async () => {
   await play([notify('A'), stop]);
   await run('export lab.tar.gz');
   await run('--lab imported import lab.tar.gz');
   expect(await play([stop], { before: ['--lab', 'imported'] })).toEqual([]);
-  await run('snapshot save after');
-  await play([notify('A')]);
-  expect(storedSchema()).toBe(10);
-  await run('snapshot delete after --yes');
-  expect(storedSchema()).toBe(6);
 });
 
 releaseTest('the list follows the disk', async () => {

@@ -1,9 +1,10 @@
 // The archive format: a tar file with a description, the files of a frozen lab, and their checksums, in that order.
 import * as z from 'zod';
 import { type Infer, matching, nodeName, parseJson, positiveInt, text, validate } from '../base/schema.ts';
-import { frozenFiles, type FrozenLab, frozenLabSchema, type FrozenNode, hasServerAddresses } from '../copy/model.ts';
+import { frozenFiles, frozenLabSchema } from '../copy/model.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
-import { hasSessionsOrLoopback } from '../state/model.ts';
+import { archiveFormat } from '../migrations/files.ts';
+import { isNewer, migrate } from '../migrations/migrate.ts';
 import { findLabProblem } from './lab-checks.ts';
 
 export const descriptionName = 'paddock-lab.json';
@@ -12,33 +13,9 @@ export const checksumsName = 'SHA256SUMS';
 /** The limit for the description and for the checksums. */
 export const maxTextBytes = 4 * 2 ** 20;
 
-/**
- * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
- * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
- * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route, SSH settings
- * and the mark of `--image`. Version 5 adds the lists of `vm_internet`, version 6 server addresses, and version 7
- * forwards to a guest's loopback interface.
- */
-export const archiveFormat = { format: 'paddock-lab', version: 7 } as const;
+export const archiveHead = { format: 'paddock-lab', version: archiveFormat.current } as const;
 
-/** The oldest version that can describe the lab. */
-export function archiveVersionFor(lab: FrozenLab): number {
-  const { nodes } = lab;
-  if (nodes.some(({ applied }) => hasSessionsOrLoopback(applied))) return 7;
-  if (hasServerAddresses(lab)) return 6;
-  if (nodes.some(({ applied }) => applied.spec.destinations !== undefined)) return 5;
-  if (nodes.some(needsVersion4)) return 4;
-  return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;
-}
-
-function needsVersion4({ applied: { spec }, guestSshPorts, hasImageOverride }: FrozenNode): boolean {
-  const mountOptions = spec.disks.map(({ options }) => options);
-  return [...mountOptions, spec.defaultRoute, spec.sshPort, spec.rootLogin, guestSshPorts, hasImageOverride].some(
-    (value) => value !== undefined,
-  );
-}
-
-const headSchema = z.object({ format: z.literal(archiveFormat.format), version: positiveInt, writtenBy: text });
+const headSchema = z.object({ format: z.literal(archiveHead.format), version: positiveInt, writtenBy: text });
 
 export type ArchiveDescription = Infer<typeof descriptionSchema>;
 const descriptionSchema = z.strictObject({
@@ -57,8 +34,8 @@ export function parseDescription(json: string, file: string): Result<ArchiveDesc
   const head = validate(headSchema, raw, 'description');
   if (!head.ok) return refuse(head.error);
   const { version, writtenBy } = head.value;
-  if (version > archiveFormat.version) return fail(failure('archive_newer', { file, version, writtenBy }));
-  const description = validate(descriptionSchema, raw, 'description');
+  if (isNewer(archiveFormat, head.value)) return fail(failure('archive_newer', { file, version, writtenBy }));
+  const description = validate(descriptionSchema, migrate(archiveFormat, raw), 'description');
   if (!description.ok) return refuse(description.error);
   const problem = findLabProblem(description.value.lab) ?? findFileListProblem(description.value);
   return problem === null ? ok(description.value) : refuse(problem);

@@ -64,11 +64,7 @@ export function baseImageName(digest: string): string {
   return labPaths.baseImage(digest).replace(/^.*\//u, '');
 }
 
-/** The formats of archives and templates have no key for them. */
+/** Archives and templates omit them. */
 export function withoutLostHandlers(lab: FrozenLab): FrozenLab {
   return { ...lab, nodes: lab.nodes.map((node) => withLostHandlers(node, [])) };
-}
-
-export function hasServerAddresses({ serverAddresses, nodes }: FrozenLab): boolean {
-  return serverAddresses !== undefined || nodes.some(({ applied }) => applied.spec.serverAddresses !== undefined);
 }

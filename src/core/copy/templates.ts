@@ -3,7 +3,8 @@ import * as z from 'zod';
 import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
 import { oneLine } from '../base/text.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
-import { liftsRefusal, olderDestinations } from '../network/refusals.ts';
+import { templateFormat } from '../migrations/files.ts';
+import { liftsRefusal } from '../network/refusals.ts';
 import { settingsStepName } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
@@ -27,14 +28,13 @@ import {
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
-  /** Later schemas only add optional keys. Since schema 5, `refused` is complete. */
-  schema: z.literal([1, 2, 3, 4, 5, 6, 7, 8]),
+  schema: z.literal(templateFormat.current),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
   /** A step may have tolerated one of these refusals, and would have another result without it. */
   refused: z.array(z.strictObject({ node: text, destination: text })).exactOptional(),
-  /** Since schema 7: the ID of the passwords that its playbooks have created. */
+  /** The ID of the passwords that its playbooks have created. */
   passwords: text.exactOptional(),
   /** Saved before the last step. */
   checkpoint: z.literal(true).exactOptional(),
@@ -176,18 +176,8 @@ interface Comparison {
   readonly isRelated: boolean;
 }
 
-/** Schema 4 omits some refusals, so any new entry of a list may lift one. */
-export function refusalsOf({ schema, frozen, refused = [] }: TemplateRecord): NonNullable<TemplateRecord['refused']> {
-  if (schema !== 4) return refused;
-  return [
-    ...refused,
-    ...frozen.nodes.map(({ applied }) => ({ node: applied.spec.name, destination: olderDestinations })),
-  ];
-}
-
 function compareKeys(record: TemplateRecord, wanted: WantedKey): Comparison {
-  const { key: stored, frozen } = record;
-  const refused = refusalsOf(record);
+  const { key: stored, frozen, refused = [] } = record;
   const [before, after] = [valuesOf(stored), valuesOf(wanted)];
   const changed = [
     ...wanted.inputs.filter(({ name, value }) => before.get(name) !== value),

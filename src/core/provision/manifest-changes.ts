@@ -32,21 +32,10 @@ function followInSnapshots(state: LabState, { provisioning, nodes }: Selection):
   const follow = (saved: SavedNode): SavedNode => {
     const record = state.nodes[saved.name];
     if (saved.provisioning === undefined || record?.uuid !== saved.uuid || !nodes.includes(saved.name)) return saved;
-    const current = withCurrentNames(saved.provisioning, record.provisioning?.results ?? []);
-    return { ...saved, provisioning: followManifest(provisioning, saved.name, current) };
+    return { ...saved, provisioning: followManifest(provisioning, saved.name, saved.provisioning) };
   };
   const snapshots = lab.snapshots.map((snapshot) => ({ ...snapshot, nodes: snapshot.nodes.map(follow) }));
   return canonicalJson(snapshots) === canonicalJson(lab.snapshots) ? state : { ...state, lab: { ...lab, snapshots } };
-}
-
-/** A snapshot of Paddock 0.3 can have missed a rename. The node's own result for the same run has the new name. */
-function withCurrentNames(saved: NodeProvisioning, current: readonly StepResult[]): NodeProvisioning {
-  const renamed = current.filter(({ step }) => saved.results.every((result) => result.step !== step));
-  const results = saved.results.map((result) => {
-    if (current.some(({ step }) => step === result.step)) return result;
-    return renamed.find(({ digest, at }) => digest === result.digest && at === result.at) ?? result;
-  });
-  return { ...saved, results };
 }
 
 function followManifest(provisioning: Provisioning, node: NodeName, recorded: NodeProvisioning): NodeProvisioning {

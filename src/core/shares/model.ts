@@ -202,13 +202,6 @@ export function requestedShareTransport({ shares }: Pick<NodeSpec, 'shares'>): S
   return shares.find(({ transport }) => transport !== undefined)?.transport ?? null;
 }
 
-/** Whether a share has a key that Paddock 0.9 cannot read. */
-export function hasCheckoutFields({ shares }: Pick<NodeSpec, 'shares'>): boolean {
-  return shares.some(
-    (share) => (share.samePath ?? share.watch ?? share.guestDirs ?? share.gitDirectoryOf) !== undefined,
-  );
-}
-
 export function has9pShares(record: Pick<NodeRecord, 'spec' | 'shareServers'>): boolean {
   return record.spec.shares.length > 0 && recordedShareTransport(record) === '9p';
 }

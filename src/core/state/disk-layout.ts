@@ -5,7 +5,7 @@ import type { DiskSpec } from '../spec/spec.ts';
 import { outlivesInstance, retainedDisksOf, toRetainedDisk } from './disks.ts';
 import { isPersistentDisk, type LabState, type NodeRecord, type RetainedDisk } from './model.ts';
 import { commitDevices, dataDiskResource } from './nodes.ts';
-import type { SavedDisk, SavedNode } from './saved-vm.ts';
+import type { SavedNode } from './saved-vm.ts';
 
 /** The complete list of a node's data disks. A UUID names an attached disk, a retained disk or a disk to create. */
 export type DiskLayout = Pick<ActionOf<'set_disks'>, 'disks' | 'diskUuids'>;
@@ -49,7 +49,7 @@ export function savedLayout(state: LabState, saved: SavedNode): DiskLayout | nul
   const disks: DiskSpec[] = [];
   const diskUuids: { [disk: string]: Uuid } = {};
   for (const { disk: id, diskUuid } of saved.disks) {
-    const attached = record.disks.find((each) => each.disk === id && (diskUuid ?? each.diskUuid) === each.diskUuid);
+    const attached = record.disks.find((each) => each.disk === id && each.diskUuid === diskUuid);
     const retained = state.retained.find((each) => each.diskUuid === diskUuid);
     const spec = attached ? record.spec.disks.find((each) => each.id === id) : retained && specOf(retained);
     const found = attached ?? retained;
@@ -102,20 +102,5 @@ export function commitDisks(
   }
   const change = (instance: NodeRecord): NodeRecord => withDisks(instance, layout, state.retained);
   const target = { node: record.name, uuid: record.uuid };
-  return { ...commitDevices(identifySavedDisks(state, record), target, change, sha256), retained };
-}
-
-/** A snapshot from Paddock 0.4 or older names its disks only by ID, which cannot identify a detached disk. */
-function identifySavedDisks(state: LabState, { uuid, disks }: NodeRecord): LabState {
-  const { lab } = state;
-  if (lab?.snapshots === undefined) return state;
-  const identify = (saved: SavedDisk): SavedDisk => {
-    const diskUuid = saved.diskUuid ?? disks.find(({ disk }) => disk === saved.disk)?.diskUuid;
-    return diskUuid === undefined ? saved : { ...saved, diskUuid };
-  };
-  const snapshots = lab.snapshots.map((snapshot) => ({
-    ...snapshot,
-    nodes: snapshot.nodes.map((node) => (node.uuid === uuid ? { ...node, disks: node.disks.map(identify) } : node)),
-  }));
-  return { ...state, lab: { ...lab, snapshots } };
+  return { ...commitDevices(state, target, change, sha256), retained };
 }

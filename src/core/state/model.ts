@@ -17,11 +17,11 @@ import {
   text,
   uuid,
 } from '../base/schema.ts';
+import { stateFormat } from '../migrations/state.ts';
 import { actionSchema, mutatingCommandSchema } from '../plan/actions.ts';
 import { sessionOptionsSchema } from '../spec/sessions.ts';
 import {
   diskSpecSchema,
-  leadsToLoopback,
   type NodeSpec,
   nodeSpecSchema,
   portForwardSchema,
@@ -37,20 +37,6 @@ import type { NodeResources } from './resources.ts';
 import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
 import type { VmFaultRecord } from './vm-faults.ts';
-
-/**
- * Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. A release takes an
- * unknown key or value for damage, so even an optional addition after a release needs a new version.
- */
-export const stateSchemaVersion = 6;
-
-/**
- * A file has the oldest of these schemas that can describe it, so that earlier releases still read most labs. Schema 7
- * adds server addresses, schema 8 session options and forwards to a guest's loopback interface, schema 9
- * `vm_login_shell` and the share fields `same_path`, `watch` and `guest_dirs`, and schema 10 lost handlers.
- */
-export const writtenStateSchemas = [stateSchemaVersion, 7, 8, 9, 10] as const;
-export const newestStateSchema = Math.max(...writtenStateSchemas);
 
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;
@@ -251,11 +237,6 @@ export const appliedNodeSchema = z.strictObject({
   order: nonNegativeInt,
 });
 
-/** Paddock 0.8 cannot read or serve such a node, in any format. */
-export function hasSessionsOrLoopback({ sessions, ports }: AppliedNode): boolean {
-  return sessions !== undefined || ports.some(leadsToLoopback);
-}
-
 /** A replacement under construction. Once its VM has run, it becomes current and owns the persistent disks. */
 export interface ReplacementInstance {
   readonly record: NodeRecord;
@@ -339,7 +320,7 @@ export const fenceSchema = z.strictObject({ epoch: nonNegativeInt, owner: fenceO
 
 /** The state of a lab. Every change commits all of it atomically, so a crash cannot leave it half updated. */
 export interface LabState {
-  readonly schema: typeof stateSchemaVersion;
+  readonly schema: typeof stateFormat.current;
   /** Commit number, which is also in the file name. */
   readonly version: number;
   /** The Paddock version that wrote the commit. */
@@ -376,7 +357,7 @@ export function recordEvent(state: LabState, event: RecordedEvent): LabState {
 /** The state of a lab before its first commit. */
 export function emptyState(writtenBy: string): LabState {
   return {
-    schema: stateSchemaVersion,
+    schema: stateFormat.current,
     version: 0,
     writtenBy,
     fence: { epoch: 0, owner: null },

@@ -48,8 +48,6 @@ const savedSharesSchema = z.strictObject({
   transport: z.literal('9p').exactOptional(),
   /** The durable identity of each share's directory, and then of each share's twin. Null or absent if it has no twin. */
   directories: z.array(text.nullable()),
-  /** Only earlier releases read it. Memory loads with either cache mode. */
-  uncached: flag.nullable(),
   login: z.strictObject({ uid: nonNegativeInt, gid: nonNegativeInt }).nullable(),
 });
 
@@ -84,7 +82,7 @@ const savedDiskSchema = z.lazy(() =>
   z.strictObject({
     /** DiskSpec.id, or null for the root disk. */
     disk: text.nullable(),
-    /** Absent for the root disk, and in a snapshot from Paddock 0.4 or older until the node's disks change. */
+    /** Absent for the root disk. A snapshot of a removed node may also lack it. */
     diskUuid: uuid.exactOptional(),
     sizeBytes: positiveInt,
     marks: diskMarksSchema,

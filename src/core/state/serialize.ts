@@ -1,5 +1,4 @@
 // Encodes and decodes the JSON files of a lab: the checksummed state, node.json and operation.json.
-// State in an older schema is upgraded in memory. The file changes only with the next commit.
 import stringify from 'fast-json-stable-stringify';
 import * as z from 'zod';
 import type { NodeName, Sha256, Uuid } from '../base/primitives.ts';
@@ -12,20 +11,12 @@ import {
   uuid,
   uuidPattern,
   validate,
-  mapValues,
 } from '../base/schema.ts';
-import { hasCheckoutFields } from '../shares/model.ts';
+import { nodeFileFormat } from '../migrations/files.ts';
+import { type Fields, isNewer, migrate } from '../migrations/migrate.ts';
+import { stateFormat } from '../migrations/state.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import {
-  type LabState,
-  machineRecordSchema,
-  newestStateSchema,
-  type NodeRecord,
-  type Operation,
-  operationSchema,
-  stateSchemaVersion,
-  writtenStateSchemas,
-} from './model.ts';
+import { type LabState, machineRecordSchema, type NodeRecord, type Operation, operationSchema } from './model.ts';
 import type { NodeIdentity } from './orphans.ts';
 import { nonCurrentInstances } from './queries.ts';
 import { fromStored, storedNodeSchema, type StoredState, storedStateSchema, toStored } from './stored-format.ts';
@@ -70,22 +61,20 @@ export function decodeStateFile(
   const value = parseJson(text);
   if (!isRecord(value)) return damaged('is not a JSON object');
   // Check the schema version first, because a newer format may store the checksum differently.
-  if (typeof value['schema'] === 'number' && value['schema'] > newestStateSchema)
-    return { kind: 'newer', writtenBy: String(value['writtenBy']) };
+  if (isNewer(stateFormat, value)) return { kind: 'newer', writtenBy: String(value['writtenBy']) };
   const [prefix, checksum] = checksumPattern.exec(text) ?? [];
   if (prefix === undefined) return damaged('has no checksum');
   if (expected.sha256(`{${text.slice(prefix.length).trimEnd()}`) !== checksum)
     return damaged('the checksum does not match');
   const { checksum: _, ...stored } = value;
-  const schema = writtenStateSchemas.find((each) => each === stored['schema']);
-  if (schema !== undefined && expected.validHead?.startsWith(prefix) === true)
-    return checkConsistency(stored as StoredState, expected.version, schema);
+  if (stored['schema'] === stateFormat.current && expected.validHead?.startsWith(prefix) === true)
+    return checkConsistency(stored as StoredState, expected.version, stateFormat.current);
   return validateState(stored, expected.version);
 }
 
 /** Upgrades and validates the fields of a state file. */
-export function validateState(stored: { readonly [key: string]: unknown }, version: number): DecodedState {
-  const state = validate(storedStateSchema, migrateState(stored), 'state');
+export function validateState(stored: Fields, version: number): DecodedState {
+  const state = validate(storedStateSchema, migrate(stateFormat, stored), 'state');
   return state.ok ? checkConsistency(state.value, version, Number(stored['schema'])) : damaged(state.error);
 }
 
@@ -125,7 +114,7 @@ const nodeFileSchema = storedNodeSchema
     macSeed: true,
   })
   .extend({
-    format: z.literal([1, 2, 3, 4, 5]),
+    format: z.literal(nodeFileFormat.current),
     deploymentId: uuid,
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
@@ -135,8 +124,8 @@ const nodeFileSchema = storedNodeSchema
   });
 
 /**
- * Encodes node.json, from which lost state can be rebuilt. A resumed creation recognizes its own file by comparing
- * bytes, so the JSON is canonical and omits values that change between attempts.
+ * Encodes node.json, from which lost state can be rebuilt. A resumed creation recognizes its own file with
+ * `isSameNodeFile`, so the JSON is canonical and omits values that change between attempts.
  */
 export function encodeNodeFile(record: NodeRecord, deploymentId: Uuid): string {
   return `${canonicalJson(toNodeFile(record, deploymentId))}\n`;
@@ -148,7 +137,7 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
     .filter(({ state }) => record.phase === 'committed' && state === 'pending')
     .map(({ disk }) => disk);
   return {
-    format: nodeFileFormat(record),
+    format: nodeFileFormat.current,
     deploymentId,
     uuid,
     name,
@@ -167,20 +156,16 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
   };
 }
 
-/** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
-function nodeFileFormat({ origin, spec }: NodeRecord): NodeFile['format'] {
-  const memory = origin?.memory?.saved;
-  if ([spec, { shares: memory?.shares?.specs ?? [] }].some(hasCheckoutFields)) return 5;
-  if (spec.serverAddresses !== undefined) return 4;
-  if (spec.destinations !== undefined || memory?.hardware.multifunctionRng !== undefined) return 3;
-  const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];
-  return newValues.every((value) => value === undefined) ? 1 : 2;
+/** True if a stored node.json of any format has the contents that `encodeNodeFile` returned. */
+export function isSameNodeFile(stored: string | null, encoded: string): boolean {
+  return stringify(migrate(nodeFileFormat, parseJson(stored ?? ''))) === stringify(parseJson(encoded));
 }
 
 export function decodeNodeFile(content: string): NodeFile | { readonly problem: string } {
   const value = parseJson(content);
   if (!isRecord(value)) return { problem: 'is not a JSON object' };
-  const file = validate(nodeFileSchema, value, 'node');
+  if (isNewer(nodeFileFormat, value)) return { problem: 'needs a newer Paddock' };
+  const file = validate(nodeFileSchema, migrate(nodeFileFormat, value), 'node');
   if (!file.ok) return { problem: file.error };
   return file.value.spec.name === file.value.name ? file.value : { problem: 'names two nodes' };
 }
@@ -211,63 +196,4 @@ function isUuid(value: unknown): value is Uuid {
 export function decodeOperation(text: string): Operation | { readonly problem: string } {
   const operation = validate(operationSchema, parseJson(text), 'operation');
   return operation.ok ? operation.value : { problem: operation.error };
-}
-
-/** A stored object that has not been validated yet. */
-interface Fields {
-  readonly [key: string]: unknown;
-}
-
-/** Each function upgrades the version in its key to the next. Malformed values pass through and fail validation. */
-const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = {
-  1: fromSchema1,
-  // Schema 3 only adds optional keys and values.
-  2: (fields) => fields,
-  // From schema 4 on, the saved memory of a BIOS guest has a display device, which earlier releases cannot load.
-  3: (fields) => fields,
-  // Schema 5 adds the mount options of data disks.
-  4: (fields) => fields,
-  // Schema 6 adds the lists of `vm_internet`.
-  5: (fields) => fields,
-};
-
-/** Applies each upgrade in turn. State with a current or unknown version is returned unchanged. */
-export function migrateState(fields: Fields): Fields {
-  const { schema } = fields;
-  const upgrade = typeof schema === 'number' && schema < stateSchemaVersion ? upgrades[schema] : undefined;
-  if (upgrade === undefined) return fields;
-  return migrateState({ ...upgrade(fields), schema: (schema as number) + 1 });
-}
-
-/**
- * Schema 1 has no replacements, control key, per-node copy of the lab settings, or setup stages. With no stages
- * recorded, the next `up` repeats guest setup.
- */
-function fromSchema1(fields: Fields): Fields {
-  const deployment = isRecord(fields['deployment']) ? fields['deployment'] : null;
-  return {
-    ...fields,
-    replacements: fields['replacements'] ?? {},
-    deployment: deployment === null ? fields['deployment'] : { controlKey: null, ...deployment },
-    nodes: isRecord(fields['nodes'])
-      ? mapValues(fields['nodes'], (node) => upgradeNode(node, deployment))
-      : fields['nodes'],
-  };
-}
-
-function upgradeNode(node: unknown, deployment: Fields | null): unknown {
-  if (!isRecord(node)) return node;
-  const guest = isRecord(node['guest']) ? { stages: {}, controlKey: null, ...node['guest'] } : node['guest'];
-  return { madeFor: inferLabSettings(node, deployment), ...node, guest };
-}
-
-/** A destroyed node can outlive the lab's settings. Nothing is built from it again, so defaults are safe. */
-function inferLabSettings({ address, spec }: Fields, deployment: Fields | null): Fields {
-  if (deployment !== null) return { envelope: deployment['envelope'], runtime: deployment['runtime'] };
-  const subnet = `${String(address).split('.').slice(0, 3).join('.')}.0/24`;
-  const image = isRecord(spec) ? spec['image'] : undefined;
-  return {
-    envelope: { subnet, user: 'dba', arch: 'native', image },
-    runtime: { accel: 'auto', network: 'user' },
-  };
 }

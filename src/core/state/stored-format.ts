@@ -1,4 +1,4 @@
-// The stored form of the state, and its mapping to the model. Released versions read these keys, so they never change.
+// The stored form of the state, and its mapping to the model. A change to it may need a new format in `core/migrations/`.
 import * as z from 'zod';
 import {
   type Infer,
@@ -13,15 +13,12 @@ import {
   uuid,
   mapValues,
 } from '../base/schema.ts';
-import { usesLoginShell } from '../spec/sessions.ts';
-import { hasCheckoutFields } from '../shares/model.ts';
+import { stateFormat } from '../migrations/state.ts';
 import { nodeSpecSchema, sharedPolicySchema } from '../spec/spec.ts';
 import {
-  type AppliedNode,
   appliedNodeSchema,
   fenceSchema,
   guestRecordSchema,
-  hasSessionsOrLoopback,
   labPath,
   labRecordSchema,
   type LabState,
@@ -32,13 +29,10 @@ import {
   recordedEventSchema,
   type Recreation,
   retainedDiskSchema,
-  stateSchemaVersion,
-  writtenStateSchemas,
 } from './model.ts';
 import { originSchema } from './origin.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
 import { processIdentitySchema } from './process-identity.ts';
-import { allInstances } from './queries.ts';
 import {
   allResources,
   type DataDisk,
@@ -111,7 +105,7 @@ const storedRecreationSchema = z.strictObject({
 
 export type StoredState = Infer<typeof storedStateSchema>;
 export const storedStateSchema = z.strictObject({
-  schema: z.literal(writtenStateSchemas),
+  schema: z.literal(stateFormat.current),
   version: positiveInt,
   writtenBy: text,
   fence: fenceSchema,
@@ -127,7 +121,6 @@ export const storedStateSchema = z.strictObject({
 export function fromStored({ deployment, nodes, replacements, ...rest }: StoredState): LabState {
   return {
     ...rest,
-    schema: stateSchemaVersion,
     lab: deployment,
     nodes: mapValues(nodes, nodeFromStored),
     replacements: mapValues(replacements, recreationFromStored),
@@ -136,47 +129,12 @@ export function fromStored({ deployment, nodes, replacements, ...rest }: StoredS
 
 export function toStored(state: LabState): StoredState {
   const { lab, nodes, replacements, ...rest } = state;
-  const applied = appliedNodes(state);
   return {
     ...rest,
-    ...(holdsServerAddresses(state) && { schema: 7 }),
-    ...(applied.some(hasSessionsOrLoopback) && { schema: 8 }),
-    ...((applied.some(usesLoginShell) || holdsCheckoutFields(state)) && { schema: 9 }),
-    ...(holdsLostHandlers(state) && { schema: 10 }),
     deployment: lab,
     nodes: mapValues(nodes, (node) => reuse(storedNodes, node, nodeToStored)),
     replacements: mapValues(replacements, (each) => reuse(storedRecreations, each, recreationToStored)),
   };
-}
-
-/** Includes the replacements under construction. */
-function appliedNodes({ lab, replacements }: LabState): readonly AppliedNode[] {
-  const pending = Object.values(replacements).flatMap(({ replacement }) => replacement?.applied ?? []);
-  return [...Object.values(lab?.applied ?? {}), ...pending];
-}
-
-function holdsServerAddresses(state: LabState): boolean {
-  const nodes = [...allInstances(state), ...Object.values(state.lab?.applied ?? {})];
-  return state.lab?.serverAddresses !== undefined || nodes.some(({ spec }) => spec.serverAddresses !== undefined);
-}
-
-/** Saved memory and an unfinished reload also name shares, which no spec may have at that time. */
-function holdsCheckoutFields(state: LabState): boolean {
-  const instances = allInstances(state);
-  const memories = [
-    ...instances.flatMap(({ suspended, origin }) => [suspended?.memory, origin?.memory?.saved]),
-    ...(state.lab?.snapshots ?? []).flatMap(({ nodes }) => nodes.map(({ memory }) => memory)),
-  ];
-  return [
-    ...[...instances, ...appliedNodes(state)].map(({ spec }) => spec),
-    ...memories.map((memory) => ({ shares: memory?.shares?.specs ?? [] })),
-    ...(state.operation?.steps ?? []).flatMap(({ action }) => (action.kind === 'set_shares' ? action : [])),
-  ].some(hasCheckoutFields);
-}
-
-function holdsLostHandlers(state: LabState): boolean {
-  const saved = (state.lab?.snapshots ?? []).flatMap(({ nodes }) => nodes);
-  return [...allInstances(state), ...saved].some(({ provisioning }) => provisioning?.lostHandlers !== undefined);
 }
 
 // An unchanged record keeps its stored object, so that a commit validates and encodes only what it changes.

@@ -21,7 +21,7 @@ import type { NodeRecord, Operation, LabState, StepRecord } from '../../core/sta
 import type { NodeIdentity } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
-import { encodeNodeFile } from '../../core/state/serialize.ts';
+import { encodeNodeFile, isSameNodeFile } from '../../core/state/serialize.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Clock, Processes } from '../../ports/host.ts';
 import type { FileProbeResult, Layout, NodeFiles, StateStore } from '../../ports/state.ts';
@@ -264,7 +264,7 @@ async function probeNodeFile({ ports, state, record }: ProbeContext): Promise<Fi
   if (record === null || state.lab === null) return foreignFile('its node is not in the state');
   const entry = await probePath(ports, labPaths.nodeRecord(record.folder));
   if (entry.kind !== 'file') return nonFileEvidence(entry);
-  if (entry.text === encodeNodeFile(record, state.lab.id)) return { kind: 'right', outputs: {} };
+  if (isSameNodeFile(entry.text, encodeNodeFile(record, state.lab.id))) return { kind: 'right', outputs: {} };
   // Never roll this file back, because it establishes who owns the whole directory.
   return foreignFile('it does not match the state');
 }

@@ -1,14 +1,8 @@
 // The lab's lock. It is the state's `fence` field: an owner, and an epoch that increases with each acquisition.
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import {
-  emptyState,
-  type FenceOwner,
-  type RecordedEvent,
-  recordEvent,
-  type LabState,
-  stateSchemaVersion,
-} from '../../core/state/model.ts';
+import { stateFormat } from '../../core/migrations/state.ts';
+import { emptyState, type FenceOwner, type RecordedEvent, recordEvent, type LabState } from '../../core/state/model.ts';
 import { acknowledgeHistory, classifyFence, acquireFence as withOwner } from '../../core/state/operations.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -149,8 +143,8 @@ async function commitOwnership(
 function schemaUpgradeEvent({ store, clock }: LockPorts, base: LabState | null): RecordedEvent | null {
   const older = base === null ? null : store.schemaBackupOf(base);
   if (base === null || older === null) return null;
-  const text = `upgraded the state of paddock ${base.writtenBy} from format ${older.schema} to format ${stateSchemaVersion}. The original is saved in ${older.file}`;
-  const key = `state.upgraded/${stateSchemaVersion}/${base.version}`;
+  const text = `upgraded the state of paddock ${base.writtenBy} from format ${older.schema} to format ${stateFormat.current}. The original is saved in ${older.file}`;
+  const key = `state.upgraded/${stateFormat.current}/${base.version}`;
   return { key, at: clock.now(), kind: 'state.upgraded', node: null, operationId: null, text };
 }
 

@@ -143,7 +143,7 @@ export async function describeShares(ports: EnginePorts, record: NodeRecord): Pr
   const { shares: specs } = record.spec;
   if (specs.length === 0) return undefined;
   const firstTag = record.firstShareTag ?? 0;
-  if (has9pShares(record)) return { specs, firstTag, transport: '9p', directories: [], uncached: null, login: null };
+  if (has9pShares(record)) return { specs, firstTag, transport: '9p', directories: [], login: null };
   const { loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
   const directories = await Promise.all(specs.map(({ host }) => durableIdentity(ports, host)));
   const twins = directories.map((identity, index) => recordedServer(record, twinSlot(index)) && identity);
@@ -151,7 +151,6 @@ export async function describeShares(ports: EnginePorts, record: NodeRecord): Pr
     specs,
     firstTag,
     directories: [...directories, ...twins],
-    uncached: true,
     login: uid === null || gid === null ? null : { uid, gid },
   };
 }

@@ -6,13 +6,12 @@ import { open, rename, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseJson, validate } from '../../core/base/schema.ts';
 import { budgetVariable, parseBudget } from '../../core/copy/checkpoints.ts';
-import { frozenFiles, hasServerAddresses } from '../../core/copy/model.ts';
+import { frozenFiles } from '../../core/copy/model.ts';
 import { type Template, type TemplateRecord, templateRecordSchema } from '../../core/copy/templates.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
-import { usesLoginShell } from '../../core/spec/sessions.ts';
-import { hasCheckoutFields } from '../../core/shares/model.ts';
-import { hasSessionsOrLoopback } from '../../core/state/model.ts';
+import { templateFormat } from '../../core/migrations/files.ts';
+import { migrate } from '../../core/migrations/migrate.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, readPrivateFile, syncDirectory } from '../files/fs.ts';
@@ -120,7 +119,8 @@ function readTemplates(root: string): Promise<readonly Template[]> {
 
 async function readTemplate(id: string, directory: string): Promise<Template> {
   const text = await readPrivateFile(join(directory, recordName), { maxBytes: maxRecordBytes });
-  const parsed = validate(templateRecordSchema, parseJson((text.ok ? text.value : null) ?? ''), recordName);
+  const stored = parseJson((text.ok ? text.value : null) ?? '');
+  const parsed = validate(templateRecordSchema, migrate(templateFormat, stored), recordName);
   const usedAtMs = lstatSync(join(directory, recordName), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const found = { id, directory, bytes: ownBytes(directory), usedAtMs };
   if (!parsed.ok) return { ...found, record: null, problem: `${recordName} is damaged or has another format` };
@@ -164,19 +164,9 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
       await handle.close();
     }
   }
-  const record: TemplateRecord = { schema: oldestSchemaFor(contents), ...contents, files };
+  const record: TemplateRecord = { schema: templateFormat.current, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
   await syncDirectory(directory);
-}
-
-function oldestSchemaFor({
-  frozen,
-  passwords,
-}: Pick<TemplateRecord, 'frozen' | 'passwords'>): TemplateRecord['schema'] {
-  if (frozen.nodes.some(({ applied }) => usesLoginShell(applied) || hasCheckoutFields(applied.spec))) return 8;
-  if (passwords !== undefined || frozen.nodes.some(({ applied }) => hasSessionsOrLoopback(applied))) return 7;
-  if (hasServerAddresses(frozen)) return 6;
-  return frozen.nodes.some(({ applied }) => applied.spec.destinations !== undefined) ? 5 : 3;
 }
 
 async function replaceDirectory(cache: TemplateCache, source: string, target: string): Promise<void> {

@@ -15,7 +15,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { type LabState, stateSchemaVersion } from '../../core/state/model.ts';
+import { stateFormat } from '../../core/migrations/state.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { checksumPrefix, stateJson } from '../../core/state/serialize.ts';
 import type { Identifiers, Processes } from '../../ports/host.ts';
 import type { SchemaBackup, DiskFullPolicy } from '../../ports/state.ts';
@@ -72,7 +73,7 @@ export async function publishState(
   const { folder: directory, keep, identifiers, processes, faults = {} } = store;
   const state: LabState = {
     ...next,
-    schema: stateSchemaVersion,
+    schema: stateFormat.current,
     version: base.version + 1,
     writtenBy: store.version,
   };
@@ -83,7 +84,7 @@ export async function publishState(
     removeQuietly(temporary);
     return committed;
   }
-  cacheFileInfo(state, { text: head, schema: stateSchemaVersion });
+  cacheFileInfo(state, { text: head, schema: stateFormat.current });
   return ok(state);
 }
 
@@ -280,7 +281,7 @@ async function backUpOlderSchema(directory: string, base: LabState): Promise<Res
 /** Returns the stored schema and the backup path of an upgraded state, or null if its file has the current schema. */
 export function schemaBackupOf(directory: string, state: LabState): SchemaBackup | null {
   const info = cachedFileInfo(state);
-  if (info === null || info.schema >= stateSchemaVersion) return null;
+  if (info === null || info.schema >= stateFormat.current) return null;
   const [name = ''] = versionFileName(state.version).split('.');
   return { schema: info.schema, file: join(directory, `${name}.schema-${info.schema}.json`) };
 }

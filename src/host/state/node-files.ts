@@ -8,6 +8,7 @@ import { withoutComment } from '../../core/guest/ssh.ts';
 import type { ActionKind } from '../../core/plan/actions.ts';
 import { isSavedVmFile, labDirectories, labPaths } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
+import { isSameNodeFile } from '../../core/state/serialize.ts';
 import type { Programs } from '../../ports/host.ts';
 import type { FileProbeResult, Layout, NodeFiles, ShareProbe } from '../../ports/state.ts';
 import { removeTemporaryFile, ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
@@ -76,7 +77,7 @@ async function writeNodeJson(layout: Layout, directory: string, json: string): P
   const existing = await readPrivateFile(path, { maxBytes: maxNodeJsonBytes });
   if (!existing.ok) return existing;
   if (existing.value === null) return writeFileAtomic(path, json, { existing: 'refuse' });
-  return existing.value === json
+  return isSameNodeFile(existing.value, json)
     ? removeTemporaryFile(path)
     : fail(failure('foreign_file', { path, kind: 'metadata file of another node' }));
 }

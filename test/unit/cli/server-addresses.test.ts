@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { decodeNodeFile, encodeNodeFile, stateJson, validateState } from '../../../src/core/state/serialize.ts';
 import { modelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
@@ -114,13 +113,4 @@ test('removing the last address clears every guest', async () => {
   await succeed(cli, 'reload web db');
   expect(['meta', 'web', 'db'].flatMap((node) => received(cli, node))).toEqual([]);
   expect(await isOutdated(cli)).toBe(false);
-});
-
-test.each([
-  ['', 6, 1],
-  ['203.0.113.11', 7, 4],
-])('with the addresses [%s], the state has format %i and node.json format %i', async (addresses, schema, format) => {
-  const state = (await runningLab(manifest(addresses, ''))).state();
-  expect(validateState(JSON.parse(stateJson(state)), state.version)).toEqual({ kind: 'good', schema, state });
-  expect(decodeNodeFile(encodeNodeFile(state.nodes.web, state.lab.id))).toMatchObject({ format });
 });

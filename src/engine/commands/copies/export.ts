@@ -1,5 +1,5 @@
 // The `export` command: writes a lab's disks and node definitions to an archive.
-import { archiveFormat, archiveVersionFor } from '../../../core/archive/description.ts';
+import { archiveHead } from '../../../core/archive/description.ts';
 import { findLabProblem } from '../../../core/archive/lab-checks.ts';
 import { withoutHost } from '../../../core/archive/portable.ts';
 import type { NodeName } from '../../../core/base/primitives.ts';
@@ -115,7 +115,7 @@ async function writeArchive(
   const onProgress: ArchiveTransfer['onProgress'] = (progress) => {
     events.emit({ kind: 'download', progress });
   };
-  const description = { ...archiveFormat, version: archiveVersionFor(lab), writtenBy: version, lab, omittedShares };
+  const description = { ...archiveHead, writtenBy: version, lab, omittedShares };
   const written = await archives.write(description, { file, directory, signal, onProgress });
   if (!written.ok) return written;
   const nodes = lab.nodes.map(({ applied }) => applied.spec.name);

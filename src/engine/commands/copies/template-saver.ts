@@ -8,7 +8,7 @@ import {
 } from '../../../core/copy/checkpoints.ts';
 import { findShareWrite } from '../../../core/copy/shares.ts';
 import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
-import { refusalsOf, type TemplateRecord } from '../../../core/copy/templates.ts';
+import { type TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailures } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -89,7 +89,7 @@ export class TemplateSaver {
     const { key, budgetBytes } = this.#build;
     const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
     this.#cleanSteps = origin?.key.steps.length ?? -1;
-    this.#earlierRefusals = origin === null ? [] : refusalsOf(origin);
+    this.#earlierRefusals = origin?.refused ?? [];
     this.#start = origin && {
       steps: origin.key.steps.length,
       atMs: clock.monotonicMs(),

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, w
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { archiveFormat } from '../../../../src/core/archive/description.ts';
+import { archiveHead } from '../../../../src/core/archive/description.ts';
 import { frozenFiles } from '../../../../src/core/copy/model.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { createArchives } from '../../../../src/host/archive/archives.ts';
@@ -34,7 +34,7 @@ function createImage(directory, name, size, options = []) {
 }
 
 function write(file, overrides = {}) {
-  const description = { ...archiveFormat, writtenBy: '0.3.0', lab, omittedShares: [] };
+  const description = { ...archiveHead, writtenBy: '0.3.0', lab, omittedShares: [] };
   return archives.write(description, { file, directory: source, signal, onProgress: () => undefined, ...overrides });
 }
 

@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { baseImageName } from '../../../../src/core/copy/model.ts';
 import { appliedNode, desiredFromManifest } from '../../../../src/core/plan/desired.ts';
+import { templateFormat } from '../../../../src/core/migrations/files.ts';
 import { pruneImages } from '../../../../src/host/images/cleanup.ts';
 import { createTemplateStore, listTemplates } from '../../../../src/host/images/templates.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
@@ -72,31 +73,13 @@ async function save(data?: string): Promise<void> {
   valueOf(await store.publish(await stage(store, data), id, contents));
 }
 
-test('a template with server addresses has a format that Paddock 0.7 does not read', async () => {
-  const frozen = { ...contents.frozen, serverAddresses: ['203.0.113.11'] };
-  valueOf(await store.publish(await stage(), id, { ...contents, frozen }));
-  expect(JSON.parse(readFileSync(join(root, id, 'template.json'), 'utf8')).schema).toBe(6);
-  expect(JSON.stringify(valueOf(await store.list()))).toContain('203.0.113.11');
-});
-
-test.each([
-  [{ forwardAgent: true }, 7],
-  [{ loginShell: true }, 8],
-])('a template with the session options %j has schema %d', async (sessions, schema) => {
-  const nodes = contents.frozen.nodes.map((node) => ({ ...node, applied: { ...node.applied, sessions } }));
-  valueOf(await store.publish(await stage(), id, { ...contents, frozen: { ...contents.frozen, nodes } }));
-  expect(JSON.parse(readFileSync(join(root, id, 'template.json'), 'utf8')).schema).toBe(schema);
-  expect(valueOf(await store.list())).toMatchObject([{ id, problem: null }]);
-});
-
-test('a template with guest_dirs has schema 8', async () => {
-  const shares = [{ host: '/srv/app', guest: '/src', readonly: false, guestDirs: ['node_modules'] }];
-  const nodes = contents.frozen.nodes.map(({ applied, ...node }) => ({
-    ...node,
-    applied: { ...applied, spec: { ...applied.spec, shares } },
-  }));
-  valueOf(await store.publish(await stage(), id, { ...contents, frozen: { ...contents.frozen, nodes } }));
-  expect(valueOf(await store.list())).toMatchObject([{ problem: null, record: { schema: 8, frozen: { nodes } } }]);
+test('a template is written in the current format, and one of a newer format stays listed', async () => {
+  await save();
+  const file = join(root, id, 'template.json');
+  const record = JSON.parse(readFileSync(file, 'utf8'));
+  expect(record.schema).toBe(templateFormat.current);
+  writeFileSync(file, JSON.stringify({ ...record, schema: record.schema + 1 }));
+  expect(valueOf(await store.list())).toMatchObject([{ id, record: null, problem: expect.any(String) }]);
 });
 
 test('a template is private, and is listed only once it is published', async () => {

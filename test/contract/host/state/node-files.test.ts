@@ -13,6 +13,7 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
+import { nodeFileFormat } from '../../../../src/core/migrations/files.ts';
 import type { ActionKind, ActionOf } from '../../../../src/core/plan/actions.ts';
 import { labPaths } from '../../../../src/core/state/paths.ts';
 import type { Running } from '../../../../src/core/state/permits.ts';
@@ -56,6 +57,16 @@ describe('the record of a node', () => {
     expect(readFileSync(join(folder, 'node.json'), 'utf8')).toBe('{"a":1}');
     expect([statSync(folder).mode & 0o777, statSync(join(folder, 'node.json')).mode & 0o777]).toEqual([0o700, 0o600]);
     expect(existsSync(join(home, 'disks'))).toBe(true);
+  });
+
+  it('is recognized and kept in the format of an earlier release', async () => {
+    const { files, folder } = open();
+    const write = (format, name) =>
+      files.writeNodeRecord(running('write_node_record'), folder, JSON.stringify({ format, name }));
+    await write(1, 'meta');
+    expect(await write(nodeFileFormat.current, 'meta')).toEqual(done);
+    expect(await write(nodeFileFormat.current, 'db')).toMatchObject({ failures: [{ reason: 'foreign_file' }] });
+    expect(JSON.parse(readFileSync(join(folder, 'node.json'), 'utf8'))).toEqual({ format: 1, name: 'meta' });
   });
 
   it('is refused if it belongs to another node or is a symlink', async () => {

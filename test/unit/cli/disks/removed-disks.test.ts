@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { migratedFrom } from '../../../lab/state/migrated-state.ts';
 import { withDocuments } from '../../engine/with-documents.ts';
 import { type ModelCli, modelCli } from '../model-cli.ts';
 import { runSuccessfully } from '../retained-disk.ts';
@@ -99,7 +100,7 @@ test('a snapshot without disk UUIDs gets its disks back', async () => {
   await succeed(saved, 'snapshot save old');
   const state = structuredClone(saved.state());
   for (const disk of state.lab.snapshots[0].nodes[0].disks) delete disk.diskUuid;
-  const cli = modelCli(withDocuments(saved, [state]));
+  const cli = modelCli(withDocuments(saved, [migratedFrom(4, state)]));
   await reloadWith(cli, []);
   await succeed(cli, 'snapshot restore old --yes');
   expect([attached(cli), retained(cli)]).toEqual([original, []]);

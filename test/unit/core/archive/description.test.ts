@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { archiveFormat, archiveVersionFor, parseDescription } from '../../../../src/core/archive/description.ts';
+import { archiveHead, parseDescription } from '../../../../src/core/archive/description.ts';
 import { fitToHost, withoutHost } from '../../../../src/core/archive/portable.ts';
 import { frozenFiles } from '../../../../src/core/copy/model.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
@@ -27,7 +27,7 @@ const attempt = {
 function parseEdited(edit) {
   const lab = sampleFrozenLab();
   const files = frozenFiles(lab).map((name) => ({ name, sizeBytes: 1 }));
-  const description = { ...archiveFormat, writtenBy: '0.3.0', lab, omittedShares: [], files };
+  const description = { ...archiveHead, writtenBy: '0.3.0', lab, omittedShares: [], files };
   edit({ description, lab, node: lab.nodes[1], spec: lab.nodes[1].applied.spec });
   return parseDescription(JSON.stringify(description), 'lab.tar.gz');
 }
@@ -115,34 +115,17 @@ describe('an imported lab', () => {
     expect(changes).toEqual([]);
   });
 
-  test('has only closed nodes with --no-internet, which Paddock 0.4 must not read', () => {
+  test('has only closed nodes with --no-internet', () => {
     const { lab, db } = fit(() => undefined, { internet: false });
     expect(lab.nodes.map(({ applied }) => applied.spec.internet)).toEqual([false, false]);
     expect(db.applied.specHash).toBe(hashSpec({ envelope: lab.envelope, node: db.applied.spec }, sha256));
-    expect(archiveVersionFor(lab)).toBe(3);
   });
 
-  test('keeps its mount options, which Paddock 0.5 must not read', () => {
-    const { lab, db } = fit(({ spec }) => {
+  test('keeps its mount options', () => {
+    const { db } = fit(({ spec }) => {
       spec.disks[0].options = ['noatime'];
     });
     expect(db.applied.spec.disks[0].options).toEqual(['noatime']);
-    expect(archiveVersionFor(lab)).toBe(4);
-  });
-
-  test.each([
-    ['a default route', ({ spec }) => Object.assign(spec, { defaultRoute: 'inventory' })],
-    ['an SSH port', ({ spec }) => Object.assign(spec, { sshPort: 2222 })],
-    ['an earlier SSH port', ({ node }) => Object.assign(node, { guestSshPorts: [22, 2222] })],
-    ['root logins', ({ spec }) => Object.assign(spec, { rootLogin: true })],
-  ])('needs version 4 for %s', (_, change) => {
-    expect(archiveVersionFor(fit(change).lab)).toBe(4);
-  });
-
-  test('needs version 6 for server addresses', () => {
-    const change = ({ spec }) =>
-      Object.assign(spec, { defaultRoute: 'inventory', serverAddresses: ['203.0.113.1/32'] });
-    expect(archiveVersionFor(fit(change).lab)).toBe(6);
   });
 
   test('gets no share, public port, bridge or protection from the archive', () => {

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { archiveVersionFor } from '../../../../src/core/archive/description.ts';
 import { withoutHost } from '../../../../src/core/archive/portable.ts';
 import { loopbackOnlyPorts } from '../../../../src/core/guest/listeners.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
@@ -11,28 +10,29 @@ import { readText } from '../manifest/resolve-text.ts';
 const twoNodes = plainNodes(2);
 const withVariable = (text) => twoNodes.replace('nodename: meta', `$&, ${text}`);
 
-test.each([
-  ['vm_forward_agent: true', 8, 2],
-  ['vm_login_shell: true', 9, 2],
-  ['vm_ports: ["3000:localhost:3000"]', 8, 7],
-])('up applies %s in place, and only then needs state schema %d', async (variable, schema, archiveVersion) => {
-  const cli = modelCli();
-  const apply = async (manifest) => {
-    cli.manifests.set('paddock.yml', manifest);
-    const exits = [];
-    for (const line of ['plan --exit-code', 'up', 'plan --exit-code']) exits.push((await cli.run(line)).exit);
-    expect(exits).toEqual([10, 0, 0]);
-    return toStored(cli.state());
-  };
-  const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
-  expect([before.schema, during.schema, after.schema]).toEqual([6, schema, 6]);
-  const applied = during.deployment.applied.meta;
-  expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
+test.each(['vm_forward_agent: true', 'vm_login_shell: true', 'vm_ports: ["3000:localhost:3000"]'])(
+  'up applies %s in place',
+  async (variable) => {
+    const cli = modelCli();
+    const apply = async (manifest) => {
+      cli.manifests.set('paddock.yml', manifest);
+      const exits = [];
+      for (const line of ['plan --exit-code', 'up', 'plan --exit-code']) exits.push((await cli.run(line)).exit);
+      expect(exits).toEqual([10, 0, 0]);
+      return toStored(cli.state());
+    };
+    const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
+    expect(after.deployment.applied).toEqual(before.deployment.applied);
+    const applied = during.deployment.applied.meta;
+    expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
 
-  const { lab } = withoutHost({ ...during.deployment, nodes: [{ applied, disks: [] }] }, cli.ports.identifiers.sha256);
-  expect(lab.nodes[0].applied).not.toHaveProperty('sessions');
-  expect(archiveVersionFor(lab)).toBe(archiveVersion);
-});
+    const { lab } = withoutHost(
+      { ...during.deployment, nodes: [{ applied, disks: [] }] },
+      cli.ports.identifiers.sha256,
+    );
+    expect(lab.nodes[0].applied).not.toHaveProperty('sessions');
+  },
+);
 
 test('the saved manifest keeps the options of sessions', () => {
   const text = withVariable(

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { nodeFileFormat } from '../../../../src/core/migrations/files.ts';
 import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { encodeNodeFile, decodeNodeFile } from '../../../../src/core/state/serialize.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
@@ -20,7 +21,7 @@ test('a parsed node record serializes to the original bytes', () => {
   const text = encodeNodeFile(record, lab.id);
   expect(encodeNodeFile(backwards(record) as NodeRecord, lab.id)).toBe(text);
   expect(decodeNodeFile(text)).toMatchObject({
-    format: 1,
+    format: nodeFileFormat.current,
     deploymentId: lab.id,
     uuid: record.uuid,
     spec: record.spec,
@@ -29,16 +30,10 @@ test('a parsed node record serializes to the original bytes', () => {
   });
 });
 
-test.each([
-  [1, {}, {}],
-  [2, { wasProtected: true }, {}],
-  [2, {}, { cpuIdentity: 'model 1' }],
-  [2, {}, { hardware: { cpu: { accelerator: 'tcg', model: 'max' } } }],
-  [3, {}, { hardware: { multifunctionRng: true } }],
-])('a copy has format %i with %j and memory with %j', (format, added, addedToMemory) => {
+test('every earlier format is read as the current one, and a newer format is refused', () => {
   const { lab, nodes } = modelDocument();
-  const origin = { ...added, memory: { saved: { hardware: {}, ...addedToMemory } } };
-  expect(JSON.parse(encodeNodeFile({ ...nodes.meta, origin }, lab.id))).toMatchObject({ format, origin });
-  const file = { ...JSON.parse(encodeNodeFile(nodes.meta, lab.id)), format };
-  expect(decodeNodeFile(JSON.stringify(file))).toEqual(file);
+  const file = JSON.parse(encodeNodeFile(nodes.meta, lab.id));
+  const decode = (format) => decodeNodeFile(JSON.stringify({ ...file, format }));
+  for (let format = 1; format <= file.format; format += 1) expect(decode(format)).toEqual(file);
+  expect(decode(file.format + 1)).toEqual({ problem: expect.stringContaining('newer') });
 });

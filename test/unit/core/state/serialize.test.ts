@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
-import { type LabState, stateSchemaVersion } from '../../../../src/core/state/model.ts';
+import { stateFormat } from '../../../../src/core/migrations/state.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { decodeStateFile, encodeStateFile } from '../../../../src/core/state/serialize.ts';
 import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { at, modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
@@ -38,7 +39,7 @@ const state: LabState = {
 };
 describe('a state file', () => {
   it('round-trips through serialization', () => {
-    expect(read(encodeStateFile(state, sha256))).toEqual({ kind: 'good', state, schema: stateSchemaVersion });
+    expect(read(encodeStateFile(state, sha256))).toEqual({ kind: 'good', state, schema: stateFormat.current });
   });
 
   it('has the same text regardless of field order', () => {
@@ -253,7 +254,7 @@ describe('a state file with a valid checksum', () => {
       lab: null,
       operation: { ...modelOperation([erase]), command: 'purge', scope: [] },
     };
-    expect(read(encodeStateFile(last, sha256))).toEqual({ kind: 'good', state: last, schema: stateSchemaVersion });
+    expect(read(encodeStateFile(last, sha256))).toEqual({ kind: 'good', state: last, schema: stateFormat.current });
   });
 
   it('accepts only UTC timestamps with milliseconds', () => {

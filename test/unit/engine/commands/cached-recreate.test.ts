@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { archiveVersionFor } from '../../../../src/core/archive/description.ts';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { knowsPeer } from '../../../../src/core/guest/pending.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
@@ -124,7 +123,6 @@ test('a node from the template of another lab keeps its MAC addresses in a copy'
   const frozen = await sendFrozen(it, target);
   valueOf(await copyInto(target.ports, frozen));
   expect(Object.values(stateOf(target).nodes).map(({ macSeed }) => macSeed)).toEqual(seeds);
-  expect([archiveVersionFor(frozen), archiveVersionFor(await sendFrozen(source, otherLab()))]).toEqual([3, 2]);
 });
 
 test.each([
@@ -218,15 +216,12 @@ test.each([
   { refused: 'a.test.cdn.test', added: 'b.test', isHit: true },
   { refused: 'motd.ubuntu.com', added: 'motd.ubuntu.com', isHit: false },
   { refused: 'gcr.io', added: '', isHit: false },
-  { refused: 'c.test', added: 'b.test', schema: 4, isHit: false },
-  { refused: 'c.test', added: '', schema: 4, isHit: true },
-])('a template with a refusal: %j', async ({ refused, added, schema = 5, isHit }) => {
+])('a template with a refusal: %j', async ({ refused, added, isHit }) => {
   const listing = (entry) => withSteps(['name: slow, run: one'], { vars: `vm_internet: [packages, a.test, ${entry}]` });
   const { ports, host } = lab();
   const log = [{ destination: refused, protocol: 'dns', count: 1, lastAt: '1970-01-01T00:00:00Z' }];
   const labSwitch = { ...ports.labSwitch, readRefusals: async () => [log] };
-  const publish = (directory, id, contents) => ports.templates.publish(directory, id, { ...contents, schema });
-  valueOf(await cachedUp(withTimes({ ...ports, labSwitch, templates: { ...ports.templates, publish } }), listing('')));
+  valueOf(await cachedUp(withTimes({ ...ports, labSwitch }), listing('')));
   host.steps.runs.length = 0;
   valueOf(await cachedRecreate(ports, listing(added), { deletePersistent: true }));
   expect(host.steps.runs).toEqual(isHit ? [] : ['meta slow', 'db-1 slow']);

@@ -6,6 +6,7 @@ import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';
+import { migratedFrom } from '../../../lab/state/migrated-state.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { apply, provision, provisioningOf, statuses, withSteps } from './steps-lab.ts';
@@ -200,7 +201,7 @@ test.each([
   valueOf(await apply(it.ports, withSteps(['name: b, run: one'])));
   const state = it.store.history.at(-1);
   const snapshots = snapshotsOf(before, state.lab.snapshots);
-  valueOf(await it.store.commit(state, { ...state, lab: { ...state.lab, snapshots } }));
+  valueOf(await it.store.commit(state, migratedFrom(3, { ...state, lab: { ...state.lab, snapshots } })));
   const edited = withSteps(['name: b, run: two']);
   valueOf(await apply(it.ports, edited));
   valueOf(await restoreSnapshot(it.ports, snapshot));

@@ -4,7 +4,8 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { StatusReport } from '../../../../../src/core/report/reports.ts';
-import { type LabState, stateSchemaVersion } from '../../../../../src/core/state/model.ts';
+import { stateFormat } from '../../../../../src/core/migrations/state.ts';
+import type { LabState } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
 import { parseState } from '../../../../lab/state/parse-state.ts';
@@ -195,7 +196,7 @@ test('reads an older state format unchanged, and upgrades it with a notice on th
   const kept = newest.replace('.json', '.schema-1.json');
   expect(up.stderr).toContain(`The original is saved in ${kept}`);
   expect(readFileSync(kept, 'utf8')).toBe(bytes);
-  expect(newestDocument()).toMatchObject({ schema: stateSchemaVersion, operation: null });
+  expect(newestDocument()).toMatchObject({ schema: stateFormat.current, operation: null });
   expect(newestDocument().events.filter(({ kind }) => kind === 'state.upgraded')).toHaveLength(1);
   expect(fakeLab.lab.vms()).toEqual(vms);
 });

@@ -3,7 +3,8 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from '
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type LabState, stateSchemaVersion } from '../../../../../src/core/state/model.ts';
+import { stateFormat } from '../../../../../src/core/migrations/state.ts';
+import type { LabState } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { bundleScript } from '../../../../fakes/bundle-script.ts';
 import { isReserveFile } from '../../../../../src/host/state/commit.ts';
@@ -39,7 +40,7 @@ describe('a schema 1 state file', () => {
   it('is read as the current schema without losing data or writing', async () => {
     const home = oldHome();
     const state = await documentOf(home);
-    expect(state).toMatchObject({ schema: stateSchemaVersion, version, writtenBy: '0.1.0', replacements: {} });
+    expect(state).toMatchObject({ schema: stateFormat.current, version, writtenBy: '0.1.0', replacements: {} });
     expect(state.lab).toMatchObject({ control: 'meta', controlKey: null });
     const { meta, 'node-1': second, 'node-2': gone } = state.nodes;
     expect([meta?.phase, second?.phase, gone?.phase]).toEqual(['committed', 'committed', 'destroyed']);
@@ -66,7 +67,7 @@ describe('a schema 1 state file', () => {
       expect(store.schemaBackupOf(state)).toBeNull();
       expect(bytesOf(home, keptName)).toBe(oldBytes);
     }
-    expect(state).toMatchObject({ schema: stateSchemaVersion, version: version + 5, writtenBy: 'contract' });
+    expect(state).toMatchObject({ schema: stateFormat.current, version: version + 5, writtenBy: 'contract' });
     expect(names(home)).toEqual([keptName, '0000000093.json', '0000000094.json']);
     expect((await store.discard(state)).ok).toBe(true);
     expect(existsSync(home)).toBe(false);
@@ -125,7 +126,7 @@ describe('an upgrade that is killed', () => {
       expect(bytesOf(home, keptName)).toBe(oldBytes);
       expect(bytesOf(home, oldName)).toBe(oldBytes);
       const next = await openFileStore(home).commit(state, state);
-      expect(next).toMatchObject({ ok: true, value: { schema: stateSchemaVersion, version: state.version + 1 } });
+      expect(next).toMatchObject({ ok: true, value: { schema: stateFormat.current, version: state.version + 1 } });
       expect(bytesOf(home, keptName)).toBe(oldBytes);
     },
   );
