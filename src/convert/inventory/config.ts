@@ -28,14 +28,12 @@ export function readAnsibleConfig(
   ],
 ): AnsibleConfig {
   const file = project.inspect(path);
-  const text = file?.kind === 'file' ? file.text : '';
-  const list = (name: string, separator = ','): readonly string[] =>
-    (
-      new RegExp(`^[ \\t]*(?:${name})[ \\t]*[=:](.*(?:\\r?\\n[ \\t]+[^\\s=:[][^\\r\\n=:]*$)*)`, 'imu').exec(
-        text,
-      )?.[1] ?? ''
-    )
-      .replaceAll(/\s[;#].*/gu, '')
+  const sections = parseConfig(file?.kind === 'file' ? file.text : '');
+  const get = (key: string, section = 'defaults'): string | undefined =>
+    sections.has(section) ? (sections.get(section)?.get(key) ?? sections.get('DEFAULT')?.get(key)) : undefined;
+  const list = (key: string, separator = ','): readonly string[] => split(get(key), separator);
+  const split = (value = '', separator = ','): readonly string[] =>
+    value
       .split(separator)
       .map((each) => each.trim().replaceAll(/^['"]|['"]$/gu, ''))
       .filter((each) => each !== '');
@@ -43,10 +41,10 @@ export function readAnsibleConfig(
     names.flatMap((name) => locate(posix.dirname(path), name));
   const identities = list('vault_identity_list').map((identity) => identity.replace(/^[^@]*@/u, ''));
   return {
-    inventories: toPaths(list('inventory|hostfile')),
+    inventories: toPaths(split(get('inventory') ?? get('hostfile'))),
     rolePaths: toPaths(list('roles_path', ':')),
     remoteUser: list('remote_user')[0],
-    hasVaultPassword: list('vault_password_file|vault_identity_list').length > 0,
+    hasVaultPassword: list('vault_password_file').length + identities.length > 0,
     vaultPasswordFiles: toPaths([
       ...list('vault_password_file'),
       ...identities.filter((source) => source !== 'prompt'),
@@ -56,7 +54,32 @@ export function readAnsibleConfig(
       vars: list('vars_plugins_enabled'),
     },
     pluginPaths: (type) => toPaths(list(`${type}_plugins`, ':')),
-    ignoredEndings: list('(?:inventory_)?ignore_extensions'),
-    ignoredPatterns: list('(?:inventory_)?ignore_patterns'),
+    ignoredEndings: split(get('ignore_extensions', 'inventory') ?? get('inventory_ignore_extensions')),
+    ignoredPatterns: split(get('ignore_patterns', 'inventory') ?? get('inventory_ignore_patterns')),
   };
+}
+
+/**
+ * Returns the sections, under the rules of Python's configparser as Ansible uses it. The INI packages for
+ * Node.js reject or misread `key: value` and continuation lines.
+ */
+function parseConfig(text: string): ReadonlyMap<string, ReadonlyMap<string, string>> {
+  const sections = new Map<string, Map<string, string>>();
+  let values = new Map<string, string>();
+  let open: { readonly name: string; readonly indent: number } | null = null;
+  for (const written of text.split('\n')) {
+    // Only a semicolon starts a comment within a line.
+    const line = written.replace(/^\s*#.*|(?:^|\s);.*/su, '').trim();
+    const indent = written.search(/\S/u);
+    if (line === '') continue;
+    if (open !== null && indent > open.indent) {
+      values.set(open.name, `${values.get(open.name) ?? ''}\n${line}`);
+      continue;
+    }
+    const [, heading, key, value = ''] = /^(?:\[(.+)\]|(.*?)\s*[=:]\s*(.*))/u.exec(line) ?? [];
+    if (heading !== undefined) sections.set(heading, (values = new Map<string, string>()));
+    open = key === undefined ? null : { name: key.toLowerCase(), indent };
+    if (open !== null) values.set(open.name, value);
+  }
+  return sections;
 }
