@@ -1,4 +1,5 @@
 // Ansible's host patterns, as in `--limit`.
+import { globMatcher } from '../../core/base/glob.ts';
 import { localNames } from '../../core/manifest/this-computer.ts';
 import type { Inventory } from './model.ts';
 
@@ -44,21 +45,14 @@ function matchTerm(inventory: Inventory, term: string): readonly string[] {
   const [, base, first = '', last = first] = /^([^~].*)\[(-?\d+|(?=:))(?::(\d*))?\]$/u.exec(name) ?? [];
   if (base !== undefined)
     return matchTerm(inventory, base).slice(Number(first), last === '' || last === '-1' ? undefined : Number(last) + 1);
-  const expression = compileExpression(name.startsWith('~') ? `^(?:${name.slice(1)})` : globSource(name));
-  const isMatch = (each: string): boolean => expression?.test(each) === true;
+  const expression = name.startsWith('~') ? compileExpression(`^(?:${name.slice(1)})`) : null;
+  const isMatch = expression === null ? globMatcher(name) : (each: string): boolean => expression.test(each);
   const groups = ['all', 'ungrouped', ...inventory.groups.keys()].filter((each, index) =>
     index < 2 ? each === name : isMatch(each),
   );
   return [
     ...new Set([...groups.flatMap((each) => inventory.members(each)), ...[...inventory.hosts.keys()].filter(isMatch)]),
   ];
-}
-
-function globSource(glob: string): string {
-  return `^${glob
-    .replaceAll(/[$()+.\\^{|}]/gu, '\\$&')
-    .replaceAll('*', '.*')
-    .replaceAll('?', '.')}$`;
 }
 
 /** Null if the user's regular expression is not valid. */

@@ -1,4 +1,5 @@
 // Folds the steps of consecutive machines into blocks, and writes the blocks with their defaults.
+import { diffArrays } from 'diff';
 import { isSystemPath } from '../../core/manifest/step-readers.ts';
 import type { Options } from '../values.ts';
 import { environmentOf, keyOf, type NamedStep, type Step } from './steps.ts';
@@ -37,52 +38,23 @@ function spanOf(step: Step, machines: readonly string[]): readonly [number, numb
   return [Math.min(...positions), Math.max(...positions)];
 }
 
-interface Row {
-  readonly key: string;
-  readonly step: Step;
-}
-
-/** A short list that holds the steps of each machine in their order. */
+/** A short list that holds the steps of each machine in their order. It joins the longest common subsequences. */
 function align(steps: readonly Step[], machines: readonly string[]): readonly Step[] {
   const keyed = steps.map((step) => ({ key: keyOf(step), step }));
-  let rows: readonly Row[] = [];
+  let rows: typeof keyed = [];
   for (const machine of machines) {
     const own = keyed.filter(({ step }) => step.machines.includes(machine));
-    rows = mergeRows(
-      rows,
-      own.map(({ key, step }) => ({ key, step: { ...step, machines: [machine] } })),
-    );
+    const earlier = [...rows];
+    rows = diffArrays(rows, own, { comparator: (a, b) => a.key === b.key }).flatMap(({ value, added, removed }) => {
+      const part = added ? value : earlier.splice(0, value.length);
+      if (removed) return part;
+      return part.map(({ key, step }) => ({
+        key,
+        step: { ...step, machines: [...(added ? [] : step.machines), machine] },
+      }));
+    });
   }
   return rows.map(({ step }) => step);
-}
-
-/** Joins the rows of the longest common subsequence. */
-function mergeRows(earlier: readonly Row[], added: readonly Row[]): readonly Row[] {
-  const width = added.length + 1;
-  const lengths = new Uint32Array((earlier.length + 1) * width);
-  const common = (i: number, j: number): number => lengths[i * width + j] ?? 0;
-  for (let i = earlier.length - 1; i >= 0; i -= 1) {
-    for (let j = added.length - 1; j >= 0; j -= 1) {
-      const isEqual = earlier[i]?.key === added[j]?.key;
-      lengths[i * width + j] = isEqual ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
-    }
-  }
-  const rows: Row[] = [];
-  let [i, j] = [0, 0];
-  for (;;) {
-    const [a, b] = [earlier[i], added[j]];
-    if (a === undefined || b === undefined) return [...rows, ...earlier.slice(i), ...added.slice(j)];
-    if (a.key === b.key) {
-      rows.push({ key: a.key, step: { ...a.step, machines: [...a.step.machines, ...b.step.machines] } });
-      [i, j] = [i + 1, j + 1];
-    } else if (common(i + 1, j) >= common(i, j + 1)) {
-      rows.push(a);
-      i += 1;
-    } else {
-      rows.push(b);
-      j += 1;
-    }
-  }
 }
 
 /** Starts a new group between two machines that no step spans. */

@@ -1,4 +1,5 @@
 // Keeps the host names that the user's own SSH configuration defines out of a lab's installed configuration.
+import { globMatcher } from '../base/glob.ts';
 
 /** The patterns of a `Host` line or of a host criterion of `Match`, in lower case. */
 export type HostPatterns = readonly string[];
@@ -45,20 +46,23 @@ function matchConditions(words: readonly string[]): readonly HostPatterns[] {
   return conditions;
 }
 
-/** Matches a text against a pattern with `*` and `?`. */
-export function matchesWildcards(text: string, pattern: string): boolean {
-  const escaped = pattern.replaceAll(/[$()+.[\\\]^{|}]/gu, '\\$&');
-  return new RegExp(`^${escaped.replaceAll(/\*+/gu, '.*').replaceAll('?', '.')}$`, 'su').test(text);
+/** Compiles each pattern once. OpenSSH has no bracket expressions here. */
+function compile({ values, conditions }: SshDirective) {
+  const toTest = (pattern: string) => ({
+    pattern,
+    test: globMatcher(pattern.replace(/^!/u, '').replaceAll('[', '\\[')),
+  });
+  return { values, conditions: conditions.map((patterns) => patterns.map(toTest)) };
 }
 
 /**
  * True if a `HostName` makes the name that of one of the user's own hosts. A block for every host claims no name.
  * Other wildcards claim a name that they redirect, unless it is qualified with the lab's name.
  */
-function claims({ values, conditions }: SshDirective, name: string, isQualified: boolean): boolean {
+function claims({ values, conditions }: ReturnType<typeof compile>, name: string, isQualified: boolean): boolean {
   const matching: string[] = [];
   for (const patterns of conditions) {
-    const found = patterns.filter((pattern) => matchesWildcards(name, pattern.replace(/^!/u, '')));
+    const found = patterns.filter(({ test }) => test(name)).map(({ pattern }) => pattern);
     if (found.length === 0 || found.some((pattern) => pattern.startsWith('!'))) return false;
     matching.push(...found);
   }
@@ -86,8 +90,9 @@ const configComment = '# Leaves out the host names of ';
 /** Removes the user's names from a generated configuration, and each block that has no other name. */
 export function withoutUserNames(generated: string, { hostNames, configs, labSuffix }: UserNames): InstalledFragment {
   const [heading = '', ...blocks] = generated.split(/^(?=Host )/mu);
+  const directives = hostNames.map(compile);
   const isClaimed = (name: string): boolean =>
-    hostNames.some((directive) => claims(directive, name.toLowerCase(), name.endsWith(labSuffix)));
+    directives.some((directive) => claims(directive, name.toLowerCase(), name.endsWith(labSuffix)));
   const comments = configs.map((path) => `${configComment}${encodeURI(path)}\n`);
   const parts = [heading.replace(/(?<=\n)|$/u, () => comments.join(''))];
   const leftOut: string[] = [];

@@ -62,7 +62,7 @@ export function createSshConfigFiles(layout: Pick<Layout, 'absolute' | 'name'>):
       const hostNames: SshDirective[] = [];
       for (const config of new Set([...configs, defaultConfig])) {
         const user = await readUserConfig(config, dirname(defaultConfig));
-        if (configs.includes(config) || user.included.some((path) => ownPaths.includes(path)))
+        if (configs.includes(config) || ownPaths.some((path) => path !== null && user.includes(path)))
           hostNames.push(...user.hostNames);
       }
       return withoutUserNames(text, { hostNames, configs, labSuffix: rehearsalName('', layout.name) });

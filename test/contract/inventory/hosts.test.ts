@@ -126,6 +126,7 @@ test.each([
   ['all:!web:!d1', 'd2'],
   ['w?00,&web', 'w100,w200,w300'],
   ['~d[2-9]', 'd2'],
+  ['d[!1b]', 'd2'],
 ])('--limit %s selects %s', (limit, hosts) => {
   expect(Object.keys(convert('[db] / d[1:2] / [web] / w[1:300]', { limit }).hosts).join()).toBe(hosts);
 });

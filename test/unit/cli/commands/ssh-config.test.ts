@@ -131,6 +131,9 @@ describe("the names of the user's own hosts", () => {
     ['Host *\n  HostName %h\nHost 10.*\n  HostName %h\n', []],
     ['HostName %h.example\nMatch all\n  HostName %h.example\n', []],
     ['Include conf.d/*.conf\n', ['meta', 'pg.lab']],
+    ['Include conf.d/[a-c].conf\n', ['meta', 'pg.lab']],
+    ['Include conf.d/[!a].conf conf.d/{a,b}.conf conf.d\n', []],
+    ['Host met[a] (meta|x) {meta,x}\n  HostName server.example\n', []],
     ['Host other\n  Include conf.d/*.conf\n', []],
     ['Host node-1\n  Include ~/body config\n', ['node-1']],
   ])('%j keeps %j', async (text, leftOut) => {
@@ -162,6 +165,11 @@ describe("the names of the user's own hosts", () => {
     appendFileSync(join(home, file), 'Host node-1\n  HostName server.example\n');
     await refresh();
     expect(configuredNames(fragment())).toEqual(['10.10.10.10', 'pg.lab', '10.10.10.11']);
+  });
+
+  it('count if a wildcard will include the entries once they are written', async () => {
+    write('.ssh/config', 'Include ~/ho*/keys/ssh_config\nHost meta\n  HostName server.example\n');
+    expect(await install('--config', 'mine')).toMatchObject({ installed: all.slice(1) });
   });
 
   it('count in the default file only if that includes the lab', async () => {
