@@ -138,6 +138,17 @@ async function build() {
       }));
     },
   };
+  // string-width builds Unicode tables when it loads, which takes longer than the rest of `status`.
+  const lazyWidth = {
+    name: 'lazy-width',
+    setup(plan) {
+      plan.onResolve({ filter: /^string-width$/ }, ({ path, namespace }) =>
+        namespace === 'file' ? { path, namespace: 'lazyWidth' } : undefined,
+      );
+      const contents = "export default (text) => require('string-width').default(text)";
+      plan.onLoad({ filter: /.*/, namespace: 'lazyWidth' }, () => ({ contents, resolveDir: root }));
+    },
+  };
   // CommonJS, because node starts it measurably faster than an ES module of the same size.
   const commonjs = { ...common, format: 'cjs' };
   // An old Node.js must be able to parse an entry point, which then explains that the version is too old.
@@ -180,7 +191,7 @@ async function build() {
       banner: { js: `(function(exports,require,module,__filename,__dirname,importBeside){"use strict";${moduleUrl}` },
       footer: { js: '})' },
       charset: 'ascii',
-      plugins: [lazyChunks, lazyBuiltins, noSubprograms],
+      plugins: [lazyChunks, lazyBuiltins, lazyWidth, noSubprograms],
     }),
     ...chunks.map(({ entry, file }) =>
       bundle({

@@ -12,6 +12,7 @@ import { withConversionHint } from '../api/selection/conversion-hint.ts';
 import { withExistingNodes, withUnknownLab } from '../api/selection/missing-manifest.ts';
 import { describeUndecodableDirectory } from '../api/working-directory.ts';
 import { oneLine } from '../core/base/text.ts';
+import { columnsOf } from '../core/base/wrap.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import type { LabWork } from '../core/plan/lab-use.ts';
@@ -335,6 +336,7 @@ function createPresentation(line: CommandLine, argv: readonly string[], host: Cl
       file: typeof file === 'string' ? file : null,
       image,
       home: global.home ?? (env['PADDOCK_HOME'] || null),
+      columns: columnsOf(host.process.stdout),
     },
     color: supportsColor(host),
     failureExit: commands.find((command) => command.name === name)?.failureExit ?? null,

@@ -3,16 +3,16 @@ import { oneLine } from '../core/base/text.ts';
 import { failure } from '../core/errors/result.ts';
 import type { BootReport } from '../core/report/boot-check.ts';
 import { stderrLines } from './errors.ts';
-import { formatDuration, formatTable } from './format.ts';
+import { formatDuration, formatTable, type Terminal } from './format.ts';
 import { doctorJson } from './listings.ts';
 import { type FinalOutcome, success } from './outcomes.ts';
 
 const maxConsoleLines = 10;
 
 /** The JSON also has the keys of a plain `doctor`. It repeats none of the user's options, which may name private paths. */
-export function bootOutcome({ doctor, ...report }: BootReport): FinalOutcome {
+export function bootOutcome({ doctor, ...report }: BootReport, terminal: Terminal): FinalOutcome {
   const json = { ...report, ...doctorJson(doctor, { file: null, home: null }) };
-  const output = { json, text: bootText(report) };
+  const output = { json, text: bootText(report, terminal) };
   if (report.passed) return success(output);
   const failed = report.steps.filter(({ status }) => status === 'failed').map(({ name }) => name);
   if (failed.length === 0) {
@@ -28,7 +28,7 @@ export function bootOutcome({ doctor, ...report }: BootReport): FinalOutcome {
   };
 }
 
-function bootText({ passed, image, guest, steps, console }: Omit<BootReport, 'doctor'>): string {
+function bootText({ passed, image, guest, steps, console }: Omit<BootReport, 'doctor'>, terminal: Terminal): string {
   const rows = steps.map(({ name, status, durationMs, detail }) => [
     name,
     status,
@@ -43,7 +43,7 @@ function bootText({ passed, image, guest, steps, console }: Omit<BootReport, 'do
   const selinux =
     guest?.selinux === 'disabled' ? '' : `, SELinux ${guest?.selinux ?? ''} with ${guest?.denials.length ?? 0} denials`;
   return [
-    ...formatTable(['STEP', 'RESULT', 'TIME', 'DETAIL'], rows),
+    ...formatTable(['STEP', 'RESULT', 'TIME', 'DETAIL'], rows, terminal),
     '',
     ...remarks,
     ...(console.length === 0 || isQuoted

@@ -8,6 +8,7 @@ import type { Failure } from '../core/errors/result.ts';
 import { workOf } from '../core/plan/lab-use.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
 import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
+import type { Terminal } from './format.ts';
 
 /** One failure in JSON output. */
 interface FailureJson {
@@ -30,8 +31,8 @@ export interface CommandFailureJson extends FailureJson {
   readonly failures: readonly FailureJson[];
 }
 
-/** Options of the current invocation that suggested commands must repeat. */
-export interface InvocationOptions {
+/** Options of the current invocation that suggested commands must repeat, and the width for tables. */
+export interface InvocationOptions extends Terminal {
   /** Value of `-f`, `-` for stdin, or null. */
   readonly file: string | null;
   /** Value of `--image` or PADDOCK_IMAGE. */

@@ -1,24 +1,38 @@
 // Text layout, color and escaping for terminal output.
 import { escapeCharacter } from '../core/base/text.ts';
+import { displayWidth } from '../core/base/wrap.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
 
 type Row = readonly string[];
 
-/** Lays out left-aligned columns, two spaces apart. `fitToTerminal` recognizes a table by its header in capitals. */
-export function formatTable(header: Row, rows: readonly Row[]): readonly string[] {
+export interface Terminal {
+  /** The width of the terminal on stdout. Without one, tables have no limit. */
+  readonly columns?: number | undefined;
+}
+
+/** Lays out left-aligned columns, two spaces apart. Cells that do not fit move to a labeled line below their row. */
+export function formatTable(header: Row, cells: readonly Row[], { columns = Infinity }: Terminal): readonly string[] {
+  const rows = cells.map((row) => row.map(escapeForTerminal));
   const widths = columnWidths(header, rows);
-  return [header, ...rows].map((row) => formatRow(row, widths));
+  const pad = (cell: string, column: number): string => cell + ' '.repeat((widths[column] ?? 0) - displayWidth(cell));
+  const firstCells = (row: Row, count: number): string => row.slice(0, count).map(pad).join('  ').trimEnd();
+  const countFitting = (row: Row, count: number): number =>
+    count > 1 && displayWidth(firstCells(row, count)) > columns ? countFitting(row, count - 1) : count;
+  const headerCount = countFitting(header, header.length);
+  const lines = [firstCells(header, headerCount)];
+  for (const row of rows) {
+    const count = countFitting(row, headerCount);
+    const moved = header.flatMap((label, column) =>
+      column >= count && row[column] ? `${label.toLowerCase()}: ${row[column]}` : [],
+    );
+    lines.push(firstCells(row, count));
+    if (moved.length > 0) lines.push(`  ${moved.join(', ')}`);
+  }
+  return lines;
 }
 
 export function columnWidths(header: Row, rows: readonly Row[]): readonly number[] {
-  return header.map((label, column) => Math.max(label.length, ...rows.map((row) => row[column]?.length ?? 0)));
-}
-
-function formatRow(row: Row, widths: readonly number[]): string {
-  return row
-    .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-    .join('  ')
-    .trimEnd();
+  return header.map((_, column) => Math.max(...[header, ...rows].map((row) => displayWidth(row[column] ?? ''))));
 }
 
 export function formatDuration(ms: number | null): string {

@@ -11,10 +11,10 @@ import {
 } from '../core/report/reports.ts';
 import type { RecoverDocument } from '../core/report/schemas.ts';
 import { type InvocationOptions, formatCommand, stderrLines } from './errors.ts';
-import { columnWidths, formatDuration, formatTable, formatTime } from './format.ts';
+import { columnWidths, formatDuration, formatTable, formatTime, type Terminal } from './format.ts';
 
 /** Renders a table with one row per operation. */
-export function historyText({ note, operations, damaged }: HistoryReport): string {
+export function historyText({ note, operations, damaged }: HistoryReport, terminal: Terminal): string {
   const header = ['ID', 'STARTED (UTC)', 'TIME', 'COMMAND', 'STATUS', 'STEPS', 'NODES'];
   const rows = operations.map((operation) => [
     operation.id.slice(0, 8),
@@ -27,7 +27,7 @@ export function historyText({ note, operations, damaged }: HistoryReport): strin
   ]);
   return [
     ...(note === null ? [] : [`note: ${note}`]),
-    ...(rows.length === 0 ? ['no operations recorded'] : formatTable(header, rows)),
+    ...(rows.length === 0 ? ['no operations recorded'] : formatTable(header, rows, terminal)),
     ...damaged.map(({ file, problem }) => `warning: cannot read ${file} (${problem})`),
   ].join('\n');
 }
@@ -45,7 +45,7 @@ export function operationHistoryText(operation: OperationHistory, options: Invoc
     `operation ${id}: ${commandLabel(operation)}, ${status}${duration}`,
     ...operationFields(operation),
     '',
-    ...stepTimeline(operation),
+    ...stepTimeline(operation, options),
     ...(hasLostSteps ? ['lost: the command was interrupted during this step, so its result is unknown'] : []),
     ...steps.flatMap((step) => (step.error === null ? [] : [`failed: ${step.id}: ${step.error.message}`])),
     ...(failedCommand === null ? [] : failedProgramLines(failedCommand)),
@@ -82,7 +82,10 @@ const minBarWidth = 12;
 const maxBarWidth = 40;
 
 /** Renders the steps as a Gantt chart. The bars use the remaining width, and are omitted if too little remains. */
-export function stepTimeline(operation: Pick<OperationHistory, 'startedAt' | 'endedAt' | 'steps'>): readonly string[] {
+export function stepTimeline(
+  operation: Pick<OperationHistory, 'startedAt' | 'endedAt' | 'steps'>,
+  terminal: Terminal,
+): readonly string[] {
   const { startedAt, endedAt, steps } = operation;
   if (steps.length === 0) return [];
   const header = ['NODE', 'STEP', 'STATE', 'TIME'];
@@ -93,8 +96,8 @@ export function stepTimeline(operation: Pick<OperationHistory, 'startedAt' | 'en
     formatDuration(step.durationMs),
   ];
   const usedWidth = columnWidths(header, steps.map(cells)).reduce((sum, column) => sum + column + 2, 0);
-  const width = Math.min(maxBarWidth, chartWidth - usedWidth - '?'.length);
-  if (width < minBarWidth) return formatTable(header, steps.map(cells));
+  const width = Math.min(maxBarWidth, Math.min(chartWidth, terminal.columns ?? chartWidth) - usedWidth - '?'.length);
+  if (width < minBarWidth) return formatTable(header, steps.map(cells), terminal);
 
   const times = [endedAt, ...steps.flatMap((step) => [step.startedAt, step.endedAt])].filter((time) => time !== null);
   const startMs = Date.parse(startedAt);
@@ -105,6 +108,7 @@ export function stepTimeline(operation: Pick<OperationHistory, 'startedAt' | 'en
   return formatTable(
     [...header, axis],
     steps.map((step) => [...cells(step), timelineBar(step, columnAt)]),
+    terminal,
   );
 }
 
@@ -148,7 +152,7 @@ function recoveredStepLines(
     ...(showsNext ? [step.next === null ? '' : formatCommand(step.next, options)] : []),
   ]);
   return [
-    ...formatTable(['NODE', 'STEP', 'RECORDED', 'OBSERVED', 'VERDICT', ...(showsNext ? ['NEXT'] : [])], rows),
+    ...formatTable(['NODE', 'STEP', 'RECORDED', 'OBSERVED', 'VERDICT', ...(showsNext ? ['NEXT'] : [])], rows, options),
     ...steps.flatMap(({ id, check }) => (check === null ? [] : [`check: ${id}: ${check}`])),
   ];
 }
@@ -179,7 +183,7 @@ export function recoverJson(
 }
 
 /** Renders the orphaned nodes and disks that `recover --adopt` adds to the state. */
-export function adoptText(report: AdoptReport, { dryRun }: { readonly dryRun: boolean }): string {
+export function adoptText(report: AdoptReport, { dryRun }: { readonly dryRun: boolean }, terminal: Terminal): string {
   const { damaged, adopted, retained, leftAlone: skipped } = report;
   const header = [dryRun ? 'WOULD ADOPT' : 'ADOPTED', 'ADDRESS', 'STATE', 'PID', 'DIRECTORY'];
   const rows = adopted.map((node) => [node.name, node.address, node.state, String(node.pid ?? '-'), node.folder]);
@@ -187,7 +191,7 @@ export function adoptText(report: AdoptReport, { dryRun }: { readonly dryRun: bo
     ...(damaged === null
       ? []
       : [`cannot read ${damaged}; a new state version ${dryRun ? 'would supersede' : 'supersedes'} it`]),
-    ...(rows.length === 0 ? [] : formatTable(header, rows)),
+    ...(rows.length === 0 ? [] : formatTable(header, rows, terminal)),
     ...retained.map(({ node, disk, file }) => `retained disk: ${disk} of ${node}, ${file}`),
     ...skipped.map(({ path, problem }) => `skipped: ${path}: ${problem}`),
   ];

@@ -13,12 +13,12 @@ import type {
 import { isChecksum, shortImageName } from '../core/image/selector.ts';
 import type { MissingImage } from '../core/report/schemas.ts';
 import type { NodeSpec } from '../core/spec/spec.ts';
-import { formatTable } from './format.ts';
+import { formatTable, type Terminal } from './format.ts';
 
 const cacheHeader = ['IMAGE', 'ARCH', 'SIZE', 'BOOT', 'ADDED', 'DIGEST', 'ORIGIN'];
 
 /** Renders the cached images, followed by the catalog. */
-export function imageListText({ images, damagedRecords, templates }: ImageListing): string {
+export function imageListText({ images, damagedRecords, templates }: ImageListing, terminal: Terminal): string {
   const damaged = damagedRecords.map(
     (file) => `warning: ${file}: image metadata is damaged or has an unsupported format`,
   );
@@ -31,7 +31,7 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
     shortDigest(image.digest),
     image.origin,
   ]);
-  const table = rows.length === 0 ? ['no images in the cache yet'] : formatTable(cacheHeader, rows);
+  const table = rows.length === 0 ? ['no images in the cache yet'] : formatTable(cacheHeader, rows, terminal);
   const problems = images.flatMap(({ alias, file, problem }) =>
     problem === null ? [] : [`warning: ${alias}: ${file} ${problem}`],
   );
@@ -43,6 +43,7 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
       displaySize(entry.virtualSizeBytes),
       entry.otherNames.join(', '),
     ]),
+    terminal,
   );
   const available = [
     '',
@@ -53,10 +54,10 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
     'local-mini    paddock image build mini',
     'local-debian  paddock image build debian',
   ];
-  return [...table, ...problems, ...damaged, ...templateLines(templates), ...available].join('\n');
+  return [...table, ...problems, ...damaged, ...templateLines(templates, terminal), ...available].join('\n');
 }
 
-function templateLines(templates: ImageListing['templates']): readonly string[] {
+function templateLines(templates: ImageListing['templates'], terminal: Terminal): readonly string[] {
   if (templates.length === 0) return [];
   const rows = templates.map(({ id, bytes, createdAt, checkpoint, nodes, steps }) => [
     id,
@@ -69,7 +70,7 @@ function templateLines(templates: ImageListing['templates']): readonly string[] 
   return [
     '',
     'Saved by paddock up --cache:',
-    ...formatTable(['TEMPLATE', 'KIND', 'SIZE', 'ADDED', 'STEPS', 'NODES'], rows),
+    ...formatTable(['TEMPLATE', 'KIND', 'SIZE', 'ADDED', 'STEPS', 'NODES'], rows, terminal),
     ...templates.flatMap(({ id, problem }) => (problem === null ? [] : [`warning: template ${id}: ${problem}`])),
   ];
 }
@@ -150,7 +151,7 @@ export function imageInfoText(info: ImageInfo): string {
     Digest: info.digest,
     File: info.file,
   }).flatMap(([label, value]) => (typeof value === 'string' ? [[`${label}:`, value]] : []));
-  return formatTable(['Image:', info.alias], rows).join('\n');
+  return formatTable(['Image:', info.alias], rows, {}).join('\n');
 }
 
 const keptReasons = {

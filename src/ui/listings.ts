@@ -4,7 +4,7 @@ import type { DoctorReport } from '../core/report/reports.ts';
 import type { DiskListReport } from '../core/report/schemas.ts';
 import type { SnapshotListReport } from '../core/report/snapshots.ts';
 import { failureJson, formatCommand, type InvocationOptions } from './errors.ts';
-import { colorize, formatTable, formatTime } from './format.ts';
+import { colorize, formatTable, formatTime, type Terminal } from './format.ts';
 
 const checkStyles = { ok: 'green', limited: 'yellow', missing: 'red' } as const;
 const stateWidth = 9;
@@ -51,7 +51,7 @@ export function doctorJson({ ready, findings }: DoctorReport, options: Invocatio
 }
 
 /** Renders a table of disks, followed by their snapshots and warnings. */
-export function diskListText({ note, disks }: DiskListReport): string {
+export function diskListText({ note, disks }: DiskListReport, terminal: Terminal): string {
   const notes = note === null ? [] : [`note: ${note}`];
   if (disks.length === 0) return [...notes, 'no disks'].join('\n');
   const table = formatTable(
@@ -65,6 +65,7 @@ export function diskListText({ note, disks }: DiskListReport): string {
       disk.lastWritten === null ? 'missing' : formatTime(disk.lastWritten),
       String(disk.snapshots.length),
     ]),
+    terminal,
   );
   return [...notes, ...table, ...disks.flatMap(diskDetails)].join('\n');
 }
@@ -92,7 +93,7 @@ export function snapshotListText({ snapshots, incomplete }: SnapshotListReport, 
   return [
     ...(rows.length === 0
       ? ['the lab has no snapshots']
-      : formatTable(['SNAPSHOT', 'SAVED (UTC)', 'SIZE', 'NODES'], rows)),
+      : formatTable(['SNAPSHOT', 'SAVED (UTC)', 'SIZE', 'NODES'], rows, options)),
     ...snapshots
       .filter(({ lostNodes }) => lostNodes.length > 0)
       .map(({ name, nodes, lostNodes }) => {

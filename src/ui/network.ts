@@ -64,8 +64,8 @@ export function networkStatusOutput(
       ? []
       : [`host:      ${status.host.address} on ${status.host.device}, ${status.host.link}`]),
     ...status.bridges.map(({ device, addresses }) => `bridge:    ${[device, ...addresses].join(' ')}`),
-    ...(rows.length === 0 ? [] : formatTable(['NODE', 'ADDRESS', 'LINK', 'DEVICE'], rows)),
-    ...(networks.length < 2 ? [] : ['', ...formatTable(['NETWORK', 'NODES'], networks)]),
+    ...(rows.length === 0 ? [] : formatTable(['NODE', 'ADDRESS', 'LINK', 'DEVICE'], rows, options)),
+    ...(networks.length < 2 ? [] : ['', ...formatTable(['NETWORK', 'NODES'], networks, options)]),
     ...networkLines(status, options),
     ...(status.plan.length === 0 ? [] : ['network install would run:', ...status.plan.map((line) => `  ${line}`)]),
     ...problems.flatMap(({ message, next }) => [`warning: ${message}`, ...next.map((line) => `  next: ${line}`)]),

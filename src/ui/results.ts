@@ -67,7 +67,12 @@ export async function cloneOutcome(
   cloned: Cloned,
   context: SuggestionContext,
 ): Promise<FinalOutcome> {
-  const commandOptions = { file: null, lab, home: lab === null ? cloned.home : null };
+  const commandOptions = {
+    file: null,
+    lab,
+    home: lab === null ? cloned.home : null,
+    columns: context.commandOptions.columns,
+  };
   const repeated = { ...context, commandOptions, arguments: [], options: {} };
   const outcome = await operationOutcome('start', cloned.report, repeated);
   if (outcome.kind === 'failed') return { ...outcome, commandOptions };

@@ -14,7 +14,7 @@ import { compareAddresses } from '../core/spec/units.ts';
 import type { RetainedDisk } from '../core/state/model.ts';
 import { type OrphanedNode, describeOrphanedDisk, describeOrphanedNode } from '../core/state/orphans.ts';
 import { type InvocationOptions, formatCommand, failureJson } from './errors.ts';
-import { collapsePortRanges, describeShare, formatTable } from './format.ts';
+import { collapsePortRanges, describeShare, formatTable, type Terminal } from './format.ts';
 import { closedNodeLines, networkLines } from './network.ts';
 import { stepReportLines, countStepsRun } from './steps.ts';
 import { warningMessages, warningsJson, warningTexts } from './warnings.ts';
@@ -26,7 +26,7 @@ export function statusText(report: StatusReport, options: InvocationOptions): st
   return [
     ...(report.note === null ? [] : [`note: ${report.note}`]),
     ...labHeader(report),
-    ...nodeTable(nodes),
+    ...nodeTable(nodes, options),
     ...acceleratorLines(nodes),
     ...nodes.flatMap((node) => nodeDetails(node, options)),
     ...(report.network === undefined ? [] : networkLines(report.network, options)),
@@ -46,7 +46,7 @@ function labHeader({ deployment: lab, nodes }: StatusReport): readonly string[] 
   return [`subnet ${lab.subnet}, user ${lab.user}${control}, ID ${lab.id}`];
 }
 
-function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
+function nodeTable(nodes: readonly NodeStatus[], terminal: Terminal): readonly string[] {
   if (nodes.length === 0) return [];
   const rows = nodes.map((node) => [
     node.name,
@@ -58,7 +58,7 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
     String(node.pid ?? '-'),
     shortImageName(node.image),
   ]);
-  return formatTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows);
+  return formatTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows, terminal);
 }
 
 /** JSON reports a halted guest as `paused`, because programs know no other state with a live VM process. */
@@ -154,7 +154,7 @@ export function operationText(command: string, report: OperationReport, options:
   const { nodes, retained } = report;
   const header = ['NODE', 'ACTION', 'STATE', 'READY', 'ADDRESS', 'SSH'];
   return [
-    ...(nodes.length === 0 ? [] : formatTable(header, nodes.map(operationRow))),
+    ...(nodes.length === 0 ? [] : formatTable(header, nodes.map(operationRow), options)),
     ...acceleratorLines(nodes.filter(({ name }) => hasStartedVm(report, name))),
     ...nodes.flatMap(({ name, ports }) =>
       ports === undefined ? [] : [`${name}: forwards ${collapsePortRanges(ports).join(', ')}`],
@@ -232,9 +232,9 @@ export function operationJson({ remainder: _, ...report }: OperationReport, opti
 }
 
 /** Renders the script's exit status on each node. Its output has already been streamed. */
-export function provisionText({ nodes, status }: ProvisionReport): string {
+export function provisionText({ nodes, status }: ProvisionReport, terminal: Terminal): string {
   const rows = nodes.map((node) => [node.name, describeScriptExit(node)]);
-  return [...formatTable(['NODE', 'SCRIPT'], rows), `provision ${status}`].join('\n');
+  return [...formatTable(['NODE', 'SCRIPT'], rows, terminal), `provision ${status}`].join('\n');
 }
 
 function describeScriptExit({ exitStatus, timedOut }: ProvisionReport['nodes'][number]): string {

@@ -6,7 +6,7 @@ import type { StepStatus } from '../core/provision/model.ts';
 import type { StepsReport } from '../core/report/reports.ts';
 import type { CachePlan, PlanDocument, RebuildPlan } from '../core/report/schemas.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
-import { formatTable } from './format.ts';
+import { formatTable, type Terminal } from './format.ts';
 
 type PlannedSteps = NonNullable<PlanDocument['steps']>;
 
@@ -69,13 +69,13 @@ export function stepReportLines(
   ]);
   return [
     '',
-    ...formatTable(['STEP', 'STATUS'], rows),
-    ...playbookLines(shown),
+    ...formatTable(['STEP', 'STATUS'], rows, options),
+    ...playbookLines(shown, options),
     ...skippedStepNotes(steps, isComplete ? ['changed'] : [], options),
   ];
 }
 
-function playbookLines(steps: StepsReport['steps']): readonly string[] {
+function playbookLines(steps: StepsReport['steps'], terminal: Terminal): readonly string[] {
   const rows: string[][] = [];
   const warnings: string[] = [];
   for (const { name: step, playbook } of steps) {
@@ -84,7 +84,7 @@ function playbookLines(steps: StepsReport['steps']): readonly string[] {
     for (const text of playbook?.warnings ?? []) warnings.push(`warning: step ${step}: ${oneLine(text)}`);
   }
   const header = ['STEP', 'HOST', 'OK', 'CHANGED', 'FAILED', 'UNREACHABLE'];
-  return [...(rows.length === 0 ? [] : ['', ...formatTable(header, rows)]), ...warnings];
+  return [...(rows.length === 0 ? [] : ['', ...formatTable(header, rows, terminal)]), ...warnings];
 }
 
 export function countStepsRun(report: StepsReport | undefined): number {

@@ -50,7 +50,9 @@ const diskListCommand: Command = {
   examples: ['paddock disk list', 'paddock disk list --json'],
   async run(invocation) {
     const listed = await operations['disk list']({}, invocation);
-    return listed.ok ? success({ json: listed.value, text: diskListText(listed.value) }) : listed;
+    return listed.ok
+      ? success({ json: listed.value, text: diskListText(listed.value, invocation.commandOptions) })
+      : listed;
   },
 };
 

@@ -51,7 +51,7 @@ const list: Command = {
         templates: listing.templates,
         catalog: catalogJson(),
       },
-      text: imageListText(listing),
+      text: imageListText(listing, invocation.commandOptions),
     })),
 };
 

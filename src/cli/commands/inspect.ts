@@ -45,7 +45,7 @@ export const historyCommand: Command = {
   async run(invocation) {
     const report = await operations.history({}, invocation);
     if (!report.ok) return report;
-    return success({ json: report.value, text: historyText(report.value) });
+    return success({ json: report.value, text: historyText(report.value, invocation.commandOptions) });
   },
 };
 
@@ -103,7 +103,7 @@ async function runAdopt(request: RequestOf<'adopt'>, invocation: Invocation): Pr
   const adopted = await operations.adopt(request, invocation);
   if (!adopted.ok) return adopted;
   const { report, failures } = adopted.value;
-  const output = { json: report, text: adoptText(report, request) };
+  const output = { json: report, text: adoptText(report, request, invocation.commandOptions) };
   if (failures.length === 0) return success(output);
   return { kind: 'failed', failures, report: { ...output, status: adoptedNothing(report) ? 'error' : 'partial' } };
 }

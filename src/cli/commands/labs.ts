@@ -4,7 +4,7 @@ import { attachCommandFor, noServer } from '../../api/remote/locate.ts';
 import { displaySize } from '../../core/base/text.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
-import { formatTable } from '../../ui/format.ts';
+import { formatTable, type Terminal } from '../../ui/format.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type ArgumentSpec, type Command } from '../command.ts';
 import { resolvePath, flag, textOption } from '../options.ts';
@@ -18,11 +18,11 @@ const listCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock list', 'paddock list --json'],
-  async run({ environment, global: { remote = noServer } }) {
+  async run({ environment, commandOptions, global: { remote = noServer } }) {
     const { listLabs } = await import('../../api/list-labs.ts');
     const labs = await listLabs(environment);
     if (!labs.ok) return labs;
-    const lines = [listText(labs.value)];
+    const lines = [listText(labs.value, commandOptions)];
     if (remote !== noServer)
       lines.push(
         `note: this list has only the labs that this machine knows. Those of ${remote} are the directories in its ~/${remoteLabsDirectory}`,
@@ -87,7 +87,7 @@ const forgetCommand: Command = {
 
 export const labCommands: readonly Command[] = [listCommand, attachCommand, forgetCommand];
 
-function listText(labs: readonly LabSummary[]): string {
+function listText(labs: readonly LabSummary[], terminal: Terminal): string {
   if (labs.length === 0) return 'this machine knows no labs; run paddock init and paddock up to create one';
   const hasServers = labs.some(({ server }) => server !== undefined);
   const rows = labs.map((lab) => [
@@ -101,7 +101,7 @@ function listText(labs: readonly LabSummary[]): string {
   ]);
   const notes = labs.flatMap(({ name, home, note }) => (note === null ? [] : [`note: ${name ?? home}: ${note}`]));
   return [
-    ...formatTable(['  LAB', ...(hasServers ? ['SERVER'] : []), 'STATE', 'NODES', 'DISK', 'PROJECT'], rows),
+    ...formatTable(['  LAB', ...(hasServers ? ['SERVER'] : []), 'STATE', 'NODES', 'DISK', 'PROJECT'], rows, terminal),
     ...notes,
   ].join('\n');
 }

@@ -110,13 +110,18 @@ async function runScript(invocation: Invocation, file: string, parallel: number 
   const request = { nodes: selectedNodes(invocation), script: script.value, timeoutSeconds, sudo, parallel };
   const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
   const run = async (context: OperationContext) =>
-    nodesOutcome(await operations['provision --script'](request, context), summarizeScript);
+    nodesOutcome(await operations['provision --script'](request, context), (report) =>
+      summarizeScript(report, invocation),
+    );
   if (invocation.global.format !== 'text') return run(invocation);
   return streamNodeOutput({ labelSingleNode: false }, (onOutput) => run({ ...invocation, onOutput }));
 }
 
 /** With a single node, the script's exit status is passed through. */
-function summarizeScript(report: ProvisionReport): { text: string; exit: number | null } {
-  if (report.nodes.length > 1) return { text: provisionText(report), exit: null };
+function summarizeScript(
+  report: ProvisionReport,
+  { commandOptions }: Invocation,
+): { text: string; exit: number | null } {
+  if (report.nodes.length > 1) return { text: provisionText(report, commandOptions), exit: null };
   return { text: '', exit: report.nodes[0]?.exitStatus ?? null };
 }

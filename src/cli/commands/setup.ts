@@ -248,7 +248,9 @@ export const doctorCommand: Command = {
     if (invocation.options['boot'] !== undefined) {
       const request = { image: textOption(invocation, 'boot'), timeoutSeconds: timeoutSeconds.value };
       const report = await operations['doctor --boot'](request, invocation);
-      return report.ok ? (await import('../../ui/boot-check.ts')).bootOutcome(report.value) : report;
+      return report.ok
+        ? (await import('../../ui/boot-check.ts')).bootOutcome(report.value, invocation.commandOptions)
+        : report;
     }
     if (timeoutSeconds.value !== null) return usageError('--timeout requires --boot');
     const checked = await operations.doctor({}, invocation);

@@ -1,4 +1,5 @@
 // Fits text to the width of a terminal.
+import stringWidth from 'string-width';
 
 export interface TextDestination {
   readonly isTTY?: boolean;
@@ -8,68 +9,21 @@ export interface TextDestination {
 /** Narrower terminals cannot hold an indent and a few words, and a terminal of unknown size reports 0. */
 const minColumns = 20;
 
-/**
- * Wraps text at the width of a terminal, and returns it unchanged for any other destination. Words and commands are
- * never split, so that they can be pasted. Table cells that do not fit move to a labeled line below their row.
- */
-export function fitToTerminal(text: string, { isTTY, columns = 0 }: TextDestination): string {
-  if (isTTY !== true || columns < minColumns) return text;
-  const lines = text.split('\n');
-  const fitted: string[] = [];
-  for (let start = 0; start < lines.length; ) {
-    const table = readTable(lines, start);
-    fitted.push(...(table === null ? wrapLine(lines[start] ?? '', columns) : fitTable(table, columns)));
-    start += 1 + (table?.rows.length ?? 0);
-  }
-  return fitted.join('\n');
+/** The width to which text for a destination is fitted. Only a terminal limits it. */
+export function columnsOf({ isTTY, columns = 0 }: TextDestination): number {
+  return isTTY === true && columns >= minColumns ? columns : Infinity;
 }
 
-interface Table {
-  readonly header: string;
-  readonly rows: readonly string[];
-  /** The offset of each column. */
-  readonly offsets: readonly number[];
+/** Wraps text at the width of a terminal. Words and commands are never split, so that they can be pasted. */
+export function fitToTerminal(text: string, destination: TextDestination): string {
+  const columns = columnsOf(destination);
+  return columns === Infinity ? text : text.replaceAll(/.+/gu, (line) => wrapLine(line, columns).join('\n'));
 }
 
-const tableHeader = /^[A-Z][A-Z ()]* {2}[A-Z][A-Z ()]*$/u;
-
-/** A table is a header in capitals and the following lines that have a gap before each of its columns. */
-function readTable(lines: readonly string[], start: number): Table | null {
-  const header = lines[start] ?? '';
-  if (!tableHeader.test(header)) return null;
-  const offsets = [0, ...columnOffsets(header)];
-  const isRow = (line: string): boolean =>
-    line.length > (offsets[1] ?? 0) && offsets.slice(1).every((offset) => line.slice(offset - 2, offset).trim() === '');
-  let end = start + 1;
-  while (isRow(lines[end] ?? '')) end += 1;
-  return { header, rows: lines.slice(start + 1, end), offsets };
-}
-
-/** The offsets of the words that follow a gap of two or more spaces. */
-function columnOffsets(line: string): readonly number[] {
-  return [...line.matchAll(/(?<= {2})\S/gu)].map(({ index }) => index);
-}
-
-function fitTable({ header, rows, offsets }: Table, columns: number): readonly string[] {
-  const firstCells = (line: string, count: number): string => line.slice(0, offsets[count]).trimEnd();
-  const cell = (line: string, column: number): string => line.slice(offsets[column], offsets[column + 1]).trim();
-  const countFitting = (line: string, limit: number): number => {
-    let count = limit;
-    while (count > 1 && firstCells(line, count).length > columns) count -= 1;
-    return count;
-  };
-  const headerCount = countFitting(header, offsets.length);
-  const lines = [firstCells(header, headerCount)];
-  for (const row of rows) {
-    const count = countFitting(row, headerCount);
-    const moved: string[] = [];
-    for (let column = count; column < offsets.length; column += 1) {
-      if (cell(row, column) !== '') moved.push(`${cell(header, column).toLowerCase()}: ${cell(row, column)}`);
-    }
-    lines.push(firstCells(row, count));
-    if (moved.length > 0) lines.push(...wrapLine(`  ${moved.join(', ')}`, columns));
-  }
-  return lines;
+/** The columns that text takes on a terminal. The library is slow to load, and ASCII does not need it. */
+export function displayWidth(text: string): number {
+  const plain = withoutColor(text);
+  return /^[\t -~]*$/u.test(plain) ? plain.length : stringWidth(plain);
 }
 
 /** The programs whose command lines appear in messages. */
@@ -80,7 +34,7 @@ const restOfClause = /(?:\\.|'[^']*'|(?![,;.)] ).)*/u;
 const unbreakableToken = new RegExp(`\\s*(?:["(]?${commandStart.source}${restOfClause.source}\\S*|\\S+)`, 'gu');
 
 function wrapLine(text: string, columns: number): readonly string[] {
-  if (visibleLength(text) <= columns) return [text];
+  if (displayWidth(text) <= columns) return [text];
   const indent = ' '.repeat(continuationIndent(withoutColor(text), columns));
   const [first = '', ...tokens] = text.match(unbreakableToken) ?? [];
   const lines: string[] = [];
@@ -88,7 +42,7 @@ function wrapLine(text: string, columns: number): readonly string[] {
   for (const token of tokens) {
     // A label such as `next:` is never left alone on its line.
     const followsLabel = line === first && first.endsWith(':');
-    if (followsLabel || visibleLength(line + token) <= columns) line += token;
+    if (followsLabel || displayWidth(line + token) <= columns) line += token;
     else {
       lines.push(line);
       line = indent + token.trimStart();
@@ -101,12 +55,9 @@ function wrapLine(text: string, columns: number): readonly string[] {
 /** Continues below the last aligned column in the left half of the terminal, or else two spaces further in. */
 function continuationIndent(line: string, columns: number): number {
   const margin = line.length - line.trimStart().length;
-  const aligned = columnOffsets(line).findLast((offset) => offset > margin && offset <= columns / 2);
+  const offsets = [...line.matchAll(/(?<= {2})\S/gu)].map(({ index }) => displayWidth(line.slice(0, index)));
+  const aligned = offsets.findLast((offset) => offset > margin && offset <= columns / 2);
   return aligned ?? Math.min(margin + 2, Math.floor(columns / 2));
-}
-
-function visibleLength(text: string): number {
-  return withoutColor(text).length;
 }
 
 function withoutColor(text: string): string {

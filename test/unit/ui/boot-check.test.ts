@@ -3,23 +3,26 @@ import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { bootOutcome } from '../../../src/ui/boot-check.ts';
 
 function outcomeOf(statuses: Record<string, string>) {
-  return bootOutcome({
-    passed: false,
-    version: '0.0.0-test',
-    host: { platform: 'linux', kernel: '6.1', arch: 'amd64', node: '20.19.0' },
-    doctor: { ready: true, findings: [] },
-    image: { name: 'u24', digest: null },
-    guest: null,
-    steps: Object.entries(statuses).map(([name, status]) => ({
-      name,
-      status,
-      durationMs: 1,
-      detail: '',
-      problems: [],
-      warnings: [],
-    })),
-    console: [],
-  });
+  return bootOutcome(
+    {
+      passed: false,
+      version: '0.0.0-test',
+      host: { platform: 'linux', kernel: '6.1', arch: 'amd64', node: '20.19.0' },
+      doctor: { ready: true, findings: [] },
+      image: { name: 'u24', digest: null },
+      guest: null,
+      steps: Object.entries(statuses).map(([name, status]) => ({
+        name,
+        status,
+        durationMs: 1,
+        detail: '',
+        problems: [],
+        warnings: [],
+      })),
+      console: [],
+    },
+    {},
+  );
 }
 
 test.each([

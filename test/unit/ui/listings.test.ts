@@ -13,5 +13,5 @@ test('disk list labels the disk of a destroyed node as retained', () => {
     restoring: null,
     problem: null,
   };
-  expect(diskListText({ note: null, disks: [disk] })).toMatch(/^db +\/data +retained +1GiB/m);
+  expect(diskListText({ note: null, disks: [disk] }, {})).toMatch(/^db +\/data +retained +1GiB/m);
 });

@@ -4,7 +4,7 @@ import { catalogJson, imageListText, outOfSupportLines } from '../../../src/ui/i
 test('image list marks the expired releases', () => {
   const expired = ['u18', 'u20', 'd11'];
   expect(catalogJson().flatMap(({ alias, outOfSupport }) => (outOfSupport ? alias : []))).toEqual(expired);
-  const text = imageListText({ images: [], damagedRecords: [], templates: [] });
+  const text = imageListText({ images: [], damagedRecords: [], templates: [] }, {});
   expect(text.match(/^\w+(?= .*out of support)/gmu)).toEqual(expired);
 });
 

@@ -88,7 +88,7 @@ describe('status text', () => {
         warnings: [{ reason: 'guest_setup_limited', detail: long }],
       }),
     ];
-    const text = onTerminal(statusText(report({ note: long, nodes }), carried));
+    const text = onTerminal(statusText(report({ note: long, nodes }), { ...carried, columns: 80 }));
     expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
     for (const value of [name, image, '4194304', ':40022', '127.0.0.1:8000-8049:80-129']) expect(text).toContain(value);
   });

@@ -22,11 +22,14 @@ function step(kind: string, from: number | null, to: number | null): PastStep {
 }
 
 test('each step is drawn at its position on the timeline', () => {
-  const lines = stepTimeline({
-    startedAt: at(0),
-    endedAt: at(40),
-    steps: [step('first', 0, 10), step('second', 10, 39), step('open', 39, null), step('never', null, null)],
-  });
+  const lines = stepTimeline(
+    {
+      startedAt: at(0),
+      endedAt: at(40),
+      steps: [step('first', 0, 10), step('second', 10, 39), step('open', 39, null), step('never', null, null)],
+    },
+    {},
+  );
   expect(lines.slice(1).map((line) => line.replace(/^.*?(?=[·█]|$)/u, ''))).toEqual([
     '█'.repeat(11),
     `${'·'.repeat(10)}${'█'.repeat(30)}`,
@@ -37,6 +40,6 @@ test('each step is drawn at its position on the timeline', () => {
 });
 
 test('bars stay within the timeline if the clock was set back', () => {
-  const lines = stepTimeline({ startedAt: at(30), endedAt: at(10), steps: [step('odd', 5, 2)] });
+  const lines = stepTimeline({ startedAt: at(30), endedAt: at(10), steps: [step('odd', 5, 2)] }, {});
   expect(lines.at(-1)).toMatch(/█$/u);
 });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { fitToTerminal } from '../../../src/core/base/wrap.ts';
+import { columnsOf, fitToTerminal } from '../../../src/core/base/wrap.ts';
 import { colorize, formatTable } from '../../../src/ui/format.ts';
 import { onTerminal } from './terminal.ts';
 
@@ -35,8 +35,10 @@ test('prose fits any width and keeps every word', () => {
 test.each([{}, { isTTY: false, columns: 80 }, { isTTY: true }, { isTTY: true, columns: 0 }])(
   'text for %j is unchanged',
   (destination) => {
-    const text = formatTable(['NODE', 'NOTE'], [['meta', 'word '.repeat(40)]]).join('\n');
-    expect(fitToTerminal(text, destination)).toBe(text);
+    const text = formatTable(['NODE', 'NOTE'], [['meta', 'word '.repeat(40)]], {
+      columns: columnsOf(destination),
+    }).join('\n');
+    expect(fitToTerminal(text, destination)).toBe(`NODE  NOTE\nmeta  ${'word '.repeat(40).trim()}`);
   },
 );
 
@@ -71,9 +73,44 @@ test('a cell that does not fit moves below its row', () => {
     ['pg-test-2', long],
   ];
   const after = `warning: ${'word '.repeat(14)}`.trim();
-  const text = [...formatTable(['NODE', 'IMAGE'], rows), `${after} more`].join('\n');
+  const text = [...formatTable(['NODE', 'IMAGE'], rows, { columns: 80 }), `${after} more`].join('\n');
   expect(onTerminal(text).split('\n')).toEqual([
     ...['NODE       IMAGE', 'pg-test-1  d13', 'pg-test-2', `  image: ${long}`],
     ...[after, '  more'],
   ]);
+});
+
+const wideRows = [
+  ['/srv/项目', 'up'],
+  ['/srv/🚀', 'up'],
+  ['/srv/cafe\u0301', 'up'],
+  ['/srv/\u001b', 'up'],
+];
+
+test('wide characters, combining marks and escapes keep the columns aligned', () => {
+  expect(formatTable(['PROJECT', 'STATE'], wideRows, {})).toEqual([
+    'PROJECT    STATE',
+    '/srv/项目  up',
+    '/srv/🚀    up',
+    '/srv/cafe\u0301  up',
+    '/srv/\\x1b  up',
+  ]);
+});
+
+test('a cell moves by its width on the screen', () => {
+  const rows = [
+    ['a', '/srv/我的项目目录'],
+    ['b', '/srv/twelve-ch'],
+  ];
+  expect(formatTable(['LAB', 'PROJECT'], rows, { columns: 20 })).toEqual([
+    ...['LAB  PROJECT', 'a', '  project: /srv/我的项目目录'],
+    'b    /srv/twelve-ch',
+  ]);
+  expect(onTerminal('项目目录 项目目录 项目目录', 20)).toBe('项目目录 项目目录\n  项目目录');
+});
+
+test('a command in a cell stays whole', () => {
+  const command = `paddock --home /${'directory/'.repeat(10)} up`;
+  const text = formatTable(['NODE', 'NEXT'], [['meta', command]], { columns: 80 }).join('\n');
+  expect(onTerminal(text).split('\n')).toEqual(['NODE  NEXT', 'meta', `  next: ${command}`]);
 });

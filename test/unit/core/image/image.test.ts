@@ -83,22 +83,25 @@ describe('foreignFormat', () => {
 describe('image list', () => {
   it('prints one line per image, or how to get the first image', () => {
     expect(
-      imageListText({ images: [{ ...image, problem: null }], damagedRecords: [], templates: [] })
+      imageListText({ images: [{ ...image, problem: null }], damagedRecords: [], templates: [] }, {})
         .split('\n')
         .slice(0, 2),
     ).toEqual([
       'IMAGE       ARCH   SIZE    BOOT        ADDED       DIGEST        ORIGIN',
       'local-mini  amd64  512MiB  bios, uefi  2026-01-02  abababababab  built from the recipe mini',
     ]);
-    expect(imageListText({ images: [], damagedRecords: [], templates: [] })).toContain('paddock image build mini');
+    expect(imageListText({ images: [], damagedRecords: [], templates: [] }, {})).toContain('paddock image build mini');
   });
 
   it('lists damaged entries', () => {
-    const text = imageListText({
-      images: [{ ...image, problem: 'is gone' }],
-      damagedRecords: ['/cache/bad.json'],
-      templates: [],
-    });
+    const text = imageListText(
+      {
+        images: [{ ...image, problem: 'is gone' }],
+        damagedRecords: ['/cache/bad.json'],
+        templates: [],
+      },
+      {},
+    );
     expect(text.split('\n').slice(2, 4)).toEqual([
       'warning: local-mini: /cache/x.qcow2 is gone',
       'warning: /cache/bad.json: image metadata is damaged or has an unsupported format',

@@ -18,7 +18,7 @@ test('history lists saved operations, newest first, and the open operation', asy
     ['stop', 'complete'],
     ['up', 'complete'],
   ]);
-  expect(historyText(listed)).toContain('meta, node-1');
+  expect(historyText(listed, {})).toContain('meta, node-1');
 });
 
 test('history names the snapshot of each snapshot command', async () => {
@@ -32,7 +32,7 @@ test('history names the snapshot of each snapshot command', async () => {
     ['snapshot save', 'base'],
     ['up', undefined],
   ]);
-  expect(historyText(listed)).toContain('snapshot restore base');
+  expect(historyText(listed, {})).toContain('snapshot restore base');
   const details = await succeed(cli, `history show ${listed.operations[0].id}`);
   expect(details).toMatchObject({ command: 'snapshot delete', snapshot: 'base', status: 'complete' });
   expect(operationHistoryText({ ...details, again: null }, carried)).toContain('snapshot delete base');
@@ -40,7 +40,7 @@ test('history names the snapshot of each snapshot command', async () => {
 
 test('an empty history is reported as such, since the lab may be adopted or its files damaged', () => {
   const damaged = [{ file: 'operations/x/operation.json', problem: 'is empty' }];
-  expect(historyText({ note: null, operations: [], damaged }).split('\n')).toEqual([
+  expect(historyText({ note: null, operations: [], damaged }, {}).split('\n')).toEqual([
     'no operations recorded',
     'warning: cannot read operations/x/operation.json (is empty)',
   ]);
@@ -85,8 +85,11 @@ test.each([6, 25, 63])('history fits 80 columns with a node name of %i character
   const fixture = lab();
   const name = 'n'.repeat(length);
   const { operationId } = await bringUp(fixture, twoNodes.replace('node-1', name));
-  const list = historyText(valueOf(await history(fixture.ports)));
-  const details = operationHistoryText(valueOf(await operationDetails(fixture.ports, String(operationId))), carried);
+  const list = historyText(valueOf(await history(fixture.ports)), { columns: 80 });
+  const details = operationHistoryText(valueOf(await operationDetails(fixture.ports, String(operationId))), {
+    ...carried,
+    columns: 80,
+  });
   for (const text of [list, details].map((each) => onTerminal(each))) {
     expect(text).toContain(name);
     expect(text.split('\n').filter((line) => line.length > 80 && !line.startsWith('rerun: '))).toEqual([]);
