@@ -435,7 +435,7 @@ export type ReasonCode =
   | 'name_held'
   | 'name_server_unusable'
   | 'nesting_too_deep'
-  | 'network_port_taken'
+  | 'network_outdated'
   | 'no_deployment'
   | 'no_managed_hosts'
   | 'node_file_missing'

@@ -266,8 +266,7 @@ export type VmNic = { readonly id: string; readonly mac: string } & PrivateTrans
 /** Carries the private network. All running VMs of a lab use the same transport. */
 export type PrivateTransport =
   | { readonly transport: 'switch'; readonly socket: string }
-  | { readonly transport: 'bridge'; readonly tap: string }
-  | { readonly transport: 'multicast'; readonly multicast: string; readonly port: number };
+  | { readonly transport: 'bridge'; readonly tap: string };
 
 /** A shared host directory. virtiofs needs a separate server, while QEMU serves 9p itself. */
 export type VmShare =

@@ -293,8 +293,6 @@ export interface HostResources {
   freeLoopbackPort(taken: readonly number[]): Promise<Result<number>>;
   /** Why this process cannot listen on the port, or null if it can. */
   checkPort(address: string, port: number, protocol?: Protocol): Promise<PortProblem | null>;
-  /** True if a VM can join this UDP multicast group, whether or not it has members. */
-  canJoinMulticast(group: string, port: number): Promise<boolean>;
 }
 
 /** The distribution's packages on this host. */

@@ -4,7 +4,6 @@ import type { Result } from '../core/errors/result.ts';
 import type { HostNetworkState } from '../core/network/bridge.ts';
 import type { RefusedDestination } from '../core/network/refusals.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
-import type { MulticastGroup } from '../core/spec/devices.ts';
 import type { LinkConditions } from '../core/state/network-faults.ts';
 import type { LockCheck } from '../core/state/permits.ts';
 import type { VmTarget } from './backend.ts';
@@ -15,12 +14,12 @@ export interface HostNetwork {
 }
 
 export interface LabSwitch {
-  /** True if a running VM is on this multicast group instead of a switch. */
-  isMulticastInUse(group: MulticastGroup): boolean;
+  /** True if the VM runs with neither a switch nor a bridge. */
+  usesMulticast(vm: VmTarget): boolean;
   /** Read-only. Null if no VM needs a switch. */
   inspect(config: SwitchConfig): Promise<SwitchObservation | null>;
   /**
-   * Connects the VMs and the host, and applies their conditions. Starts a switch unless a recent enough one responds.
+   * Connects the VMs and the host, and applies their conditions. Starts a switch unless one of this protocol responds.
    * Idempotent. The lab works without the host link and the gateway, so each fails only if it is the `purpose`.
    * The same holds for a carrier that cannot be set. `inspect` then reports its node as pending.
    */
@@ -29,14 +28,14 @@ export interface LabSwitch {
   stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
   /**
    * Passes on frames until the signal aborts or the switch exits, beginning with an empty batch. Returns false at once if
-   * no switch that can capture responds.
+   * no switch of this protocol responds.
    */
   capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
   /** Reads these logs, once a running switch has brought them up to date. A missing log is empty. */
   readRefusals(logs: readonly string[]): Promise<readonly (readonly RefusedDestination[])[]>;
 }
 
-export type ConnectPurpose = 'capture' | 'host link' | 'gateway' | 'carrier' | StartPurpose | undefined;
+export type ConnectPurpose = 'host link' | 'gateway' | 'carrier' | StartPurpose | undefined;
 
 interface StartPurpose {
   /** The VM that the caller is starting. The carriers of other starting VMs are left to their own steps. */
@@ -60,7 +59,7 @@ export interface SwitchConfig {
 export type HostRecords = Readonly<Record<string, readonly string[]>>;
 
 export interface SwitchObservation extends SwitchStatus {
-  /** The switch has other `hosts` or `serverAddresses` than the configuration, if the configuration has them. */
+  /** The switch has another protocol, or other `hosts` or `serverAddresses` than the configuration, if that has them. */
   readonly isStale?: true;
 }
 

@@ -10,7 +10,6 @@ import { formatTable } from './format.ts';
 export function networkLines(network: NetworkReport, options: InvocationOptions): readonly string[] {
   const lines = [...faultLines(network.faults)];
   if (lines.length > 0) lines.push(`  next: ${formatCommand(['network', 'heal'], options)}`);
-  if (network.transport === 'multicast') lines.push('network: multicast, until all nodes have been stopped');
   if (network.switch !== null && network.switch.pending.length > 0)
     lines.push(
       `warning: ${switchProblem(network.switch)}`,

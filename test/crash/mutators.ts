@@ -97,7 +97,7 @@ const changes = {
     stop: true,
   },
   labSwitch: {
-    isMulticastInUse: false,
+    usesMulticast: false,
     inspect: false,
     connect: true,
     stopIfUnused: true,

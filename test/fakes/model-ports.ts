@@ -163,7 +163,6 @@ function modelResources(host: ModelHost): EnginePorts['resources'] {
     freeLoopbackPort: (taken) => Promise.resolve(ok(Math.max(40_000, ...taken) + 1)),
     checkPort: (_address, port) =>
       Promise.resolve([...host.vms.values()].some(({ ports }) => ports.includes(port)) ? 'taken' : null),
-    canJoinMulticast: () => Promise.resolve(true),
   };
 }
 

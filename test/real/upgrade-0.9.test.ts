@@ -105,7 +105,7 @@ test('running and suspended nodes of 0.9 keep their memory, forwards and switch'
 
   expect(await takeOver()).toEqual(latest);
   expect(lab.vms()).toEqual(expect.arrayContaining(vms));
-  // A lab with an IPv4 server address keeps only a switch of level 7 or higher.
+  // The switch of 0.9 has the current protocol.
   expect((await lab.json('status')).network.switch).toMatchObject({ state: 'running', pid });
 
   await current('snapshot', 'restore', 'warm', '--yes');

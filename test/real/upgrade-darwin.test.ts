@@ -24,13 +24,8 @@ test('a macOS node of 0.6 keeps its gateway and memory, and a restart adds the p
   const old = await switchStatus();
   expect(old.gateway.connected).toBe(true);
   await expectTakeover(['meta']);
-  expect(await switchStatus()).toEqual(old);
-  await lab.guest('meta', 'ssh meta true');
-
-  // The released switch could not end a new gateway.
-  process.kill(old.gateway.pid, 'SIGKILL');
-  await current('up');
   expect((await switchStatus()).pid).not.toBe(old.pid);
+  await lab.guest('meta', 'ssh meta true');
   await expectGateway(meta);
 
   const oldBoot = await meta(printBoot);

@@ -1,4 +1,4 @@
-import { appendFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
 
@@ -30,26 +30,26 @@ test('a lab created by 0.1 has no drift and keeps its data', { timeout: 20 * 60_
   await expectData('running');
   expect(lab.state()).toEqual(state);
 
-  appendFileSync(lab.manifest, '    10.10.10.12: { nodename: added, vm_disks: [] }\n');
-  await current('up', 'added');
-  await current('exec', 'added', '--', 'ping', '-c', '1', '-W', '20', '10.10.10.10');
-  await current('destroy', 'added', '--yes');
-  writeFileSync(lab.manifest, manifest);
+  // The running node is on the multicast network, where no other node could reach it.
+  for (const command of ['up', 'start stopped', 'network partition running']) {
+    const refused = await lab.runJson(command);
+    expect(refused.json, command).toMatchObject({ reason: 'network_outdated', next: ['paddock stop'] });
+  }
+  expect(JSON.parse(await current('up', 'running', '--json'))).toMatchObject({ nodes: [{ warnings: [] }] });
+  expect(lab.vms()).toEqual(vms);
 
+  await current('stop');
+  await current('start');
   expect(JSON.parse(await current('up', '--json'))).toMatchObject({
     nodes: names.map((name) => ({ name, warnings: [] })),
   });
-  expect(lab.vms()).toContainEqual(vms[0]);
   await current('exec', 'stopped', '--', 'ping', '-c', '1', '-W', '20', '10.10.10.10');
-  await current('restart', 'running');
   for (const name of names) await expectData(name);
   await expectNoDrift(names);
 
-  const transport = async () => JSON.parse(await current('status', '--json')).network.transport;
-  expect(await transport()).toBe('multicast');
-  await current('stop');
-  await current('start', 'running');
-  expect(await transport()).toBe('switch');
+  appendFileSync(lab.manifest, '    10.10.10.12: { nodename: added, vm_disks: [] }\n');
+  await current('up', 'added');
+  await current('exec', 'added', '--', 'ping', '-c', '1', '-W', '20', '10.10.10.10');
   await current('purge', '--yes');
   expect(lab.vms()).toEqual([]);
 });

@@ -1,14 +1,14 @@
 // The entry point of dist/switch.cjs. The switch gets its ports over the control socket, and exits when it has no VMs.
 // That socket on its command line identifies the process. Each QEMU listens on a socket, and the switch connects to it.
 import { existsSync, lstatSync } from 'node:fs';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { Capture } from './capture.ts';
 import { LearningSwitch } from './learning-switch.ts';
 import { NameTable } from './names.ts';
-import { controlFlag, featureLevel, parseMessage } from './protocol.ts';
-import { quitRequest, Watchdogs } from './watchdog.ts';
+import { controlFlag, parseMessage, protocolNumber } from './protocol.ts';
+import { Watchdogs } from './watchdog.ts';
 
 const tickMs = 500;
 /** Counting ticks instead of time keeps a suspended host from looking idle. */
@@ -42,7 +42,7 @@ function serve(path: string): void {
     }
     network.saveLogs();
     const ports = network.ports.filter(({ state }) => state !== 'down').map(({ config }) => config);
-    client.end(request === null ? '' : encodeMessage({ ports, hosts: names.hosts, level: featureLevel }));
+    client.end(request === null ? '' : encodeMessage({ ports, hosts: names.hosts, level: protocolNumber }));
   };
   const listen = (): Server =>
     createServer((client) => void answer(client))
@@ -53,8 +53,6 @@ function serve(path: string): void {
     network.saveLogs();
     const hasVms = network.ports.some(({ state, config }) => state !== 'down' && config.hostMonitor === undefined);
     remainingTicks = hasVms ? maxIdleTicks : remainingTicks - 1;
-    // The uplinks end one tick before the switch, because the request takes a moment.
-    if (remainingTicks === 1) endUplinks(network);
     if (remainingTicks === 0) {
       server.close();
       process.exit(0);
@@ -68,16 +66,6 @@ function serve(path: string): void {
     network.reconnect();
     watchUplinks();
   }, tickMs);
-}
-
-/** An uplink that Paddock 0.7 or older started has no watchdog. */
-function endUplinks({ ports }: LearningSwitch): void {
-  for (const { state, config } of ports) {
-    if (state !== 'connected' || config.hostMonitor === undefined) continue;
-    connect({ path: config.hostMonitor })
-      .on('error', () => undefined)
-      .write(quitRequest);
-  }
 }
 
 /** Another user could recreate a deleted runtime directory. */

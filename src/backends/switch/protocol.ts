@@ -1,5 +1,4 @@
-// The messages on the control socket of the switch. A switch can outlive an upgrade of Paddock, so fields may be added
-// but not changed. The checks avoid zod to keep the switch's bundle small.
+// The messages on the control socket of the switch. The checks avoid zod to keep the switch's bundle small.
 import { join } from 'node:path';
 import type { LinkConditions } from '../../core/state/network-faults.ts';
 import type { HostRecords, OutboundFilter } from '../../ports/network.ts';
@@ -12,34 +11,27 @@ export function controlSocket(directory: string): string {
 }
 
 /**
- * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
- * host's port and captures. Level 3 adds the gateway, level 4 the cuts between pairs of nodes, and level 5 the filter.
- * Level 6 adds login links and the lab's own names, and changes the filter's DNS answers and log. Level 7 adds the
- * blocked addresses and the empty router advertisement. A switch has its own copy of `packageHosts`, so an edit of
- * those also needs a new level.
+ * A switch can outlive an upgrade of Paddock, and is replaced if it has another number. Increase the number with every
+ * change to the messages, to the uplinks or to what the switch does, which includes an edit of `packageHosts`.
  */
-export const featureLevel = 7;
-export const captureLevel = 2;
-export const loginLevel = 6;
-/** A switch of a lower level can end only the uplinks of its own release, which have the human monitor. */
-export const qmpUplinkLevel = 5;
+export const protocolNumber = 7;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   /** The Unix socket on which the VM listens. */
   readonly socket: string;
   /** Absent for the inventory network. */
   readonly network?: string;
-  /** Selects the port for a capture or a cut. A command of level 1 does not send it. */
+  /** Selects the port for a capture or a cut. */
   readonly node?: string;
   /** Marks an uplink, which does not keep the switch alive. The switch ends the link through this monitor. */
   readonly hostMonitor?: string;
   /** Marks the gateway's own port, and the NICs that route through it. Those of closed nodes are `refused`. */
   readonly gateway?: 'self' | 'allowed' | 'refused';
-  /** The exceptions of a `refused` NIC. A switch of a lower level keeps refusing everything. */
+  /** The exceptions of a `refused` NIC. */
   readonly filter?: OutboundFilter;
   /** On the gateway's own port: the IPv4 addresses that no node may reach through it. */
   readonly blocked?: readonly string[];
-  /** The NIC's actual carrier, absent if it is up. A switch of any level only stores this and reports it back. */
+  /** The NIC's actual carrier, absent if it is up. The switch only stores this and reports it back. */
   readonly carrier?: 'down' | 'unknown';
 }
 
@@ -66,19 +58,11 @@ export const loginLinkTimeoutMs = 2_000;
 export interface Message {
   readonly ports?: readonly PortConfig[];
   readonly hosts?: HostRecords;
+  /** In a reply: the `protocolNumber` of the switch. */
   readonly level?: number;
   /** Turns the connection into a capture, instead of a reply. */
   readonly capture?: PortFilter;
   readonly login?: LoginRequest;
-}
-
-/** A switch ignores the fields of a higher level, and would join all networks. */
-export function requiredLevel(ports: readonly PortConfig[]): number {
-  if (ports.some(({ blocked }) => blocked !== undefined)) return 7;
-  if (ports.some(({ filter }) => filter !== undefined)) return 6;
-  if (ports.some(({ cutFrom, cutOneWayFrom }) => cutFrom !== undefined || cutOneWayFrom !== undefined)) return 4;
-  if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
-  return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;
 }
 
 export function usesGateway({ gateway, filter }: PortConfig): boolean {

@@ -27,20 +27,17 @@ import type {
 import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
-import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
+import { findSwitchNics, flushTransmitQueue, usesMulticast } from '../qemu/network/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
 import {
-  captureLevel,
   controlFlag,
   controlSocket,
-  loginLevel,
   type Message,
   parseMessage,
   type PortConfig,
-  qmpUplinkLevel,
-  requiredLevel,
+  protocolNumber,
   usesGateway,
 } from './protocol.ts';
 import { readRefusalLog } from './refusal-log.ts';
@@ -84,7 +81,7 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
   // Nodes start and stop in parallel, but share one switch.
   const serialize = pLimit(1);
   return {
-    isMulticastInUse: (group) => isMulticastInUse(group, host.processes),
+    usesMulticast: (vm) => usesMulticast(vm, host.processes),
     inspect: (config) => inspectSwitch(config, host),
     connect: (lock, config, purpose) =>
       serialize(() => runIfLockHeld(lock, () => connectLinks({ ...config, purpose }, lock, host))),
@@ -142,7 +139,8 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
   return { state: 'not_running', pid: null, ...(await linksIn(null, host.directory)) };
 }
 
-function isStale({ hosts, ports }: Message, config: SwitchConfig): boolean {
+function isStale({ level, hosts, ports }: Message, config: SwitchConfig): boolean {
+  if (level !== protocolNumber) return true;
   if (hosts && config.hosts && !isDeepStrictEqual(hosts, config.hosts)) return true;
   const gateway = ports?.find((port) => port.gateway === 'self');
   if (gateway === undefined || config.serverAddresses === undefined) return false;
@@ -168,7 +166,9 @@ async function inspectGateway(
   const nodes = gatewayClients(links);
   if (nodes.length === 0) return {};
   const uplink = { kind: 'gateway', directory } as const;
-  const connected = hasUplink(reply, uplink) && (await isUplinkComplete(uplink, processes));
+  // The uplink of another protocol may not understand the check, and is replaced with its switch.
+  const connected =
+    hasUplink(reply, uplink) && (reply?.level !== protocolNumber || (await isUplinkComplete(uplink, processes)));
   return { gateway: { connected, pid: findUplinks(uplink, processes)[0]?.pid ?? null, nodes } };
 }
 
@@ -207,14 +207,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   ];
   const configure = (): Promise<Message | null> =>
     request(directory, { ports: ports(), ...(config.hosts && { hosts: config.hosts }) });
-  // A VM that an earlier release launched asks for no login link, so it can keep its switch.
-  const needsLogins = links.some(({ isStarting, port }) => isStarting && port.gateway !== undefined);
-  const level = Math.max(
-    purpose === 'capture' ? captureLevel : 1,
-    needsLogins ? loginLevel : 1,
-    requiredLevel(ports()),
-  );
-  if (!(await canKeepSwitch(current, { level, uplinks }, host)) || (await configure()) === null) {
+  if (current?.level !== protocolNumber || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
     const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
@@ -263,28 +256,13 @@ async function wantedUplinks(
   return uplinks;
 }
 
-async function canKeepSwitch(
-  current: Message | null,
-  wanted: { readonly level: number; readonly uplinks: readonly WantedUplink[] },
-  host: SwitchHost,
-): Promise<boolean> {
-  const level = current?.level ?? 1;
-  if (current === null || level < wanted.level) return false;
-  if (level >= qmpUplinkLevel) return true;
-  return (await Promise.all(wanted.uplinks.map((uplink) => isUplinkUsable(uplink, host)))).every(Boolean);
-}
-
-async function isUplinkUsable(uplink: WantedUplink, { processes }: SwitchHost): Promise<boolean> {
-  const isRunning = existsSync(uplinkFiles(uplink).socket) && findUplinks(uplink, processes).length > 0;
-  return isRunning && (await uplink.isWorking());
-}
-
 async function ensureUplink(
   uplink: WantedUplink & UplinkLaunch,
   lock: LockCheck,
   host: SwitchHost,
 ): Promise<Result<void>> {
-  if (await isUplinkUsable(uplink, host)) return ok(undefined);
+  const isRunning = existsSync(uplinkFiles(uplink).socket) && findUplinks(uplink, host.processes).length > 0;
+  if (isRunning && (await uplink.isWorking())) return ok(undefined);
   const stopped = await stopUplink(uplink, lock, host);
   return stopped.ok ? launchUplink(uplink) : stopped;
 }
@@ -300,7 +278,7 @@ function stopUplink(uplink: Uplink, lock: LockCheck, host: SwitchHost): Promise<
 }
 
 async function capture({ filter, signal, onBatch }: CaptureRequest, { directory }: SwitchHost): Promise<boolean> {
-  if (((await request(directory, {}))?.level ?? 1) < captureLevel) return false;
+  if ((await request(directory, {}))?.level !== protocolNumber) return false;
   const socket = connect({ path: controlSocket(directory) }).on('error', () => undefined);
   socket.write(
     encodeMessage({ capture: { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network } }),
@@ -317,7 +295,7 @@ async function capture({ filter, signal, onBatch }: CaptureRequest, { directory 
   return true;
 }
 
-/** Only asks, because a switch of a lower level must never receive the configuration. */
+/** Only asks, because a switch of another protocol must never receive the configuration. */
 async function querySwitch(host: SwitchHost): Promise<Message | null> {
   let reply: Message | null = null;
   const ask = async (): Promise<boolean> => {

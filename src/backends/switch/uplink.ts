@@ -5,7 +5,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
 import { poll } from '../control-socket.ts';
-import { connectSocket, openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
+import { openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
 import type { PortConfig } from './protocol.ts';
 import { watchdogMonitor } from './watchdog.ts';
@@ -51,29 +51,14 @@ export function findUplinks(uplink: Uplink, processes: Processes): readonly Proc
 
 /** False if the process has ended or hangs, or if its launch was interrupted. */
 export async function isUplinkComplete(uplink: Uplink, processes: Processes): Promise<boolean> {
-  const { monitor } = uplinkFiles(uplink);
-  const [running] = processes.findByArguments(chardevArgv(uplink));
-  if (running === undefined) return false;
-  if (running.argv.join(' ').includes(' -mon monitor ')) return isLegacyUplinkComplete(monitor);
-  const opened = await openQmp(monitor, replyTimeoutMs);
+  if (findUplinks(uplink, processes).length === 0) return false;
+  const opened = await openQmp(uplinkFiles(uplink).monitor, replyTimeoutMs);
   if (!opened.ok) return false;
   // QMP cannot list netdevs. This link is always up, so the command only tests that it exists.
   const link = { name: 'hub-outside', up: true };
   const reply = await opened.value.execute('set_link', { arguments: link, timeoutMs: replyTimeoutMs });
   opened.value.close();
   return reply.ok;
-}
-
-/** An uplink that Paddock 0.6 or older started has only the human monitor. */
-async function isLegacyUplinkComplete(monitor: string): Promise<boolean> {
-  const connected = await connectSocket(monitor, replyTimeoutMs);
-  if (!connected.ok) return false;
-  let output = '';
-  const socket = connected.value.setEncoding('utf8').on('error', () => undefined);
-  socket.on('data', (text: string) => (output += text)).write('info network\n');
-  await poll(() => Promise.resolve(output.split('(qemu) ').length > 2), replyTimeoutMs);
-  socket.destroy();
-  return output.includes('hub-outside');
 }
 
 export interface UplinkLaunch extends Uplink {

@@ -1,11 +1,11 @@
-// Ends the uplinks of a switch that was killed. QEMU cannot exit when a socket closes, so a shell waits for the end of a
+// Ends the uplinks of a switch that has exited or was killed. QEMU cannot exit when a socket closes, so a shell waits for the end of a
 // pipe from the switch, and then sends `quit`. The shell is connected in advance, so it can never reach a later uplink.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 import { connect } from 'node:net';
 import { encodeMessage } from '../control-socket.ts';
 
-export const quitRequest = encodeMessage({ execute: 'qmp_capabilities' }) + encodeMessage({ execute: 'quit' });
+const quitRequest = encodeMessage({ execute: 'qmp_capabilities' }) + encodeMessage({ execute: 'quit' });
 
 /** Reads the replies, because QEMU drops the requests of a client that has disconnected. */
 const script = 'read -r _; printf %s "$1"; exec cat <&1 >/dev/null';
@@ -19,7 +19,7 @@ interface Watchdog {
 export class Watchdogs {
   readonly #byPath = new Map<string, Watchdog>();
 
-  /** Does nothing if the uplink is already watched, or has no monitor for a watchdog. */
+  /** Does nothing if the uplink is already watched, or does not listen yet. */
   watch(monitor: string): void {
     const path = watchdogMonitor(monitor);
     const socketId = identify(path);

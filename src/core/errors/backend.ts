@@ -189,28 +189,31 @@ export const qemuTexts = {
       `node ${f.node}: the port relay (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
     explanation: "The process that serves a node's port forwards did not exit. The error names it.",
   }),
-  faults_need_switch: defineError<{ transport: 'multicast' | 'bridge' }>({
+  network_outdated: defineError<{ nodes: readonly string[] }>({
     class: 'conflict',
-    message: (f) =>
-      f.transport === 'bridge'
-        ? "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, select a network of vm_nics with --network, or recreate the lab with vm_network: user"
-        : `network faults need the lab's switch, but the running nodes use ${f.transport}. Stop all nodes, then start them again`,
-    next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
-    explanation: "Only the lab's switch can inject network faults, and this lab uses another transport.",
+    message: (f, run) =>
+      `the multicast network of Paddock 0.1 is no longer supported, but still has running nodes: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
+    next: () => [['stop']],
+    explanation: 'Nodes that Paddock 0.1 started cannot reach the switch. Run paddock stop, then paddock start.',
   }),
-  switch_required: defineError<{ command: string; transport: 'multicast' | 'bridge' }>({
+  faults_need_switch: defineError({
+    class: 'conflict',
+    message: () =>
+      "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, select a network of vm_nics with --network, or recreate the lab with vm_network: user",
+    next: () => [['network', 'status']],
+    explanation: "Only the lab's switch can inject network faults, and this lab uses a bridge.",
+  }),
+  switch_required: defineError<{ command: string }>({
     class: 'conflict',
     message(f) {
-      if (f.transport === 'multicast')
-        return `${f.command} needs the lab's switch, but the running nodes use multicast. Stop all nodes, then start them again`;
       const remedy =
         f.command === 'network connect'
           ? 'The bridge already puts the host on that network'
           : 'Run tcpdump on the bridge, or select a network of vm_nics with --network';
       return `${f.command} needs the lab's switch, but the inventory network has vm_network: bridge. ${remedy}`;
     },
-    next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
-    explanation: "The command needs the lab's switch, and the inventory network uses another transport.",
+    next: () => [['network', 'status']],
+    explanation: "The command needs the lab's switch, and the inventory network uses a bridge.",
   }),
   nothing_to_capture: defineError({
     class: 'conflict',

@@ -105,12 +105,6 @@ export const hostTexts = {
     explanation: 'A socket path exceeds the system limit. Set XDG_RUNTIME_DIR to a shorter path.',
     details: ['On macOS, a socket path has at most 103 bytes. The default location fits.'],
   }),
-  network_port_taken: defineError<{ port: number }>({
-    class: 'resource',
-    message: (f) =>
-      `UDP port ${f.port} carries the private network of this lab and is in use by another program. Free the port, then run the same command again`,
-    explanation: "Another program uses the UDP port of the lab's private network. Free the port and retry.",
-  }),
   port_taken: defineError<PortTakenFields>({
     class: 'resource',
     message: (f, run) =>

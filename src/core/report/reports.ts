@@ -56,7 +56,7 @@ export interface StatusReport {
 }
 
 export interface NetworkReport {
-  readonly transport: 'switch' | 'multicast' | 'bridge';
+  readonly transport: 'switch' | 'bridge';
   /** Null if no running VM needs a switch. */
   readonly switch: SwitchStatus | null;
   readonly faults: readonly NetworkFault[];

@@ -1,30 +1,9 @@
-// Derives stable multicast groups, MAC addresses and disk serials.
+// Derives stable MAC addresses and disk serials.
 import type { Sha256, Uuid } from '../base/primitives.ts';
 import type { NicSpec } from './nics.ts';
 
 export const shareTransports = ['virtiofs', '9p'] as const;
 export type ShareTransport = (typeof shareTransports)[number];
-
-const firstPort = 20_000;
-const lastPort = 60_000;
-
-export interface MulticastGroup {
-  readonly multicast: string;
-  readonly port: number;
-}
-
-/**
- * Derives the private network from the lab id, to isolate labs. The formula must not change, or new VMs could not reach
- * running ones.
- */
-export function multicastGroup(labId: Uuid, sha256: Sha256): MulticastGroup {
-  const digest = sha256(`multicast ${labId}`);
-  const byteAt = (index: number): number => Number.parseInt(digest.slice(index * 2, index * 2 + 2), 16);
-  // 239.192.0.0/14 is the part of multicast space that RFC 2365 leaves to an organisation.
-  const group = [239, 192 + (byteAt(0) & 3), byteAt(1), byteAt(2)].join('.');
-  const port = firstPort + (Number.parseInt(digest.slice(8, 16), 16) % (lastPort - firstPort + 1));
-  return { multicast: group, port };
-}
 
 export type Nic = 'management' | 'private';
 

@@ -4,7 +4,6 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { givenUpDisks } from '../../core/plan/actions.ts';
 import { vmFaults } from '../../core/plan/vm-faults.ts';
 import { leavesNoData, persistentDisks } from '../../core/state/disks.ts';
-import { labTransport } from '../inspect/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { Assessment } from './host.ts';
@@ -23,7 +22,7 @@ export async function chooseNodesToPark(
   const chosen = new Set<NodeName>();
   const copies = needs.filter(({ name, need }) => need === 'replace' && Boolean(instances.get(name)?.origin?.memory));
   if (copies.length === 0 || !state?.lab || plan?.takenAddresses.length !== 0) return chosen;
-  if (labTransport(ports, state.lab) !== 'switch' || !fitsBesideOldVms(ports, instances)) return chosen;
+  if (state.lab.runtime.network === 'bridge' || !fitsBesideOldVms(ports, instances)) return chosen;
   for (const node of copies) if (await canPark(ports, node)) chosen.add(node.name);
   return chosen;
 }

@@ -5,6 +5,7 @@ import type { StepGrant } from '../../core/plan/steps.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { withShares } from '../../core/state/nodes.ts';
+import { allInstances } from '../../core/state/queries.ts';
 import { isStartDue } from '../../core/state/resize.ts';
 import type { PlanCheckPorts, PreflightRequest } from '../preflight/findings.ts';
 import { disksToReattach } from '../preflight/storage.ts';
@@ -42,7 +43,7 @@ export function preflightRequest(ports: PlanCheckPorts, workload: Workload): Pre
   return {
     ...work,
     arch: envelope.arch === 'native' ? ports.resources.arch() : envelope.arch,
-    labId: state?.lab?.id ?? null,
+    instances: state === null ? [] : allInstances(state),
     runtime,
     login: envelope,
     withOwnDns: nodes.filter(({ desired }) => desired?.hasOwnDns === true).map(({ name }) => name),

@@ -1,18 +1,16 @@
 // Read-only checks of the lab's networks.
 import { appliedLab, namedAddresses } from '../../core/guest/setup.ts';
 import { namesOf } from '../../core/spec/spec.ts';
-import type { Uuid } from '../../core/base/primitives.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
-import { multicastGroup } from '../../core/spec/devices.ts';
 import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { activeFaults, linkConditions } from '../../core/state/network-faults.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { labServerAddresses } from '../../core/state/server-addresses.ts';
-import type { PrivateTransport } from '../../ports/backend.ts';
-import type { HostRecords, SwitchConfig, SwitchMember } from '../../ports/network.ts';
+import type { HostRecords, SwitchConfig, SwitchMember, SwitchObservation } from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -20,14 +18,18 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export async function inspectNetwork(ports: EnginePorts, state: LabState | null): Promise<NetworkReport | null> {
   const lab = state?.lab ?? null;
   if (state === null || lab === null) return null;
-  const { hosts: _, serverAddresses: __, ...config } = switchConfig(ports, state);
-  const observed = await ports.labSwitch.inspect(config);
-  // Added NICs use the switch whatever the transport of the inventory network is.
-  const hasAddedNics = allInstances(state).some(({ spec }) => spec.nics !== undefined);
-  const transport = observed === null || hasAddedNics ? labTransport(ports, lab) : 'switch';
-  const report = { transport, switch: observed, faults: activeFaults(lab) };
+  const config = switchConfig(ports, state);
+  const inspected = await ports.labSwitch.inspect(config);
+  const observed = inspected && withoutStaleness(inspected);
+  const transport = lab.runtime.network === 'bridge' ? 'bridge' : 'switch';
+  const report = { transport, switch: observed, faults: activeFaults(lab) } as const;
   const { hostSubnet } = config;
   return hostSubnet === null ? report : { ...report, host: await inspectHostLink(ports, hostSubnet, observed) };
+}
+
+/** A stale switch works, and the next `up` updates it. */
+function withoutStaleness({ isStale: _, ...status }: SwitchObservation): SwitchStatus {
+  return status;
 }
 
 async function inspectHostLink(
@@ -57,16 +59,13 @@ export async function withEarlierHostLink(
   return host.ok && hostDeviceState(host.value, lab.envelope.subnet) !== 'missing' ? { ...lab, hostLink: true } : lab;
 }
 
-export function labTransport(ports: EnginePorts, { id, runtime }: LabRecord): PrivateTransport['transport'] {
-  return runtime.network === 'bridge' ? 'bridge' : selectTransport(ports, id);
-}
-
-/** A VM cannot change its transport, so new VMs join the lab's multicast group for as long as it has members. */
-export function selectTransport(
-  { labSwitch, identifiers }: Pick<EnginePorts, 'labSwitch' | 'identifiers'>,
-  lab: Uuid | null,
-): PrivateTransport['transport'] {
-  return lab !== null && labSwitch.isMulticastInUse(multicastGroup(lab, identifiers.sha256)) ? 'multicast' : 'switch';
+/** Refuses a lab in which a VM runs with neither a switch nor a bridge. A VM cannot change its transport. */
+export function checkTransport(
+  { layout, labSwitch }: Pick<EnginePorts, 'layout' | 'labSwitch'>,
+  instances: readonly NodeRecord[],
+): Result<void> {
+  const nodes = instances.filter((record) => labSwitch.usesMulticast(vmTarget(layout, record))).map(({ name }) => name);
+  return nodes.length === 0 ? ok(undefined) : fail(failure('network_outdated', { nodes }));
 }
 
 export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: LabState): SwitchConfig {

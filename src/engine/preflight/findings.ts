@@ -12,8 +12,8 @@ import type { EnginePorts } from '../runtime/ports.ts';
 /** The work that a command is about to do, from which preflight derives the host requirements. */
 export interface PreflightRequest {
   readonly arch: 'amd64' | 'arm64';
-  /** The lab ID. Null for a new lab. */
-  readonly labId: Uuid | null;
+  /** Every instance of the lab. */
+  readonly instances: readonly NodeRecord[];
   readonly runtime: RuntimePolicy;
   /** The login user of new nodes. */
   readonly login: Pick<Envelope, 'user' | 'uid'>;

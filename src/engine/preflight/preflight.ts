@@ -2,7 +2,6 @@
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
-import { multicastGroup } from '../../core/spec/devices.ts';
 import { hasInternet } from '../../core/spec/nics.ts';
 import { shareOverlaps } from '../../core/shares/model.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
@@ -12,7 +11,7 @@ import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { SelectedAccelerator } from '../../ports/backend.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
-import { selectTransport } from '../inspect/network.ts';
+import { checkTransport } from '../inspect/network.ts';
 import { identifyShareSource, type SourcePorts } from '../shares/inspect.ts';
 import type { HostPreflight } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -71,12 +70,7 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
   const emulation = specsToLaunch(needs).length > 0 ? emulationWarning(accelerator.value) : null;
   if (emulation !== null) ports.events.emit({ kind: 'warning', node: null, warning: emulation });
   const shareSources = await findShareSources(ports, needs);
-  return ok({
-    features: features.value,
-    accelerator: accelerator.value,
-    transport: selectTransport(ports, needs.labId),
-    shareSources,
-  });
+  return ok({ features: features.value, accelerator: accelerator.value, shareSources });
 }
 
 function emulationWarning({ isFallback, kvmProblem: problem, reason: detail }: SelectedAccelerator): Warning | null {
@@ -157,15 +151,13 @@ const checkPorts: Check = {
   run: (_ports, { portConflicts }) => Promise.resolve(portConflicts),
 };
 
-/** Only multicast needs a port, which is derived from the lab ID. */
 const checkPrivateNetwork: Check = {
   name: 'private network',
   needs: 'a usable transport for the private network',
   inPlan: false,
-  run: async ({ identifiers, labSwitch, resources }, { labId }) => {
-    if (labId === null || selectTransport({ identifiers, labSwitch }, labId) !== 'multicast') return [];
-    const { multicast, port } = multicastGroup(labId, identifiers.sha256);
-    return (await resources.canJoinMulticast(multicast, port)) ? [] : [failure('network_port_taken', { port })];
+  run: (ports, needs) => {
+    const checked = checkTransport(ports, specsToLaunch(needs).length > 0 ? needs.instances : []);
+    return Promise.resolve(checked.ok ? [] : checked.failures);
   },
 };
 

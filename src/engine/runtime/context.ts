@@ -16,7 +16,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, type Running, runIfLockHeld } from '../../core/state/permits.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { findInstance } from '../../core/state/queries.ts';
-import type { HostFeatures, PrivateTransport, VmTarget, Together } from '../../ports/backend.ts';
+import type { HostFeatures, VmTarget, Together } from '../../ports/backend.ts';
 import type { Guest, GuestTarget, OnReadyScript } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { StateSession } from './state-session.ts';
@@ -65,8 +65,6 @@ export interface Freezing extends Pick<FreezeInputs, 'contents' | 'loginKey'> {
 export interface HostPreflight {
   readonly features: HostFeatures;
   readonly accelerator: AcceleratorReport;
-  /** Selected once per command, so that nodes that restart in parallel agree. */
-  readonly transport: PrivateTransport['transport'];
   /** The identity of each share's source directory at preflight, by path. Unusable sources are omitted. */
   readonly shareSources: ReadonlyMap<string, string>;
 }

@@ -2,7 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
 import { isIpv6 } from '../../core/spec/addresses.ts';
-import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
+import { addedNics, diskSerial } from '../../core/spec/devices.ts';
 import { hasRawDisk } from '../../core/spec/disks.ts';
 import { compareAccess, withoutAccess } from '../../core/spec/nics.ts';
 import { nodeServers, recordedShareTransport, shareSocket, shareTag } from '../../core/shares/model.ts';
@@ -59,7 +59,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
       forwards: context.forwards,
       ...(labServerAddresses(context.session.state).some(isIpv6) && { blocksIpv6: true }),
     },
-    nics: buildNics(context, record, context.host.transport),
+    nics: buildNics(context, record),
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),
     logFile: layout.absolute(labPaths.qemuLog(record.folder)),
     sockets: layout.sockets(record.uuid),
@@ -101,13 +101,12 @@ function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']
   };
 }
 
-function buildNics(
-  context: NodeContext,
-  record: NodeRecord,
-  labTransport: PrivateTransport['transport'],
-): VmConfig['nics'] {
-  const transport = record.labSettings.runtime.network === 'bridge' ? 'bridge' : labTransport;
+function buildNics(context: NodeContext, record: NodeRecord): VmConfig['nics'] {
   const { layout, identifiers } = context.ports;
+  const transport: PrivateTransport =
+    record.labSettings.runtime.network === 'bridge'
+      ? { transport: 'bridge', tap: tapName(record.address) }
+      : { transport: 'switch', socket: layout.sockets(record.uuid).network };
   const added = addedNics(record, { labId: getLab(context).id, sha256: identifiers.sha256 }).map(
     ({ network, mac }, index): VmNic => ({
       // The switch's supervisor reads the network from the command line of the running VM.
@@ -117,26 +116,7 @@ function buildNics(
       socket: nicSocket(layout.sockets(record.uuid), index),
     }),
   );
-  return [
-    { id: 'private', mac: macOf(context, record, 'private'), ...buildTransport(context, record, transport) },
-    ...added,
-  ];
-}
-
-function buildTransport(
-  context: NodeContext,
-  record: NodeRecord,
-  transport: PrivateTransport['transport'],
-): PrivateTransport {
-  const { layout, identifiers } = context.ports;
-  switch (transport) {
-    case 'switch':
-      return { transport, socket: layout.sockets(record.uuid).network };
-    case 'bridge':
-      return { transport, tap: tapName(record.address) };
-    case 'multicast':
-      return { transport, ...multicastGroup(getLab(context).id, identifiers.sha256) };
-  }
+  return [{ id: 'private', mac: macOf(context, record, 'private'), ...transport }, ...added];
 }
 
 /** Uses the transport that the `start_shares` step recorded. */

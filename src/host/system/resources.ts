@@ -26,7 +26,6 @@ export function createHostResources(): HostResources {
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),
     freeLoopbackPort,
     checkPort: probePort,
-    canJoinMulticast: canBindGroup,
   };
 }
 
@@ -102,25 +101,6 @@ function probeTcp(address: string, port: number): Promise<PortProblem | null> {
     server.listen({ host: address, port, exclusive: true }, () => {
       server.close(() => {
         resolve(null);
-      });
-    });
-  });
-}
-
-/**
- * True if QEMU could bind to this multicast group now. Like QEMU it sets SO_REUSEADDR, so VMs that are already on the
- * segment do not conflict, but a program that holds the port exclusively does.
- */
-function canBindGroup(group: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = createSocket({ type: 'udp4', reuseAddr: true });
-    socket.once('error', () => {
-      socket.close();
-      resolve(false);
-    });
-    socket.bind({ address: group, port, exclusive: true }, () => {
-      socket.close(() => {
-        resolve(true);
       });
     });
   });

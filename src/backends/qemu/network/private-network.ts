@@ -1,11 +1,9 @@
 // The lab NICs of running VMs: the transport that they use, their carrier, and their recovery from a dead switch.
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { filterTag, gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
-import type { MulticastGroup } from '../../../core/spec/devices.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
-import { privateNetdev } from '../process/args.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
 import { isClosedVm } from '../process/process-table.ts';
 import { withMonitor } from '../monitor/monitor.ts';
@@ -31,18 +29,16 @@ interface SwitchNic {
 
 /** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
 export function findSwitchNics(target: VmTarget, processes: Processes): readonly SwitchNic[] {
-  const recorded = inspectRecordedProcess(target, processes);
-  const vm = recorded.kind === 'here' && recorded.seen === 'ours' ? processes.inspect(recorded.pid) : null;
-  if (vm?.kind !== 'present') return [];
-  const matches = vm.argv.join(' ').matchAll(switchNicPattern);
-  const usesGateway = vm.argv.some((arg) => arg.includes(`asset=${routeTag}${gatewayAddress}:`));
+  const argv = runningArgv(target, processes);
+  const matches = argv.join(' ').matchAll(switchNicPattern);
+  const usesGateway = argv.some((arg) => arg.includes(`asset=${routeTag}${gatewayAddress}:`));
   return Array.from(matches, ([, netdev = '', network = inventoryNetwork, quoted = '']) => ({
     netdev,
     network,
     socket: String(JSON.parse(quoted)),
-    emulator: vm.argv[0] ?? '',
-    hasList: vm.argv.some((arg) => arg.includes(`version=${filterTag}`)),
-    ...(usesGateway && { gateway: isClosedVm(vm.argv) ? 'refused' : 'allowed' }),
+    emulator: argv[0] ?? '',
+    hasList: argv.some((arg) => arg.includes(`version=${filterTag}`)),
+    ...(usesGateway && { gateway: isClosedVm(argv) ? 'refused' : 'allowed' }),
   }));
 }
 
@@ -63,9 +59,16 @@ export function setCarriers(
   });
 }
 
-export function isMulticastInUse(group: MulticastGroup, processes: Processes): boolean {
-  const netdev = JSON.stringify(privateNetdev({ transport: 'multicast', ...group }));
-  return processes.findByArguments(['-netdev', netdev]).length > 0;
+/** Paddock 0.1 connected its VMs by multicast, which neither a switch nor a bridge can join. */
+export function usesMulticast(target: VmTarget, processes: Processes): boolean {
+  return runningArgv(target, processes).join(' ').includes('-netdev {"type":"socket","id":"private",');
+}
+
+/** Empty unless the VM runs and belongs to this lab. */
+function runningArgv(target: VmTarget, processes: Processes): readonly string[] {
+  const recorded = inspectRecordedProcess(target, processes);
+  const vm = recorded.kind === 'here' && recorded.seen === 'ours' ? processes.inspect(recorded.pid) : null;
+  return vm?.kind === 'present' ? vm.argv : [];
 }
 
 /**

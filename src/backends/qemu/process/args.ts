@@ -317,7 +317,7 @@ function routeArgv(config: VmConfig): readonly string[] {
   return hasInternet(config) ? [] : tag('10.0.2.2', managementAddress);
 }
 
-/** Running VMs on a switch or in a multicast group are recognized by this JSON text, so the keys must keep their order. */
+/** Running VMs on a switch are recognized by this JSON text, so the keys must keep their order. */
 export function privateNetdev(network: PrivateTransport, id = 'private'): object {
   switch (network.transport) {
     case 'switch':
@@ -326,13 +326,6 @@ export function privateNetdev(network: PrivateTransport, id = 'private'): object
     case 'bridge':
       // An empty name runs no script. QEMU is going to read `no` as the name of a file.
       return { type: 'tap', id, ifname: network.tap, script: '', downscript: '' };
-    case 'multicast':
-      return {
-        type: 'socket',
-        id,
-        mcast: `${network.multicast}:${network.port}`,
-        localaddr: '127.0.0.1',
-      };
   }
 }
 

@@ -78,8 +78,6 @@ const transports: LabelSet<NetworkReport['transport']> = {
   shownIn: 'status and network status',
   labels: {
     switch: "The nodes are connected through Paddock's own switch, which supports faults and captures.",
-    multicast:
-      'The nodes were started by an older release, and are connected by multicast. To move them to the switch, stop all nodes and start them again.',
     bridge: 'The nodes are connected to a bridge on the host, because the lab has vm_network: bridge.',
   },
 };

@@ -7,7 +7,7 @@ import { selectNodes } from '../../../core/plan/desired.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { CaptureBatch, CaptureFilter } from '../../../ports/network.ts';
-import { labTransport, switchConfig } from '../../inspect/network.ts';
+import { checkTransport, switchConfig } from '../../inspect/network.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -49,7 +49,7 @@ export async function capture(ports: EnginePorts, request: CaptureRequest): Prom
   };
   if (!(await attach())) {
     const replaced = await withLock(ports, { command, signal }, (session) =>
-      ports.labSwitch.connect(session, switchConfig(ports, session.state), 'capture'),
+      ports.labSwitch.connect(session, switchConfig(ports, session.state)),
     );
     if (!replaced.ok) return replaced;
     await attach();
@@ -81,9 +81,10 @@ async function resolveFilter(ports: EnginePorts, request: CaptureFilter): Promis
     .map(([name]) => name);
   if (networks.length === 0)
     return fail(failure('usage_error', { problem: `${String(node)}: no NIC on network ${String(network)}` }));
-  const transport = labTransport(ports, lab);
-  if (transport !== 'switch' && networks.includes(inventoryNetwork))
-    return fail(failure('switch_required', { command, transport }));
+  if (lab.runtime.network === 'bridge' && networks.includes(inventoryNetwork))
+    return fail(failure('switch_required', { command }));
+  const reachable = checkTransport(ports, existing);
+  if (!reachable.ok) return reachable;
   const isRunning = (await ports.labSwitch.inspect(switchConfig(ports, state))) !== null;
   return isRunning ? ok({ node, network }) : fail(failure('nothing_to_capture', {}));
 }

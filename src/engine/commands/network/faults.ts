@@ -17,7 +17,7 @@ import {
 } from '../../../core/state/network-faults.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { SwitchObservation } from '../../../ports/network.ts';
-import { labTransport, switchConfig } from '../../inspect/network.ts';
+import { checkTransport, switchConfig } from '../../inspect/network.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -95,8 +95,10 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   const network = named.value;
   const names = selected.value ?? faults.flatMap(faultNodes);
   if (change.kind === 'heal') return ok(healFaults(faults, { nodes: names, network }, members));
-  const transport = (network ?? inventoryNetwork) === inventoryNetwork ? labTransport(ports, lab) : 'switch';
-  if (transport !== 'switch') return fail(failure('faults_need_switch', { transport }));
+  if (lab.runtime.network === 'bridge' && (network ?? inventoryNetwork) === inventoryNetwork)
+    return fail(failure('faults_need_switch', {}));
+  const reachable = checkTransport(ports, existing);
+  if (!reachable.ok) return reachable;
   const attached = members.get(network ?? inventoryNetwork) ?? [];
   const where = network === undefined ? 'the lab' : `network ${network}`;
   // A group may have members that are not on the network.

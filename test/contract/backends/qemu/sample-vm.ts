@@ -31,7 +31,7 @@ export const sampleVm: VmConfig = {
   firmware: null,
   features: { freePageReporting: false },
   management: { mac: '52:54:aa:bb:cc:0b', sshPort: 40122, forwards: [] },
-  nics: [{ id: 'private', mac: '52:54:aa:bb:cd:0b', transport: 'multicast', multicast: '239.192.7.8', port: 31000 }],
+  nics: [{ id: 'private', mac: '52:54:aa:bb:cd:0b', transport: 'switch', socket: '/run/meta.net' }],
   serialLog: '/lab/nodes/node-1-8f14e45f/serial.log',
   logFile: '/lab/nodes/node-1-8f14e45f/qemu.log',
   sockets: {

@@ -1,7 +1,12 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { sendRequest } from '../../../../src/backends/control-socket.ts';
+import { protocolNumber } from '../../../../src/backends/switch/protocol.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
 import { isFull } from '../../../setup/sampling.ts';
 
@@ -55,4 +60,27 @@ test('a lab has one working switch from its first node to its last', async () =>
   expect(await status()).toBeNull();
   await run('purge', '--yes');
   expect(readdirSync(`${lab.folder}/run/paddock`)).toEqual([]);
+});
+
+test.each([protocolNumber - 1, protocolNumber + 1])('up replaces a working switch of protocol %i', async (level) => {
+  const { lab, env, close } = await openFakeLab(plainNodes(1).replace('local-mini', 'local-empty'));
+  onTestFinished(close);
+  const status = async () => (await lab.json('status', { env })).network.switch;
+  await lab.check('up', { env });
+  const { pid } = await status();
+  const [bundle, flag, socket] = createProcesses().inspect(pid).argv.slice(-3);
+  const { ports } = await sendRequest(socket, {}, 60_000);
+  process.kill(pid, 'SIGKILL');
+  rmSync(socket);
+
+  const script = join(temporaryDirectory('paddock-switch-'), 'switch.cjs');
+  writeFileSync(script, readFileSync(bundle, 'utf8').replace(/(?<=\.hosts,\s*level:\s*)[\w$]+/u, String(level)));
+  const other = spawn(process.execPath, [script, flag, socket], { stdio: 'ignore' });
+  onTestFinished(() => void other.kill());
+  await expect.poll(() => sendRequest(socket, { ports }, 60_000)).toMatchObject({ level, ports });
+  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [] });
+
+  expect((await lab.json('up', { env })).nodes).toMatchObject([{ warnings: [] }]);
+  expect((await status()).pid).not.toBe(other.pid);
+  expect(await sendRequest(socket, {}, 60_000)).toMatchObject({ level: protocolNumber, ports });
 });

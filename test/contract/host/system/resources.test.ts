@@ -1,4 +1,4 @@
-import { createSocket, type Socket } from 'node:dgram';
+import { createSocket } from 'node:dgram';
 import { createServer, type AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
@@ -6,15 +6,6 @@ import { mountPointOf } from '../../../../src/host/files/fs.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 
 const resources = createHostResources();
-
-async function boundTo(address: string, port: number, options: { readonly reuseAddr: boolean }): Promise<Socket> {
-  const socket = createSocket({ type: 'udp4', ...options });
-  onTestFinished(() => {
-    socket.close();
-  });
-  await new Promise<void>((resolve) => socket.bind({ address, port, exclusive: true }, resolve));
-  return socket;
-}
 
 describe('host resources', () => {
   it('reports free space for a path that does not exist yet', async () => {
@@ -46,14 +37,6 @@ describe('host resources', () => {
     const found = await resources.freeLoopbackPort([port]);
     if (!found.ok) throw new Error('no free port');
     expect(await resources.checkPort('127.0.0.1', found.value)).toBeNull();
-  });
-
-  it('treats a shared multicast port as free and an exclusively bound port as taken', async () => {
-    const group = '239.192.7.8';
-    const member = await boundTo(group, 0, { reuseAddr: true });
-    expect(await resources.canJoinMulticast(group, member.address().port)).toBe(true);
-    const foreign = await boundTo('0.0.0.0', 0, { reuseAddr: false });
-    expect(await resources.canJoinMulticast(group, foreign.address().port)).toBe(false);
   });
 
   it('avoids reserved ports', async () => {

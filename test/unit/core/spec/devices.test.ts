@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Uuid } from '../../../../src/core/base/primitives.ts';
-import { diskSerial, macAddress, multicastGroup, rootSerial, seedSerial } from '../../../../src/core/spec/devices.ts';
+import { diskSerial, macAddress, rootSerial, seedSerial } from '../../../../src/core/spec/devices.ts';
 import { sha256 } from '../../../contract/backends/qemu/sample-vm.ts';
 
 const labId = '11111111-2222-4333-8444-555555555555' as Uuid;
@@ -32,33 +32,6 @@ test('different labs have different MAC addresses', () => {
   const other = '99999999-2222-4333-8444-555555555555' as Uuid;
   const at = { address: '10.10.10.11', nic: 'private' } as const;
   expect(macAddress({ ...at, labId }, sha256)).not.toBe(macAddress({ ...at, labId: other }, sha256));
-});
-
-test('the multicast group of any lab is within 239.192.0.0/14 and the port range', () => {
-  fc.assert(
-    fc.property(fc.uuid(), (id) => {
-      const { multicast, port } = multicastGroup(id as Uuid, sha256);
-      const [first, second] = multicast.split('.').map(Number);
-      expect(first).toBe(239);
-      expect(second).toBeGreaterThanOrEqual(192);
-      expect(second).toBeLessThanOrEqual(195);
-      expect(port).toBeGreaterThanOrEqual(20_000);
-      expect(port).toBeLessThanOrEqual(60_000);
-    }),
-  );
-});
-
-test('the network segment of a lab is stable because running VMs use it', () => {
-  expect(multicastGroup(labId, sha256)).toEqual({ multicast: '239.195.93.231', port: 30_884 });
-});
-
-test('two labs use different segments', () => {
-  const ids = Array.from({ length: 500 }, (_, index) => sha256(String(index)) as Uuid);
-  const places = ids.map((id) => {
-    const { multicast, port } = multicastGroup(id, sha256);
-    return `${multicast}:${port}`;
-  });
-  expect(new Set(places).size).toBe(ids.length);
 });
 
 test.each([

@@ -39,17 +39,17 @@ test('a lab on a bridge cannot be cloned, and is not paused', async () => {
 });
 
 test.each([
-  ['bridge', bridgedLab, ['network', 'status']],
-  ['multicast', multicastLab, ['stop']],
-])('network connect and network capture refuse the %s transport', async (transport, makeLab, next) => {
+  ['bridge', bridgedLab, 'switch_required', ['network', 'status']],
+  ['multicast', multicastLab, 'network_outdated', ['stop']],
+])('network connect and network capture refuse the %s transport', async (_transport, makeLab, reason, next) => {
   const { ports, store } = await makeLab();
   const versions = store.history.length;
   const results = {
     'network connect': await planConnect(ports),
     'network capture': await capture(ports, { ...stateRequest(), node: null, network: null }),
   };
-  for (const [command, result] of Object.entries(results)) {
-    expect(result).toMatchObject({ failures: [{ reason: 'switch_required', command, transport }] });
+  for (const result of Object.values(results)) {
+    expect(result).toMatchObject({ failures: [{ reason }] });
     expect(describeFailure(result.failures[0]).next).toEqual([next]);
   }
   expect(store.history).toHaveLength(versions);
