@@ -48,7 +48,7 @@ const flags = {
   user: '--user',
 } as const;
 
-/** The stored options, in the order of the released format. */
+/** The stored options, in the order in which the state lists them. */
 const storedOptions: Record<'nodes' | 'snapshot', readonly CommandOption[]> = {
   nodes: [
     '--force',

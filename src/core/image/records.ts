@@ -101,10 +101,7 @@ export interface StoredImage {
 /** All paths in the image cache, relative to its root. */
 export const cachePaths = {
   images: 'images',
-  /**
-   * The record that maps an alias to an image file. That of a checksum has its own suffix, because earlier releases that
-   * share the cache would report it as damaged.
-   */
+  /** The record that maps an alias to an image file. Existing caches have that of a checksum under its own suffix. */
   record: (alias: string, arch: string): string =>
     isChecksum(alias) ? `images/${alias.replace(':', '-')}.${arch}.hosted.json` : `images/${alias}.${arch}.json`,
   /** The image itself, read-only, named by its digest. */

@@ -44,7 +44,7 @@ export function onChosenPort(forward: PortForward, chosen: HostPorts): PortForwa
   return { ...forward, hostPort: chosen[formatForward(forward)] ?? forward.hostPort };
 }
 
-/** Replaces the chosen ports. The key is absent if there are none, as in the state of earlier releases. */
+/** Replaces the chosen ports. The key is absent if there are none. */
 export function withHostPorts({ hostPorts: _, ...applied }: AppliedNode, hostPorts: HostPorts): AppliedNode {
   return Object.keys(hostPorts).length === 0 ? applied : { ...applied, hostPorts };
 }

@@ -1,5 +1,5 @@
 // The inputs and results of preflight.
-import type { NodeName, Uuid } from '../../core/base/primitives.ts';
+import type { NodeName } from '../../core/base/primitives.ts';
 import type { Failure, Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { Deletable } from '../../core/plan/conflicts.ts';

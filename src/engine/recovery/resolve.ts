@@ -339,7 +339,7 @@ function nonFileEvidence(entry: Exclude<FileProbeResult, { readonly kind: 'file'
 
 /**
  * An invalid file is attributed to the interrupted operation only while its node is being created. In any other phase,
- * Paddock cannot tell what wrote the file. The JSON output of `recover` keeps the released `madeBy` value for this.
+ * Paddock cannot tell what wrote the file.
  */
 function invalidFile(detail: string, record: NodeRecord | null): Extract<FileEvidence, { readonly kind: 'wrong' }> {
   return { kind: 'wrong', detail, madeBy: record?.phase === 'creating' ? 'this_creation' : 'somebody' };
