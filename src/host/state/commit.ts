@@ -263,7 +263,7 @@ function readFileIdentity(path: string): string {
 }
 
 /** Durably backs up a base with an older schema before the first commit in the current schema. */
-async function backUpOlderSchema(directory: string, base: LabState): Promise<Result<void>> {
+export async function backUpOlderSchema(directory: string, base: LabState): Promise<Result<void>> {
   const backup = schemaBackupOf(directory, base);
   if (backup === null) return ok(undefined);
   const text = await readPrivateFile(join(directory, versionFileName(base.version)), { maxBytes: maxStateBytes });

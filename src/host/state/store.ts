@@ -11,6 +11,7 @@ import type { Identifiers, Processes } from '../../ports/host.ts';
 import type { Layout, StateStore } from '../../ports/state.ts';
 import { fileFailure } from '../files/fs.ts';
 import {
+  backUpOlderSchema,
   commitState,
   type CommitFaults,
   type CommitOptions,
@@ -136,7 +137,9 @@ async function commitOverDamaged(next: LabState, store: CommitOptions): Promise<
   const read = await readNewest(store.folder, store.identifiers.sha256);
   if (read.ok) return fail(failure('state_stale', { version: version + 1 }));
   if (!read.failures.some((each) => each.reason === 'state_damaged')) return read;
-  return publishState(next, { version, head: head.value }, store);
+  const lastGood = await readLastGood(store.folder, store.identifiers.sha256);
+  const backedUp = lastGood.ok && lastGood.value ? await backUpOlderSchema(store.folder, lastGood.value) : lastGood;
+  return backedUp.ok ? publishState(next, { version, head: head.value }, store) : backedUp;
 }
 
 function tryReadFingerprint(file: string): Result<string> {

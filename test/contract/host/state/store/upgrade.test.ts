@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -53,6 +53,14 @@ describe('a schema 1 state file', () => {
       guest: { ...old.nodes['meta']?.guest },
     });
     expect([names(home), bytesOf(home, oldName)]).toEqual([[oldName], oldBytes]);
+  });
+
+  it('is also backed up by a rebuild on top of a damaged version', async () => {
+    const home = oldHome();
+    const state = await documentOf(home);
+    writeFileSync(join(home, 'state', newName), 'damaged', { mode: 0o600 });
+    expect(await openFileStore(home).rebuild(state)).toMatchObject({ value: { schema: stateFormat.current } });
+    expect(bytesOf(home, keptName)).toBe(oldBytes);
   });
 
   it('is upgraded in one commit, with a backup that stays until a purge', async () => {
