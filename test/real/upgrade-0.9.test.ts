@@ -51,7 +51,9 @@ test('a running node from init --share of 0.9 keeps its process, work directory 
     expect(await fetchHostname(lab, hostPort)).toBe('dev');
   };
   await expectWorking('before');
-  await expectTakeover(['dev']);
+  // The running node keeps the release's server, which bypasses the cache only with virtiofsd 1.13.
+  const isCached = lab.state().nodes.dev.shareServers.outputs.uncached !== true;
+  await expectTakeover(['dev'], { dev: isCached ? [expect.stringContaining('paddock restart dev')] : [] });
   expect(lab.vms()).toEqual(vms);
   expect((await lab.json('list')).labs).toMatchObject([{ name: 'default' }]);
   await expectWorking('taken-over');
