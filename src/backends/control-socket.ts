@@ -1,6 +1,7 @@
 // The control sockets of the switch and the relay: one line of JSON in each direction per connection.
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { attempt } from '../core/base/primitives.ts';
 
 /** Holds a forward for every port. */
 const maxMessageLength = 8 * 1024 * 1024;
@@ -22,17 +23,9 @@ export function readMessage(socket: Socket, timeoutMs: number): Promise<unknown>
     socket.on('data', (chunk: string) => {
       text += chunk;
       if (text.length > maxMessageLength) abandon();
-      else if (text.endsWith('\n')) resolve(parseJson(text));
+      else if (text.endsWith('\n')) resolve(attempt((): unknown => JSON.parse(text)));
     });
   });
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }
 
 /** Sends a request and returns the reply, or null if there is none. */

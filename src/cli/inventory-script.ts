@@ -3,6 +3,7 @@ import type { Writable } from 'node:stream';
 import { readDynamicInventory } from '../api/ansible/dynamic-inventory.ts';
 import { manifestVariable } from '../api/environment.ts';
 import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
+import { attempt } from '../core/base/primitives.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 
 const usage = `Usage: paddock-inventory --list | --host NAME
@@ -21,7 +22,7 @@ export async function runInventoryScript(argv: readonly string[], process: NodeJ
 
   const { inventory, failures } = await readDynamicInventory({
     env: process.env,
-    cwd: workingDirectory(process),
+    cwd: attempt(() => process.cwd()),
     signal: new AbortController().signal,
     streams: process,
   });
@@ -32,14 +33,6 @@ export async function runInventoryScript(argv: readonly string[], process: NodeJ
   }
   const json = host === undefined ? scriptInventory(inventory) : scriptHostVariables(inventory, host);
   return print(process.stdout, JSON.stringify(json, null, 2));
-}
-
-function workingDirectory(process: NodeJS.Process): string | null {
-  try {
-    return process.cwd();
-  } catch {
-    return null;
-  }
 }
 
 /** Waits until a pipe has taken the whole text, and returns an exit status. */

@@ -1,6 +1,7 @@
 // Operations that let other tools reach the nodes: the SSH configuration, the Ansible inventory and host names.
 import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import { checkSshPath, absoluteSshFiles, type SshConfigHost } from '../../core/guest/ssh.ts';
@@ -178,11 +179,7 @@ export function userSshConfig(env: OperationContext['env']): UserSshConfig {
 
 /** Returns null if the user has no passwd entry, as in some containers. */
 function accountHome(): string | null {
-  try {
-    return userInfo().homedir;
-  } catch {
-    return null;
-  }
+  return attempt(() => userInfo().homedir);
 }
 
 /** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */

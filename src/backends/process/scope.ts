@@ -8,6 +8,7 @@ import { userInfo } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { attempt } from '../../core/base/primitives.ts';
 
 type Manager = 'user' | 'system';
 
@@ -84,11 +85,8 @@ function lingers(): boolean {
 
 /** The path in systemd's hierarchy, under cgroup v2 or v1. Empty if it is the root or unknown. */
 function readControlGroup(pid: number | 'self'): string {
-  try {
-    return /^\d+:(?:name=systemd)?:(\/.+)$/mu.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1] ?? '';
-  } catch {
-    return '';
-  }
+  const text = attempt(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '';
+  return /^\d+:(?:name=systemd)?:(\/.+)$/mu.exec(text)?.[1] ?? '';
 }
 
 async function moveToScope(pid: number, manager: Manager, program: string): Promise<boolean> {

@@ -1,9 +1,12 @@
 // Finds the Git directories of a share, and creates its mount points. It runs before each command in a node, so it uses
 // the synchronous calls, which are several times as fast.
 import { type BigIntStats, type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import type { GitDirectory } from '../../core/shares/upkeep.ts';
 
+/** A directory that has all of these is a Git directory. */
+export const gitDirectoryEntries = ['HEAD', 'objects'];
 const maxRecordBytes = 4096;
 /** Reading this many entries takes about as long as opening a directory. */
 const entriesPerDirectory = 50;
@@ -34,36 +37,36 @@ export function findGitDirectories(root: string, limit: number): readonly string
 }
 
 export function isGitDirectory(names: readonly string[]): boolean {
-  return names.includes('HEAD') && names.includes('objects');
+  return gitDirectoryEntries.every((name) => names.includes(name));
+}
+
+export function isInGitDirectory(path: string): boolean {
+  if (gitDirectoryEntries.every((name) => existsSync(join(path, name)))) return true;
+  return path !== dirname(path) && isInGitDirectory(dirname(path));
 }
 
 /** Omits a worktree that Git on the host would prune too, such as one that the guest has created on its own disk. */
 export function readWorktrees(gitDirectory: string): GitDirectory['worktrees'] {
-  const records = [];
-  for (const { name } of listDirectory(join(gitDirectory, 'worktrees')).filter((entry) => entry.isDirectory())) {
-    const directory = join(gitDirectory, 'worktrees', name);
-    const gitFile = readRecord(join(directory, 'gitdir'));
-    if (/^[^\n\0]*\/\.git$/u.test(gitFile) && existsSync(resolve(directory, gitFile))) records.push({ name, gitFile });
-  }
-  return records;
+  return readWorktreeRecords(gitDirectory).filter(
+    ({ name, gitFile }) =>
+      /^[^\n\0]*\/\.git$/u.test(gitFile) && existsSync(resolve(gitDirectory, 'worktrees', name, gitFile)),
+  );
+}
+
+export function readWorktreeRecords(gitDirectory: string): GitDirectory['worktrees'] {
+  const records = listDirectory(join(gitDirectory, 'worktrees')).filter((entry) => entry.isDirectory());
+  return records.map(({ name }) => ({ name, gitFile: readRecord(join(gitDirectory, 'worktrees', name, 'gitdir')) }));
 }
 
 /** The guest can write this file, and can replace it with a link or a pipe. */
 function readRecord(file: string): string {
-  try {
-    const stats = lstatSync(file);
-    return stats.isFile() && stats.size <= maxRecordBytes ? readFileSync(file, 'utf8').trimEnd() : '';
-  } catch {
-    return '';
-  }
+  const stats = statPath(file);
+  if (stats?.isFile() !== true || stats.size > maxRecordBytes) return '';
+  return attempt(() => readFileSync(file, 'utf8').trimEnd()) ?? '';
 }
 
 function listDirectory(path: string): readonly Dirent[] {
-  try {
-    return readdirSync(path, { withFileTypes: true });
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(path, { withFileTypes: true })) ?? [];
 }
 
 /** Creates the directories of `guest_dirs` with their parents, but never the share itself, and nothing through a link. */
@@ -118,9 +121,5 @@ export function hasDirectory(parent: string, identity: string | undefined): bool
 
 /** Null if the path is missing or cannot be reached. */
 export function statPath(path: Buffer | string): BigIntStats | null {
-  try {
-    return lstatSync(path, { bigint: true, throwIfNoEntry: false }) ?? null;
-  } catch {
-    return null;
-  }
+  return attempt(() => lstatSync(path, { bigint: true, throwIfNoEntry: false })) ?? null;
 }

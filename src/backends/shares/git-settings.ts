@@ -2,10 +2,12 @@
 // A guest can write a repository's configuration and index. No program that they name runs, and no file that they name is copied.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { isAtOrBelow, isBelow } from '../../core/base/paths.ts';
+import { attempt } from '../../core/base/primitives.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
+import { readWorktreeRecords } from './contents.ts';
 
 type Env = { readonly [name: string]: string | undefined };
 
@@ -93,15 +95,14 @@ export function readGitFiles(
   if (repositories.length > 0) include('common', common, [...trees, ...trees.map((tree) => `${tree}/`)]);
   const hasConditions = common?.some(({ key }) => key.startsWith('includeif.')) === true;
   for (const { gitDirectory, guestPaths } of repositories) {
-    const records = join(gitDirectory, 'worktrees');
-    reading.sources.add(records);
-    for (const below of ['', ...listDirectory(records).map((name) => `worktrees/${name}`)]) {
+    reading.sources.add(join(gitDirectory, 'worktrees'));
+    for (const { name, gitFile } of [{ name: null, gitFile: '' }, ...readWorktreeRecords(gitDirectory)]) {
+      const below = name === null ? '' : `worktrees/${name}`;
       const path = join(gitDirectory, below);
       const own = [join(gitDirectory, 'config'), join(path, 'config.worktree')];
       const text = own.map((file) => readSource(file, reading)).join('\n');
-      const gitFile =
-        below === '' ? gitDirectory : resolve(path, readSource(join(path, 'gitdir'), reading).toString().trim());
-      const ignored = guestDirRules(dirname(gitFile), shares);
+      if (name !== null) reading.sources.add(join(path, 'gitdir'));
+      const ignored = guestDirRules(dirname(resolve(path, gitFile)), shares);
       if (ignored === '' && !hasConditions && !/include|filter|(?:excludes|attributes)file/iu.test(text)) continue;
       const patterns = guestPaths.map((guest) => escapeGlob(join(guest, below)));
       include(
@@ -302,20 +303,8 @@ export function readSmallFile(path: string): Buffer {
   return (isSmall ? attempt(() => readFileSync(path)) : null) ?? Buffer.alloc(0);
 }
 
-function listDirectory(path: string): readonly string[] {
-  return attempt(() => readdirSync(path)) ?? [];
-}
-
 /** The last components need not exist. */
 function realPath(path: string): string {
   if (path === dirname(path)) return path;
   return attempt(() => realpathSync(path)) ?? join(realPath(dirname(path)), basename(path));
-}
-
-function attempt<T>(action: () => T): T | null {
-  try {
-    return action();
-  } catch {
-    return null;
-  }
 }

@@ -1,9 +1,8 @@
 // Assembles the share servers. The contract of each method is documented in ports/shares.ts.
-import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { ShareServers } from '../../ports/shares.ts';
 import type { QemuHost } from '../qemu/files.ts';
+import { isInGitDirectory } from './contents.ts';
 import { findShareProcesses, launchShareServer, stopShareServers } from './virtiofsd.ts';
 import { isCachingCommand } from './virtiofsd-args.ts';
 import { findShareServer } from './virtiofsd-probe.ts';
@@ -17,9 +16,4 @@ export function createShareServers(host: QemuHost): ShareServers {
     isCaching: isCachingCommand,
     isInGitDirectory,
   };
-}
-
-function isInGitDirectory(path: string): boolean {
-  if (existsSync(join(path, 'HEAD')) && existsSync(join(path, 'objects'))) return true;
-  return path !== dirname(path) && isInGitDirectory(dirname(path));
 }

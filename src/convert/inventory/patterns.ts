@@ -1,5 +1,6 @@
 // Ansible's host patterns, as in `--limit`.
 import { globMatcher } from '../../core/base/glob.ts';
+import { attempt } from '../../core/base/primitives.ts';
 import { localNames } from '../../core/manifest/this-computer.ts';
 import type { Inventory } from './model.ts';
 
@@ -57,9 +58,5 @@ function matchTerm(inventory: Inventory, term: string): readonly string[] {
 
 /** Null if the user's regular expression is not valid. */
 export function compileExpression(source: string): RegExp | null {
-  try {
-    return new RegExp(source);
-  } catch {
-    return null;
-  }
+  return attempt(() => new RegExp(source));
 }

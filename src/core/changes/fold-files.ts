@@ -1,5 +1,6 @@
 // Shortens the list of changed files. Each class of file has its own limit, so that a crowd of one hides none of another.
 import { isBelow } from '../base/paths.ts';
+import { groupBy } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { FileDifference } from './files.ts';
 import { type Line, summarize } from './fold.ts';
@@ -171,14 +172,4 @@ function parentOf(name: string): string {
 /** The subdirectory of `directory` that contains `name`, or else `directory` itself. */
 function childOf(directory: string, name: string): string {
   return name.slice(0, name.indexOf('/', directory.length) + 1) || directory;
-}
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): ReadonlyMap<string, readonly T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)?.push(item);
-  }
-  return groups;
 }

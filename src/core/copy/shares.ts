@@ -1,6 +1,7 @@
 // What the key of a template covers of the shared directories, and whether a build has written to them.
 import { isAtOrBelow, isBelow } from '../base/paths.ts';
 import type { Sha256 } from '../base/primitives.ts';
+import { groupBy } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { ProvisionStep } from '../provision/model.ts';
 import { type Part, partsOf } from '../provision/parts.ts';
@@ -68,13 +69,7 @@ function isKeyed({ isGitDirectory }: ShareFiles): boolean {
 
 function namesPart(share: ShareFiles, sha256: Sha256): Part {
   const names = undeclaredFiles(share).map(([name]) => name);
-  const groups = new Map<string, string[]>();
-  for (const name of names) {
-    const group = names.length > maxNames ? name.replace(/\/.*/su, '') : name;
-    const members = groups.get(group) ?? [];
-    members.push(name);
-    groups.set(group, members);
-  }
+  const groups = groupBy(names, (name) => (names.length > maxNames ? name.replace(/\/.*/su, '') : name));
   return {
     name: `${share.guest}/`,
     digest: sha256(JSON.stringify([share.listing?.problem, names])),

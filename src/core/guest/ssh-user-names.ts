@@ -1,5 +1,6 @@
 // Keeps the host names that the user's own SSH configuration defines out of a lab's installed configuration.
 import { globMatcher } from '../base/glob.ts';
+import { attempt } from '../base/primitives.ts';
 
 /** The patterns of a `Host` line or of a host criterion of `Match`, in lower case. */
 export type HostPatterns = readonly string[];
@@ -109,11 +110,5 @@ export function withoutUserNames(generated: string, { hostNames, configs, labSuf
 /** The user's files that an installed fragment has recorded. */
 export function recordedConfigs(fragmentText: string): readonly string[] {
   const comments = fragmentText.split('\n').filter((line) => line.startsWith(configComment));
-  return comments.flatMap((line) => {
-    try {
-      return [decodeURI(line.slice(configComment.length))];
-    } catch {
-      return [];
-    }
-  });
+  return comments.flatMap((line) => attempt(() => decodeURI(line.slice(configComment.length))) ?? []);
 }

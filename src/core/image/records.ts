@@ -1,5 +1,6 @@
 // The image cache's file layout, its record format and the types that image commands return.
 import * as z from 'zod';
+import { parseJson } from '../base/schema.ts';
 import type { ShareTransport } from '../spec/devices.ts';
 import { isChecksum } from './selector.ts';
 
@@ -150,11 +151,7 @@ export type ImageSource = NonNullable<ImageRecord['source']>;
 
 /** Returns null if the text is not a valid record. */
 export function parseImageRecord(text: string): ImageRecord | null {
-  try {
-    return recordSchema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
+  return recordSchema.safeParse(parseJson(text)).data ?? null;
 }
 
 export function serializeImageRecord(record: Omit<ImageRecord, 'schema'>): string {

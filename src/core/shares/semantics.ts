@@ -1,4 +1,5 @@
 // Describes where shares differ from a local file system.
+import { listFirst } from '../base/text.ts';
 import { describeFailure, plainCommand } from '../errors/catalog.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
@@ -126,7 +127,6 @@ export function missingSandbox({ executable: server, sandbox }: ShareServer): Fa
 }
 
 function listNames(nodes: readonly UnplacedNode[]): string {
-  const shown = nodes.slice(0, 5).map(({ spec }) => spec.name);
-  const more = nodes.length - shown.length;
-  return `${shown.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  const names = nodes.map(({ spec }) => spec.name);
+  return listFirst(names, 5);
 }

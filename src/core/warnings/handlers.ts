@@ -1,5 +1,6 @@
 // The warning about the handlers that a failed run of Ansible has lost.
 import type { HandlerOnHost } from '../ansible/lost-handlers.ts';
+import { groupBy } from '../base/primitives.ts';
 import { oneLine } from '../base/text.ts';
 
 const remedy =
@@ -14,13 +15,8 @@ export const handlerWarningTexts = {
 
 /** Hosts that lack the same handlers share an entry. */
 function listHandlers(lost: readonly HandlerOnHost[]): string {
-  const hostsByList = new Map<string, readonly string[]>();
-  for (const host of [...new Set(lost.map((each) => each.host))].sort()) {
-    const list = lost
-      .filter((each) => each.host === host)
-      .map(({ handler }) => `"${handler}"`)
-      .join(', ');
-    hostsByList.set(list, [...(hostsByList.get(list) ?? []), host]);
-  }
+  const hostsByList = groupBy([...new Set(lost.map(({ host }) => host))].sort(), (host) =>
+    lost.flatMap((each) => (each.host === host ? `"${each.handler}"` : [])).join(', '),
+  );
   return oneLine([...hostsByList].map(([list, hosts]) => `${list} on ${hosts.join(', ')}`).join('; '));
 }

@@ -1,5 +1,6 @@
 // Checks that the images for new nodes and the base images of existing nodes are available and intact.
 import type { NodeName } from '../../core/base/primitives.ts';
+import { groupBy } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { StoredImage } from '../../core/image/records.ts';
@@ -15,7 +16,7 @@ export const checkImageChoice: Check = {
   inPlan: true,
   run: async ({ images }, { creates, arch }) => {
     const failures: Failure[] = [];
-    for (const [selector, specs] of groupByImage(creates)) {
+    for (const [selector, specs] of groupBy(creates, ({ image }) => image)) {
       const found = await images.availability(selector, arch);
       if (!found.ok) failures.push(...found.failures);
       else if (found.value.kind === 'cached') failures.push(...checkRootDiskSizes(specs, found.value.image));
@@ -35,7 +36,7 @@ export async function findImages(
   const images = new Map<NodeName, StoredImage>();
   const missingImages: PreflightResult['missingImages'][number][] = [];
   const failures: Failure[] = [];
-  for (const [selector, specs] of groupByImage(creates)) {
+  for (const [selector, specs] of groupBy(creates, ({ image }) => image)) {
     const found = await ports.images.availability(selector, arch);
     // `checkImageChoice` reports an image that cannot be obtained.
     if (!found.ok || found.value.kind !== 'cached') {
@@ -50,11 +51,6 @@ export async function findImages(
   }
   failures.push(...(await checkPageSize(ports, needs)));
   return failures.length === 0 ? ok({ images, missingImages }) : fail(...failures);
-}
-
-function groupByImage<Spec extends Pick<NodeSpec, 'image'>>(specs: readonly Spec[]): ReadonlyMap<string, Spec[]> {
-  const selectors = [...new Set(specs.map(({ image }) => image))];
-  return new Map(selectors.map((selector) => [selector, specs.filter(({ image }) => image === selector)]));
 }
 
 /** The arm64 kernel of EL8 uses 64 KiB pages. HVF runs it on the host's CPU, which has only 4 KiB and 16 KiB pages. */
@@ -121,7 +117,7 @@ export async function findMissingImages(
   arch: Envelope['arch'],
 ): Promise<readonly MissingImage[]> {
   const missing: MissingImage[] = [];
-  for (const [image, users] of groupByImage(specs)) {
+  for (const [image, users] of groupBy(specs, (spec) => spec.image)) {
     const found = await images.availability(image, arch === 'native' ? resources.arch() : arch);
     if (!found.ok || found.value.kind === 'cached') continue;
     const nearest = found.value.kind === 'unknown' ? found.value.nearest : null;

@@ -1,6 +1,7 @@
 // Runs the phases of an operation in order. Within a phase, each node runs its own steps, independently of the others.
 // The scheduler knows no step kind: a phase declares when it runs, and a task supplies its own rollback.
 import type { NodeName } from '../../core/base/primitives.ts';
+import { groupBy } from '../../core/base/primitives.ts';
 import type { Failure } from '../../core/errors/result.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { addSteps } from '../../core/state/operations.ts';
@@ -66,8 +67,7 @@ export async function runSchedule(
 
 /** Groups steps into one task per node. */
 export function tasksOf(steps: readonly NodeStep[]): readonly Task[] {
-  const byNode = new Map<NodeName, NodeStep[]>();
-  for (const step of steps) byNode.set(step.action.node, [...(byNode.get(step.action.node) ?? []), step]);
+  const byNode = groupBy(steps, ({ action }) => action.node);
   return [...byNode].map(([node, ownSteps]) => ({ node, steps: ownSteps }));
 }
 

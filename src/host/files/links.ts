@@ -1,6 +1,7 @@
 // Lists the symbolic links of a directory that a converted lab copies.
 import { type Dirent, readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 
 /** A copy step sends fewer entries than this. */
 const maxEntries = 2 ** 19;
@@ -20,7 +21,7 @@ export function listLinks(
       count += 1;
       if (isExcluded(name)) continue;
       if (entry.isDirectory()) directories.push(name);
-      const target = entry.isSymbolicLink() ? readTarget(join(directory, name)) : null;
+      const target = entry.isSymbolicLink() ? attempt(() => readlinkSync(join(directory, name))) : null;
       if (target !== null) links.push({ name, target });
     }
   }
@@ -29,17 +30,5 @@ export function listLinks(
 
 /** The copy step reports what it cannot read. */
 function readEntries(directory: string): readonly Dirent[] {
-  try {
-    return readdirSync(directory, { withFileTypes: true });
-  } catch {
-    return [];
-  }
-}
-
-function readTarget(link: string): string | null {
-  try {
-    return readlinkSync(link);
-  } catch {
-    return null;
-  }
+  return attempt(() => readdirSync(directory, { withFileTypes: true })) ?? [];
 }

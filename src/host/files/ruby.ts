@@ -2,6 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import { fail, failure, type Result } from '../../core/errors/result.ts';
 import { rubies } from '../../core/spec/host-tools.ts';
 import type { ProgramOutput } from '../../ports/host.ts';
@@ -57,9 +58,5 @@ export function inspectPath(
 
 /** Empty if the path is not a readable directory. */
 export function listNames(path: string): readonly string[] {
-  try {
-    return readdirSync(path).sort();
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(path).sort()) ?? [];
 }

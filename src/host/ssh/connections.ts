@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Uuid } from '../../core/base/primitives.ts';
+import { attempt } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { routineCheckScript } from '../../core/guest/check.ts';
@@ -517,11 +518,7 @@ function readKeyFile(
   name: string,
 ): { readonly mode: number; readonly lines: readonly string[] } | null {
   const path = join(keysDirectory, name);
-  try {
-    return { mode: statSync(path).mode, lines: readFileSync(path, 'utf8').split('\n') };
-  } catch {
-    return null;
-  }
+  return attempt(() => ({ mode: statSync(path).mode, lines: readFileSync(path, 'utf8').split('\n') }));
 }
 
 /** After a signal, the command may still be running in the guest. */

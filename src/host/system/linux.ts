@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, statfsSync, statSync } from 'node:fs';
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { attempt } from '../../core/base/primitives.ts';
 import type { PortHolder } from '../../core/errors/hints.ts';
 import type { ImageLock } from '../../core/recovery/evidence.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
@@ -249,19 +250,11 @@ export function digestCpuFeatures(cpuinfo: string): string | null {
 // A process can exit at any moment, so the readers below return null on any error.
 
 function listDirectory(path: string): readonly string[] | null {
-  try {
-    return readdirSync(path);
-  } catch {
-    return null;
-  }
+  return attempt(() => readdirSync(path));
 }
 
 function readLink(path: string): string | null {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return null;
-  }
+  return attempt(() => readlinkSync(path));
 }
 
 function readLine(path: string): string | null {

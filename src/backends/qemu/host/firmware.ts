@@ -3,6 +3,7 @@ import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readSync } f
 import { basename, join } from 'node:path';
 import * as z from 'zod';
 import locations from '../../../../qemu/firmware-locations.json' with { type: 'json' };
+import { attempt } from '../../../core/base/primitives.ts';
 import type { FirmwareFiles } from '../../../ports/backend.ts';
 import { machineProfiles } from './features.ts';
 import { isReadable, type QemuHost } from '../files.ts';
@@ -60,21 +61,11 @@ function readDescriptors(directories: readonly string[]): readonly Descriptor[] 
   );
   return [...files]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([, file]) => {
-      try {
-        return descriptorSchema.safeParse(JSON.parse(readFileSync(file, 'utf8'))).data ?? [];
-      } catch {
-        return [];
-      }
-    });
+    .flatMap(([, file]) => attempt(() => descriptorSchema.parse(JSON.parse(readFileSync(file, 'utf8')))) ?? []);
 }
 
 function listJsonFiles(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory).filter((name) => name.endsWith('.json'));
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(directory).filter((name) => name.endsWith('.json'))) ?? [];
 }
 
 /** Enrolled keys would reject unsigned guests, and VMs are not configured for SMM. */

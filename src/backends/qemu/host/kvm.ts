@@ -1,6 +1,7 @@
 // Finds out why KVM does not work on this Linux host. Only reads files.
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../../core/base/primitives.ts';
 import type { KvmProblem } from '../../../core/spec/vm.ts';
 import { errorCodeOrText } from '../files.ts';
 
@@ -99,17 +100,9 @@ function isVirtualBoxRunning(root: string): boolean {
 }
 
 function readText(root: string, path: string): string {
-  try {
-    return readFileSync(join(root, path), 'utf8');
-  } catch {
-    return '';
-  }
+  return attempt(() => readFileSync(join(root, path), 'utf8')) ?? '';
 }
 
 function listDirectory(root: string, path: string): readonly string[] {
-  try {
-    return readdirSync(join(root, path)).sort();
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(join(root, path)).sort()) ?? [];
 }

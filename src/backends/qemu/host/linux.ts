@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
+import { attempt } from '../../../core/base/primitives.ts';
 import type { HostId, HostIds, LoginIds } from '../../../core/shares/model.ts';
 
 export interface CommandLine {
@@ -110,11 +111,7 @@ export function readOpenFileLimit(): number | null {
 }
 
 function readKernelFile(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return attempt(() => readFileSync(path, 'utf8')) ?? '';
 }
 
 /** Asks the kernel, because a socket file may be stale and a test connection would use up virtiofsd's only session. */

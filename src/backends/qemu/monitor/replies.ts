@@ -1,6 +1,7 @@
 // Pure parsers for QEMU's output: QMP messages and replies, the port forward table and the process log.
 // Reply parsers return null for a malformed reply.
 import * as z from 'zod';
+import { isRecord, parseJson } from '../../../core/base/schema.ts';
 import { managementAddress, type PortForward } from '../../../core/spec/spec.ts';
 import type { DiskStall, VmExitKind, VmExit } from '../../../core/spec/vm.ts';
 
@@ -21,7 +22,7 @@ export function readQmpMessage(line: string): QmpMessage {
   if ('return' in message) return { kind: 'return', id, value: message['return'] };
   if (typeof message['event'] === 'string') return { kind: 'event', event: message['event'], data: message['data'] };
   const error = message['error'];
-  if (!isObject(error)) return unreadable(line);
+  if (!isRecord(error)) return unreadable(line);
   return { kind: 'error', id, errorClass: stringOrEmpty(error['class']), description: stringOrEmpty(error['desc']) };
 }
 
@@ -30,16 +31,8 @@ function unreadable(line: string): QmpMessage {
 }
 
 function parseObject(line: string): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(line);
-    return isObject(value) ? value : null;
-  } catch {
-    return null;
-  }
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  const value = parseJson(line);
+  return isRecord(value) ? value : null;
 }
 
 function stringOrEmpty(value: unknown): string {
@@ -182,7 +175,7 @@ export function readLiveImage(reply: unknown, file: string): LiveImage | null {
 
 /** True if `query-named-block-nodes` lists a node that QEMU may not write to. Reported since QEMU 10. */
 export function hasInactiveNode(reply: unknown): boolean {
-  return Array.isArray(reply) && reply.some((node) => isObject(node) && node['active'] === false);
+  return Array.isArray(reply) && reply.some((node) => isRecord(node) && node['active'] === false);
 }
 
 const blockReply = z.array(

@@ -2,6 +2,7 @@
 // resolv.conf, and announces a search list only if it is given one.
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { attempt } from '../../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { parseResolverConfig, type ResolverConfig } from '../../../core/network/resolver-config.ts';
 import type { Hypervisor } from '../../../ports/backend.ts';
@@ -16,11 +17,7 @@ const negativeAnswers = ['ENOTFOUND', 'ENODATA'];
 
 /** A missing or unreadable file counts as empty. */
 export function readResolverConfig(): ResolverConfig {
-  try {
-    return parseResolverConfig(readFileSync('/etc/resolv.conf', 'utf8'));
-  } catch {
-    return { servers: [], searchDomains: [] };
-  }
+  return parseResolverConfig(attempt(() => readFileSync('/etc/resolv.conf', 'utf8')) ?? '');
 }
 
 /** Implements `Hypervisor.checkNameServer`. */

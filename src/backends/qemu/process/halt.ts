@@ -1,5 +1,6 @@
 // Detects a guest that has halted although its QEMU process lives on.
 import { statSync } from 'node:fs';
+import { attempt } from '../../../core/base/primitives.ts';
 import { finalPanicLine } from '../../../core/guest/boot-console.ts';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
 import type { Halt } from '../../../core/spec/vm.ts';
@@ -32,9 +33,5 @@ function readConsoleHalt(serialLog: string): Halt | null {
 }
 
 function isNewer(file: string, other: string): boolean {
-  try {
-    return statSync(file).mtimeMs > statSync(other).mtimeMs;
-  } catch {
-    return false;
-  }
+  return attempt(() => statSync(file).mtimeMs > statSync(other).mtimeMs) ?? false;
 }

@@ -2,6 +2,7 @@
 // running and which lab it belongs to.
 import { type BigIntStats, existsSync, statSync } from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
+import { attempt } from '../../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
   evaluateEvidence,
@@ -161,11 +162,7 @@ function isSameInode(a: FileIdentity | null, b: FileIdentity | null): boolean {
 }
 
 function statOrNull(file: string): BigIntStats | null {
-  try {
-    return statSync(file, { bigint: true });
-  } catch {
-    return null;
-  }
+  return attempt(() => statSync(file, { bigint: true }));
 }
 
 /**

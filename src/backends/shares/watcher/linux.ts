@@ -1,5 +1,6 @@
 // What the watcher knows about Linux. Only Linux has virtiofs, so no other host has its directories watched.
 import { readFileSync } from 'node:fs';
+import { attempt } from '../../../core/base/primitives.ts';
 
 const defaultQueueLength = 16_384;
 
@@ -22,17 +23,9 @@ export function overflowDetector(onOverflow: () => void): () => void {
 }
 
 function readQueueLength(): number {
-  try {
-    return Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'));
-  } catch {
-    return defaultQueueLength;
-  }
+  return attempt(() => Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'))) ?? defaultQueueLength;
 }
 
 export function isZombie(pid: number): boolean {
-  try {
-    return /\) Z [^)]*$/u.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-  } catch {
-    return false;
-  }
+  return attempt(() => /\) Z [^)]*$/u.test(readFileSync(`/proc/${pid}/stat`, 'latin1'))) ?? false;
 }

@@ -2,9 +2,10 @@
 import { type BigIntStats, type FSWatcher, readdirSync, realpathSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { attempt } from '../../../core/base/primitives.ts';
 import type { KeptShare } from '../../../core/shares/watch.ts';
 import type { WatcherReport } from '../../../ports/shares.ts';
-import { identify, isGitDirectory, statPath } from '../contents.ts';
+import { gitDirectoryEntries, identify, isGitDirectory, statPath } from '../contents.ts';
 import { isPresent } from '../upkeep.ts';
 import { Repository } from './repository.ts';
 
@@ -177,7 +178,7 @@ export class Tree {
       if (!isQuiet) this.#listener.onNewDirectory(path);
       this.#enqueue(parent, name, 0);
     }
-    if (name === 'HEAD' || name === 'objects') {
+    if (gitDirectoryEntries.includes(name)) {
       if (isGitDirectory(listNames(this.hostPath(parent.path)))) this.#listener.onGitDirectory(toText(parent.path));
     }
   }
@@ -201,9 +202,5 @@ function forget({ watcher, children }: Directory): void {
 }
 
 function listNames(directory: Buffer): readonly string[] {
-  try {
-    return readdirSync(directory, 'latin1');
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(directory, 'latin1')) ?? [];
 }
