@@ -138,15 +138,24 @@ async function build() {
       }));
     },
   };
-  // string-width builds Unicode tables when it loads, which takes longer than the rest of `status`.
-  const lazyWidth = {
-    name: 'lazy-width',
+  // These packages too are loaded on the first call, which `status` and `exec` seldom make.
+  const packageStubs = {
+    picomatch: "export default (...args) => require('picomatch')(...args)",
+    'string-width': "export default (...args) => require('string-width').default(...args)",
+    tinyglobby: "export const glob = (...args) => require('tinyglobby').glob(...args)",
+  };
+  const lazyPackages = {
+    name: 'lazy-packages',
     setup(plan) {
-      plan.onResolve({ filter: /^string-width$/ }, ({ path, namespace }) =>
-        namespace === 'file' ? { path, namespace: 'lazyWidth' } : undefined,
+      plan.onResolve({ filter: /^[\w-]+$/ }, ({ path, importer }) =>
+        path in packageStubs && importer.startsWith(join(root, 'src'))
+          ? { path, namespace: 'lazyPackages' }
+          : undefined,
       );
-      const contents = "export default (text) => require('string-width').default(text)";
-      plan.onLoad({ filter: /.*/, namespace: 'lazyWidth' }, () => ({ contents, resolveDir: root }));
+      plan.onLoad({ filter: /.*/, namespace: 'lazyPackages' }, ({ path }) => ({
+        contents: packageStubs[path],
+        resolveDir: root,
+      }));
     },
   };
   // CommonJS, because node starts it measurably faster than an ES module of the same size.
@@ -191,7 +200,7 @@ async function build() {
       banner: { js: `(function(exports,require,module,__filename,__dirname,importBeside){"use strict";${moduleUrl}` },
       footer: { js: '})' },
       charset: 'ascii',
-      plugins: [lazyChunks, lazyBuiltins, lazyWidth, noSubprograms],
+      plugins: [lazyChunks, lazyBuiltins, lazyPackages, noSubprograms],
     }),
     ...chunks.map(({ entry, file }) =>
       bundle({

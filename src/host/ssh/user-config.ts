@@ -51,7 +51,7 @@ export async function readUserConfig(config: string, sshDirectory: string): Prom
   return {
     hostNames,
     included,
-    includes: (path) => picomatch.isMatch(path, patterns, { noglobstar: true, posix: true }),
+    includes: (path) => picomatch(patterns, { noglobstar: true, posix: true })(path),
   };
 }
 
