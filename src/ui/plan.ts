@@ -3,7 +3,7 @@ import { unreachable } from '../core/base/primitives.ts';
 import { displaySize } from '../core/base/text.ts';
 import { describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
-import { type Change, hasChange } from '../core/plan/changes.ts';
+import { type Change, changeNeeds, changeRules, hasChange } from '../core/plan/changes.ts';
 import { planCommands } from '../core/plan/command-order.ts';
 import { adviseOverrides } from '../core/plan/image-override.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
@@ -342,17 +342,21 @@ export function planJson(plan: Plan, view: PlanView): PlanDocument {
 }
 
 function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nodes'][number] {
-  const { name, address, action, actionEffects, desired, leaves, next } = node;
-  const { outcome, changes, effects, obstacles } = node.released;
+  const { name, address, outcome, action, changes, actionEffects, blockers, desired, leaves, next } = node;
   return {
     name,
     address,
     outcome,
     action,
-    changes,
-    effects,
+    changes: changes.map(({ kind, path, from, to }) => ({
+      path,
+      from,
+      to,
+      needs: changeNeeds[changeRules[kind].action],
+    })),
+    effects: actionEffects,
     actionEffects,
-    obstacles: obstacles.map((failure) => {
+    obstacles: blockers.map((failure) => {
       const { reason, message } = failureJson(failure, options);
       return { reason, message };
     }),

@@ -33,9 +33,9 @@ describe.each([
     const cli = await editedLab(manifest(before), manifest(after));
     const [uuids, oldTags] = [[...cli.host.vms.keys()], tags(cli)];
     const next = 'paddock reload --shares meta';
-    expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'recreate', next }]);
+    expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'unchanged', next }]);
     for (const command of ['up', 'reload'])
-      expect((await cli.run(command)).answer).toMatchObject({ reason: 'recreate_required', next: [next] });
+      expect((await cli.run(command)).answer).toMatchObject({ reason: 'reload_required', next: [next] });
     expect(await cli.run(next)).toMatchObject({ exit: 0 });
     expect([[...cli.host.vms.keys()], served(cli)]).toEqual([uuids, after]);
     expect(tags(cli).filter((tag) => oldTags.includes(tag))).toEqual([]);

@@ -1,6 +1,6 @@
 // Errors for plans that a command may not apply. The planner chooses the suggested commands.
 import type { NodeName } from '../base/primitives.ts';
-import { type Change, changesFor, hasChange, type NodeChange } from '../plan/changes.ts';
+import { type Change, type ChangeAction, changesFor, hasChange, type NodeChange } from '../plan/changes.ts';
 import { commandArguments } from '../plan/command.ts';
 import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
 import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
@@ -25,7 +25,6 @@ interface RefusedNodes {
 
 interface RefusalCause {
   readonly name: NodeName;
-  readonly action: string;
   readonly changes: readonly NodeChange[];
   readonly isBlocked: boolean;
 }
@@ -72,26 +71,26 @@ const jointRecreateWarning =
 export const planTexts = {
   reload_required: defineError<RefusedChanges>({
     class: 'conflict',
-    message: describeChanges,
+    message: (f, run) => describeChanges('reload', f, run),
     next: (f) => f.next,
     explanation:
-      'The NICs, their names, vm_default_route or vm_internet changed. A reload restarts the node with the change and keeps all data.',
+      'A disk was added or removed, or the shares, the NICs, vm_default_route or vm_internet changed. A reload, with --shares for shares, restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
   }),
   resize_required: defineError<RefusedChanges>({
     class: 'conflict',
-    message: describeChanges,
+    message: (f, run) => describeChanges('resize', f, run),
     next: (f) => f.next,
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
   }),
   recreate_required: defineError<RefusedChanges>({
     class: 'conflict',
-    message: describeChanges,
+    message: (f, run) => describeChanges('recreate', f, run),
     next: (f) => f.next,
     explanation:
-      'A change needs more than up, and paddock plan names the command. reload applies added or removed disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
-    commands: ['plan', 'reload <node>', 'recreate <node>'],
+      'A setting such as the image, address or user data changed, so the node needs a new VM. Revert the change to keep all data, or recreate the node, which erases the root disk and non-persistent data disks.',
+    commands: ['plan', 'recreate <node>'],
   }),
   nodes_removed: defineError<NodesRemovedFields>({
     class: 'conflict',
@@ -213,17 +212,14 @@ function describeAddressHolder({ node, holder, freedBy, isRename, next }: TakenA
   return `belongs to ${holder} until that node is ${release}${next === null ? ', which is also blocked' : ''}`;
 }
 
-/** Has one sentence for each action, with the changes that need it. */
-function describeChanges({ causes, opening }: RefusedChanges, run: (command: NextCommand) => string): string {
-  const sentences: string[] = [];
-  for (const action of ['resize', 'reload', 'recreate'] as const) {
-    const nodes = causes.filter((node) => node.action === action);
-    const labels = nodes.map((node) => {
-      const paths = changesFor(node, action).map(({ path }) => path);
-      return `${node.name} (${paths.join(', ')})`;
-    });
-    if (nodes.length > 0) sentences.push(`${labels.join(', ')}: the change needs ${describeAction(action, nodes)}`);
-  }
+type RefusedAction = Exclude<ChangeAction, 'update'>;
+
+function describeChanges(action: RefusedAction, { causes, opening }: RefusedChanges, run: CommandFormatter): string {
+  const labels = causes.map((node) => {
+    const paths = changesFor(node, action).map(({ path }) => path);
+    return `${node.name} (${paths.join(', ')})`;
+  });
+  const sentences = [`${labels.join(', ')}: the change needs ${describeAction(action, causes)}`];
   if (opening !== undefined) {
     sentences.push(`To keep ${opening.nodes.join(', ')} closed, set vm_internet: false or restore the list`);
     sentences.push(`To allow internet access, run ${run(opening.command)}`);
@@ -231,7 +227,7 @@ function describeChanges({ causes, opening }: RefusedChanges, run: (command: Nex
   return sentences.join('. ');
 }
 
-function describeAction(action: 'resize' | 'reload' | 'recreate', nodes: readonly RefusalCause[]): string {
+function describeAction(action: RefusedAction, nodes: readonly RefusalCause[]): string {
   if (action === 'resize') return 'a resize, which keeps all data';
   const reload = nodes.some((node) => hasChange(node, 'share')) ? 'reload --shares' : 'a reload';
   const disks = nodes.some((node) => hasChange(node, 'disk_removed'))

@@ -12,35 +12,36 @@ export interface Change {
 const changeActions = ['update', 'resize', 'reload', 'recreate'] as const;
 export type ChangeAction = (typeof changeActions)[number];
 
-export interface ChangeRule {
+/** The word for each action in the key `needs` of a plan's changes. */
+export const changeNeeds = { update: 'record', resize: 'resize', reload: 'restart', recreate: 'recreate' } as const;
+
+interface ChangeRule {
   readonly action: ChangeAction;
-  /** The published class of the change, which decides the outcome. It stays fixed if the action becomes gentler. */
-  readonly needs: 'record' | 'resize' | 'restart' | 'recreate';
   /** Only the project that owns the lab may apply the change. */
   readonly affectsData: boolean;
 }
 
 export const changeRules = {
-  setting: { action: 'update', needs: 'record', affectsData: false },
-  control_role: { action: 'update', needs: 'record', affectsData: false },
-  protection_removed: { action: 'update', needs: 'record', affectsData: true },
-  disk_setting: { action: 'update', needs: 'record', affectsData: true },
-  vm_resized: { action: 'resize', needs: 'resize', affectsData: false },
-  disk_resized: { action: 'resize', needs: 'resize', affectsData: true },
-  nic: { action: 'reload', needs: 'restart', affectsData: false },
-  internet_opened: { action: 'reload', needs: 'restart', affectsData: false },
-  internet_closed: { action: 'reload', needs: 'restart', affectsData: false },
-  share: { action: 'reload', needs: 'recreate', affectsData: false },
-  disk_added: { action: 'reload', needs: 'recreate', affectsData: true },
-  disk_added_above_mount: { action: 'recreate', needs: 'recreate', affectsData: true },
-  disk_removed: { action: 'reload', needs: 'recreate', affectsData: true },
+  setting: { action: 'update', affectsData: false },
+  control_role: { action: 'update', affectsData: false },
+  protection_removed: { action: 'update', affectsData: true },
+  disk_setting: { action: 'update', affectsData: true },
+  vm_resized: { action: 'resize', affectsData: false },
+  disk_resized: { action: 'resize', affectsData: true },
+  nic: { action: 'reload', affectsData: false },
+  internet_opened: { action: 'reload', affectsData: false },
+  internet_closed: { action: 'reload', affectsData: false },
+  share: { action: 'reload', affectsData: false },
+  disk_added: { action: 'reload', affectsData: true },
+  disk_added_above_mount: { action: 'recreate', affectsData: true },
+  disk_removed: { action: 'reload', affectsData: true },
   /** A new raw disk takes the place of a removed disk, so the others keep their device names. */
-  raw_disk_replaced: { action: 'reload', needs: 'recreate', affectsData: true },
+  raw_disk_replaced: { action: 'reload', affectsData: true },
   /** A removal, an insertion or another order would change the device name of a raw disk that stays. */
-  raw_disk_moved: { action: 'recreate', needs: 'recreate', affectsData: true },
-  disk_shrunk: { action: 'recreate', needs: 'recreate', affectsData: true },
+  raw_disk_moved: { action: 'recreate', affectsData: true },
+  disk_shrunk: { action: 'recreate', affectsData: true },
   /** A property that an instance keeps from its creation, such as its image or the file system of a disk. */
-  fixed_property: { action: 'recreate', needs: 'recreate', affectsData: true },
+  fixed_property: { action: 'recreate', affectsData: true },
 } as const satisfies Record<string, ChangeRule>;
 
 export type ChangeKind = keyof typeof changeRules;

@@ -6,8 +6,8 @@ import type { PlanChangedFields } from '../errors/plan.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import { sessionsOf } from '../spec/sessions.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import type { AffectedDisk, Destruction } from './destroy.ts';
-import type { CommittedNode, LabPlan, PlanNode } from './model.ts';
+import type { Destruction } from './destroy.ts';
+import type { LabPlan, PlanNode } from './model.ts';
 
 /** Hashes the effects and their target instances. The manifest text, node order and suggested commands are excluded. */
 export function planHash(plan: LabPlan, sha256: Sha256): string {
@@ -16,33 +16,19 @@ export function planHash(plan: LabPlan, sha256: Sha256): string {
   return lanedHash({ shared: { format: 3, envelope, runtime, drift, control }, named }, sha256);
 }
 
-function hashedNodeFields({ released: { outcome, changes, effects }, committed, desired, steps }: PlanNode): unknown {
+function hashedNodeFields({ outcome, changes, actionEffects: effects, committed, desired, steps }: PlanNode): unknown {
   const wanted =
     desired === null
       ? null
       : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports, ...sessionsOf(desired) };
-  // `needs` is omitted, because the outcome and effects already cover it.
   const hashedChanges = changes.map(({ path, from, to }) => ({ path, from, to }));
-  return {
-    outcome,
-    changes: hashedChanges,
-    effects,
-    committed: committed && hashedInstance(committed),
-    wanted,
-    ...(steps && { steps }),
-  };
-}
-
-/** Keeps the key `life`, so that a hash from a released version still matches. */
-function hashedInstance({ phase, ...rest }: CommittedNode): unknown {
-  return { ...rest, life: phase };
+  return { outcome, changes: hashedChanges, effects, committed, wanted, ...(steps && { steps }) };
 }
 
 /** Excludes unaffected nodes, and modification times because a running guest writes constantly. */
 export function destructionHash({ nodes, retained, home }: Destruction, sha256: Sha256): string {
-  const releasedFields = ({ persistent: _, ...disk }: AffectedDisk): unknown => disk;
-  const named = new Map(nodes.map((node) => [node.name, { ...node, disks: node.disks.map(releasedFields) }]));
-  return lanedHash({ shared: { format: 1, retained: retained.map(releasedFields), home }, named }, sha256);
+  const named = new Map(nodes.map((node) => [node.name, node]));
+  return lanedHash({ shared: { format: 1, retained, home }, named }, sha256);
 }
 
 type ChangedNode = PlanChangedFields['changed'][number];

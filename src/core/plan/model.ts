@@ -8,7 +8,7 @@ import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { WithSessions } from '../spec/sessions.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
-import type { Change, ChangeRule, NodeChange } from './changes.ts';
+import type { Change, NodeChange } from './changes.ts';
 import type { Blocker, HeldName, TakenAddress } from './conflicts.ts';
 
 export type PlannedCommand = 'up' | 'reload' | 'resize' | 'recreate';
@@ -87,6 +87,7 @@ export const effectsSchema = z.strictObject({
 
 export interface PlanNode extends NodeDiff {
   readonly action: PlanAction;
+  readonly outcome: Outcome;
   readonly actionEffects: Effects;
   /** Reasons why the action would be refused. */
   readonly blockers: readonly Blocker[];
@@ -100,23 +101,14 @@ export interface PlanNode extends NodeDiff {
   readonly afterResume?: NextCommand;
   /** Fields that still need `up` after `next`, because a resize applies only sizes. */
   readonly leaves: readonly string[];
-  /** Only for JSON output, hashes and reason codes. Decisions use `action`. */
-  readonly released: ReleasedView;
 }
 
 /**
- * How a node compares with the manifest. `missing`: the node exists but the manifest no longer lists it.
+ * The class of a node's action. `unchanged`: the node keeps its instance, and needs at most a reload.
+ * `missing`: the node exists but the manifest no longer lists it.
  * `envelope-drift`: a lab-wide setting, such as the subnet, has changed since the node was created.
  */
 export type Outcome = 'create' | 'unchanged' | 'resize' | 'recreate' | 'missing' | 'envelope-drift';
-
-/** With the action `reload`, the effects and obstacles are those of the command that the outcome names. */
-export interface ReleasedView {
-  readonly outcome: Outcome;
-  readonly changes: readonly (Change & Pick<ChangeRule, 'needs'>)[];
-  readonly effects: Effects;
-  readonly obstacles: readonly Blocker[];
-}
 
 /** A reason why `up`, or another command that the plan needs, would be refused. */
 export interface PredictedRefusal {

@@ -30,8 +30,16 @@ import { compareExisting, type Drift, type ExistingNode, existingNodes, findDrif
 import { type EffectContext, predictEffects } from './effects.ts';
 import { planHash } from './hash.ts';
 import { findOmittedOverrides } from './image-override.ts';
-import type { LabPlan, NodeDiff, PendingWork, Plan, PlanAction, PlanSource, PredictedRefusal } from './model.ts';
-import { releasedView } from './released.ts';
+import type {
+  LabPlan,
+  NodeDiff,
+  Outcome,
+  PendingWork,
+  Plan,
+  PlanAction,
+  PlanSource,
+  PredictedRefusal,
+} from './model.ts';
 
 export interface PlanRequest {
   /** Null without a manifest, in which case the applied specs are used. */
@@ -157,8 +165,17 @@ function planNode(node: NodeDiff, context: EffectContext & Pick<PlanRequest, 'pr
   const keepsPower = action === 'resize' && !actionEffects.starts && node.committed?.suspended !== true;
   if (keepsPower && predictEffects('start', node, context).starts) pending.push('start');
   const leaves = action === 'resize' ? changesFor(node, 'update').map(({ path }) => path) : [];
-  const planned = { ...node, action, actionEffects, blockers: findBlockers(action, node, state), pending, leaves };
-  return { ...planned, ...(steps.length > 0 && { steps }), released: releasedView(planned, context) };
+  const blockers = findBlockers(action, node, state);
+  const outcome = outcomeOf(action, node);
+  return { ...node, action, outcome, actionEffects, blockers, pending, leaves, ...(steps.length > 0 && { steps }) };
+}
+
+function outcomeOf(action: PlanAction, { desired, isOutdated }: NodeDiff): Outcome {
+  if (action === 'create') return 'create';
+  if (desired === null) return 'missing';
+  if (isOutdated) return 'envelope-drift';
+  if (action === 'recreate' || action === 'destroy') return 'recreate';
+  return action === 'resize' ? 'resize' : 'unchanged';
 }
 
 /** `update` also stands for `start` and `none`, which depend on the node's effects and pending work. */

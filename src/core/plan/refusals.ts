@@ -8,7 +8,7 @@ import { reloadOpens } from './next.ts';
 import { commandArguments } from './command.ts';
 import { adviseOverrides } from './image-override.ts';
 
-/** Reason codes are a released interface, so they follow the outcome. */
+/** An unchanged node is refused only if it needs a reload. */
 const reasonsByOutcome = {
   create: 'not_created',
   unchanged: 'reload_required',
@@ -37,12 +37,7 @@ export function explainRefusals(refused: readonly PlanNode[], command: PlannedCo
     const opened = group.filter(reloadOpens);
     const opening = opened.length > 0 && { opening: { nodes: namesOf(opened), command: reloadCommand(opened) } };
     const renames = plan.renames.filter(({ holder }) => nodes.includes(holder));
-    const causes = group.map(({ name, action, changes, next }) => ({
-      name,
-      action,
-      changes,
-      isBlocked: next === null,
-    }));
+    const causes = group.map(({ name, changes, next }) => ({ name, changes, isBlocked: next === null }));
     const fields = { nodes, causes, renames, ...opening, ...overrides, next: suggestActions(group) };
     return [{ reason, ...fields }];
   });
@@ -60,9 +55,9 @@ export function suggestPlanIfStuck(failures: readonly Failure[]): readonly Failu
   return advised;
 }
 
-function reasonFor({ action, committed, desired, released }: PlanNode): RefusalReason {
+function reasonFor({ action, committed, desired, outcome }: PlanNode): RefusalReason {
   if (committed?.phase === 'destroying') return 'destruction_unfinished';
-  return action === 'destroy' && desired !== null ? 'creation_unfinished' : reasonsByOutcome[released.outcome];
+  return action === 'destroy' && desired !== null ? 'creation_unfinished' : reasonsByOutcome[outcome];
 }
 
 /** If the recreate is blocked, the failure suggests `plan`, which shows the reason for each node. */

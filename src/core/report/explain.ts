@@ -54,7 +54,7 @@ interface OutcomeHelp {
 const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
   create: { says: 'The node is in the manifest, but has not been created yet.', next: [['up']] },
   unchanged: {
-    says: 'The node needs no resize and no new VM. Its action says whether it still needs a start, an update or a reload.',
+    says: 'The node keeps its VM and its data. Its action says whether it still needs a start, an update or a reload.',
     next: [['up']],
   },
   resize: {
@@ -62,7 +62,7 @@ const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
     next: [['resize', '<node>']],
   },
   recreate: {
-    says: 'A setting such as the image, address or user data has changed, so the node needs a new VM. A recreate erases the root disk and non-persistent data disks. For an added or removed disk or changed shares, the action is reload, which keeps all disks.',
+    says: 'A setting such as the image, address or user data has changed, so the node needs a new VM. A recreate erases the root disk and non-persistent data disks.',
     next: [['recreate', '<node>']],
   },
   missing: {

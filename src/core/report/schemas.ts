@@ -243,7 +243,7 @@ const node = z.strictObject({
   address: z.string(),
   outcome: z
     .enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift'])
-    .describe('Kept for existing scripts. Read action instead, which can be gentler'),
+    .describe('The class of the action; unchanged covers none, start, update and reload'),
   action: z
     .enum(['create', 'start', 'update', 'reload', 'resize', 'recreate', 'destroy', 'none'])
     .describe('What makes the node match the manifest; up performs only create, start and update'),
@@ -251,16 +251,14 @@ const node = z.strictObject({
     change.extend({
       needs: z
         .enum(['recreate', 'resize', 'restart', 'record'])
-        .describe('The class of the change that decides the outcome; restart means reload, and record means up'),
+        .describe('The action that applies this change; restart means reload, and record means up'),
     }),
   ),
-  effects: effectsSchema.describe(
-    'The effects that go with the outcome, for existing scripts. Read actionEffects instead',
-  ),
-  actionEffects: effectsSchema.describe('What the action will do. A script should read this, and not effects'),
+  effects: effectsSchema.describe('What the action will do'),
+  actionEffects: effectsSchema.describe('The same as effects'),
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
-    .describe('Reasons why the command that goes with the outcome would be refused'),
+    .describe('Reasons why the action would be refused'),
   ports: z
     .array(z.string())
     .optional()

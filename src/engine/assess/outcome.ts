@@ -25,7 +25,7 @@ export function assessedReport(
     const planned = plannedNodes.get(node.name);
     const run = outcome?.runs.get(node.name) ?? null;
     const report = nodeReport(record, {
-      outcome: planned?.released.outcome ?? null,
+      outcome: planned?.outcome ?? null,
       action: intendedAction(node),
       before: node.record,
       state,

@@ -24,12 +24,12 @@ async function editedLab(edited: string, original = manifest([osd, data])) {
   return cli;
 }
 
-test('an added disk keeps its released outcome and refusals, which name reload', async () => {
+test('an added disk needs only a reload, even on a protected node', async () => {
   const cli = await editedLab(manifest([kept, osd, data, wal], 'vm_protect: true'));
   const [before, next] = [attached(cli), 'paddock reload meta'];
-  expect(await planned(cli)).toMatchObject({ outcome: 'recreate', next });
+  expect(await planned(cli)).toMatchObject({ outcome: 'unchanged', obstacles: [], next });
   for (const command of ['up', 'resize meta'])
-    expect(await cli.run(command)).toMatchObject({ exit: 4, answer: { reason: 'recreate_required', next: [next] } });
+    expect(await cli.run(command)).toMatchObject({ exit: 4, answer: { reason: 'reload_required', next: [next] } });
   await succeed(cli, next);
   expect(serials(cli)).toEqual(['osd', 'wal', 'kept', 'srv-data']);
   expect(attached(cli)).toEqual(expect.arrayContaining(before));
@@ -50,8 +50,8 @@ test('reload applies sizes with NICs, and leaves sizes alone to resize', async (
   expect((await cli.run('reload')).answer).toMatchObject({ reason: 'resize_required', next: ['paddock resize meta'] });
   cli.manifests.set('paddock.yml', manifest([osd, data], 'vm_cpu: 3, vm_nics: [dmz]'));
   const next = 'paddock reload meta';
-  expect(await planned(cli)).toMatchObject({ outcome: 'resize', next, effects: { restarts: true } });
-  expect((await cli.run('up')).answer).toMatchObject({ reason: 'resize_required', next: [next] });
+  expect(await planned(cli)).toMatchObject({ outcome: 'unchanged', next, effects: { restarts: true } });
+  expect((await cli.run('up')).answer).toMatchObject({ reason: 'reload_required', next: [next] });
   await succeed(cli, next);
   expect([...cli.host.vms.values()]).toMatchObject([{ cpus: 3, config: { nics: [{}, {}] } }]);
   await succeed(cli, 'plan --exit-code');

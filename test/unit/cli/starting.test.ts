@@ -69,7 +69,7 @@ describe('a busy forward', () => {
 
 it.each([
   ['resize_required', manifest('vm_cpu: 2')],
-  ['recreate_required', manifest('vm_disks: [{ path: /data }]')],
+  ['reload_required', manifest('vm_disks: [{ path: /data }]')],
   ['nodes_removed', plainNodes(1)],
   ['envelope_changed', manifest().replaceAll('10.10.10.', '10.10.20.')],
 ])('up offers start with %s only if nodes are stopped', async (reason, changed) => {

@@ -1,7 +1,7 @@
 // The labels that describe a node: in a plan, in `status` and in the result of a command.
 import type { Event, StepPhase } from '../../events.ts';
 import type { BootStage } from '../../guest/boot-console.ts';
-import type { ChangeRule } from '../../plan/changes.ts';
+import type { ChangeAction, changeNeeds } from '../../plan/changes.ts';
 import type { PlanAction, PlanSource } from '../../plan/model.ts';
 import type { StepDescription, StepStatus } from '../../provision/model.ts';
 import type { NoResumeReason, SkippedTask } from '../../ansible/playbook-report.ts';
@@ -27,15 +27,14 @@ const planActions: LabelSet<PlanAction> = {
   },
 };
 
-const changeNeeds: LabelSet<ChangeRule['needs']> = {
+const changeClasses: LabelSet<(typeof changeNeeds)[ChangeAction]> = {
   title: 'change class',
   shownIn: 'the JSON key needs of each change in a plan',
   labels: {
-    record: "The variable can change in place. The node's action says which command to run.",
-    resize: "The variable changes a size. The node's action says which command to run.",
-    restart: "The variable changes only while the VM is stopped. The node's action says which command to run.",
-    recreate:
-      "The variable is part of the VM's definition. The node's action says whether reload can apply it and keep the disks.",
+    record: 'The change needs no restart, and paddock up applies it.',
+    resize: 'The change is to a size, and paddock resize applies it without erasing data.',
+    restart: 'The change needs a restart, and paddock reload applies it without erasing data.',
+    recreate: 'The change needs a new VM. A recreate erases the root disk and non-persistent data disks.',
   },
 };
 
@@ -232,7 +231,7 @@ const noResumeReasons: LabelSet<NoResumeReason> = {
 
 export const nodeLabels: readonly LabelSet[] = [
   planActions,
-  changeNeeds,
+  changeClasses,
   manifestSources,
   skipReasons,
   noResumeReasons,

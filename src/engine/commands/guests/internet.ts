@@ -83,9 +83,7 @@ function reloadRequired<Node extends { readonly name: NodeName }>(
   changeOf: (node: Node) => NodeChange,
 ): Failure {
   const names = nodes.map(({ name }) => name);
-  const causes = nodes.map(
-    (node) => ({ name: node.name, action: 'reload', changes: [changeOf(node)], isBlocked: false }) as const,
-  );
+  const causes = nodes.map((node) => ({ name: node.name, changes: [changeOf(node)], isBlocked: false }));
   return failure('reload_required', { nodes: names, causes, next: [['reload', ...names]] });
 }
 

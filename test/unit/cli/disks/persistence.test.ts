@@ -143,7 +143,7 @@ describe('an ephemeral disk that the manifest changes to persistent: true', () =
     const cli = await labOf(`${plain}, { path: /scratch, size: 1GiB }`);
     const file = attached(cli);
     cli.manifests.set('paddock.yml', manifest(withSecond));
-    expect((await cli.run('up')).answer.reason).toBe('recreate_required');
+    expect((await cli.run('up')).answer.reason).toBe('reload_required');
     const { planHash, nodes } = (await cli.run('destroy --dry-run')).answer;
     expect(JSON.stringify(nodes)).toContain('"kept"');
     await works(cli, withSecond, `destroy --yes --expect-plan ${planHash}`);

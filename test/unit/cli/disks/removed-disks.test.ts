@@ -28,11 +28,10 @@ test('a removed disk keeps its released outcome and refusals, which name reload'
   edit(cli, [osd], 'vm_protect: true');
   const next = 'paddock reload meta';
   expect(await planned(cli)).toMatchObject({
-    outcome: 'recreate',
+    outcome: 'unchanged',
     action: 'reload',
     next,
-    effects: { removes: ['disk /data'] },
-    actionEffects: {
+    effects: {
       keeps: ['root disk', 'disk osd'],
       setsAside: ['disk /data', 'disk /kept'],
       removes: [],
@@ -40,7 +39,7 @@ test('a removed disk keeps its released outcome and refusals, which name reload'
     },
   });
   for (const command of ['up', 'resize meta'])
-    expect(await cli.run(command)).toMatchObject({ exit: 4, answer: { reason: 'recreate_required', next: [next] } });
+    expect(await cli.run(command)).toMatchObject({ exit: 4, answer: { reason: 'reload_required', next: [next] } });
   await succeed(cli, next);
   expect([serials(cli), retained(cli)]).toEqual([['osd'], ['/data', '/kept']]);
   expect(cli.ports.seen.filter(({ warning }) => warning?.reason === 'disks_detached')).toHaveLength(1);

@@ -5,7 +5,7 @@ import type { Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
 import type { LabState } from '../../../../src/core/state/model.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
-import { planText } from '../../../../src/ui/plan.ts';
+import { planJson, planText } from '../../../../src/ui/plan.ts';
 import { isFull } from '../../../setup/sampling.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 import { buildLab, buildNode, converged, dataDisk, planOf, withRecord } from './model-lab.ts';
@@ -48,18 +48,18 @@ test.each<[Condition, Edit[], string, string, string[]]>([
   ['running', ['nic'], 'unchanged', 'reload', ['reload meta']],
   ['stopped', ['closed'], 'unchanged', 'reload', ['reload meta']],
   ['suspended', ['nic'], 'unchanged', 'reload', ['resume meta', 'reload meta']],
-  ['running', ['nic', 'cpus'], 'resize', 'reload', ['reload meta']],
-  ['running', ['disk'], 'recreate', 'reload', ['reload meta']],
-  ['running', ['disk', 'cpus'], 'recreate', 'reload', ['reload meta']],
-  ['running', ['share'], 'recreate', 'reload', ['reload --shares meta']],
-  ['suspended', ['share'], 'recreate', 'reload', ['resume meta', 'reload --shares meta']],
+  ['running', ['nic', 'cpus'], 'unchanged', 'reload', ['reload meta']],
+  ['running', ['disk'], 'unchanged', 'reload', ['reload meta']],
+  ['running', ['disk', 'cpus'], 'unchanged', 'reload', ['reload meta']],
+  ['running', ['share'], 'unchanged', 'reload', ['reload --shares meta']],
+  ['suspended', ['share'], 'unchanged', 'reload', ['resume meta', 'reload --shares meta']],
   ['suspended', ['share', 'image'], 'recreate', 'recreate', ['recreate meta']],
   ['creating', [], 'create', 'create', ['up']],
-  ['creating', ['nic', 'cpus'], 'resize', 'destroy', ['destroy meta', 'up']],
+  ['creating', ['nic', 'cpus'], 'recreate', 'destroy', ['destroy meta', 'up']],
   ['destroying', [], 'recreate', 'destroy', ['destroy meta', 'up']],
 ])('a %s node with the edits %j has the outcome %s and the action %s', (condition, names, outcome, action, next) => {
   const plan = planOf(labWith(...names), inCondition(converged(labWith()), 'meta', condition));
-  expect(plan.nodes[0]).toMatchObject({ released: { outcome }, action });
+  expect(plan.nodes[0]).toMatchObject({ outcome, action });
   expect(nextLines(plan)).toEqual(next);
   expect(plan.nodes[0].next?.[0]).toBe(next[0]?.split(' ')[0]);
 });
@@ -67,10 +67,46 @@ test.each<[Condition, Edit[], string, string, string[]]>([
 test('a reload has its own effects, and protection does not block it', () => {
   const lab = (...names: Edit[]) => buildLab([buildNode('meta', 10, { protect: true, spec: specOf(names) })]);
   expect(planOf(lab('disk'), converged(lab())).nodes[0]).toMatchObject({
-    released: { effects: { replaces: ['root disk', 'disk /data'] } },
+    outcome: 'unchanged',
+    blockers: [],
     actionEffects: { restarts: true, replaces: [], keeps: ['root disk', 'disk /data'], makes: ['disk /pg'] },
     next: ['reload', 'meta'],
   });
+});
+
+const reasonOfAction = { reload: 'reload_required', resize: 'resize_required', recreate: 'recreate_required' };
+const needsOfAction = { reload: 'restart', resize: 'resize', recreate: 'recreate' };
+
+test('the reason, effects, obstacles and needs of a plan follow the action', () => {
+  const editNames = fc.subarray(Object.keys(edits) as Edit[], { maxLength: 3 });
+  const condition = fc.constantFrom<Condition>('running', 'stopped', 'suspended');
+  const actions = new Set<string>();
+  fc.assert(
+    fc.property(editNames, editNames, condition, fc.boolean(), (before, after, power, protect) => {
+      const lab = (names: Edit[]) => buildLab([buildNode('meta', 10, { protect, spec: specOf(names) })]);
+      const plan = planOf(lab(after), inCondition(converged(lab(before)), 'meta', power));
+      const { nodes, blocked } = planJson(plan, view);
+      const [{ action, outcome, effects, actionEffects, obstacles, changes }] = nodes;
+      actions.add(action);
+      const erases = action === 'recreate';
+      const reasons = blocked.map(({ reason }) => reason);
+      for (const command of ['up', 'reload', 'resize'] as const) {
+        const granted = authorize({ command, plan });
+        if (!granted.ok) reasons.push(...granted.failures.map(({ reason }) => reason));
+      }
+      const allowed = [reasonOfAction[action], ...(erases && protect ? ['node_protected'] : [])];
+      expect(allowed).toEqual(expect.arrayContaining(reasons));
+      expect(outcome).toBe(erases || action === 'resize' ? action : 'unchanged');
+      expect(effects).toEqual(actionEffects);
+      expect(effects.replaces.includes('root disk')).toBe(erases);
+      if (!erases) expect([...effects.replaces, ...effects.removes]).toEqual([]);
+      expect(obstacles.map(({ reason }) => reason)).toEqual(erases && protect ? ['node_protected'] : []);
+      const needs = changes.map((change) => change.needs);
+      expect(['recreate', 'restart', 'resize'].find((each) => needs.includes(each))).toBe(needsOfAction[action]);
+    }),
+    { numRuns: 300 },
+  );
+  expect([...actions]).toEqual(expect.arrayContaining(Object.keys(reasonOfAction)));
 });
 
 test('an update names its pending steps', () => {

@@ -31,7 +31,7 @@ function kept({ id, path, fs, sizeBytes }: DiskSpec): LabState['retained'][numbe
 }
 
 function effectsOf(spec: Partial<NodeSpec>, state: LabState | null) {
-  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.released.effects;
+  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.actionEffects;
 }
 
 describe('effects', () => {
@@ -39,7 +39,7 @@ describe('effects', () => {
     expect(effectsOf({}, running)).toEqual(none);
     expect(effectsOf({}, stopped)).toEqual({ ...none, starts: true });
     expect(planOf(before, stopped).nodes[0]).toMatchObject({
-      released: { outcome: 'unchanged' },
+      outcome: 'unchanged',
       action: 'start',
       next: ['up', 'node-1'],
     });
@@ -89,7 +89,7 @@ describe('effects', () => {
     const replaces = ['root disk', 'disk /data'];
     expect(effectsOf({ image }, running)).toEqual({ ...none, restarts: true, replaces, keeps: ['disk /pg'] });
     expect(effectsOf({ image }, stopped)).toEqual({ ...none, starts: true, replaces, keeps: ['disk /pg'] });
-    expect(effectsOf({ disks: [] }, running)).toEqual({
+    expect(effectsOf({ image, disks: [] }, running)).toEqual({
       ...none,
       restarts: true,
       replaces: ['root disk'],
@@ -100,7 +100,7 @@ describe('effects', () => {
 
   test('recreate with a new path: retains the old disk and creates or reattaches another', () => {
     const moved: DiskSpec = { ...pg, id: 'new', path: '/new' };
-    const to = { disks: [dataDisk, moved] };
+    const to = { image: 'local-b', disks: [dataDisk, moved] };
     const set = { ...none, restarts: true, replaces: ['root disk', 'disk /data'], setsAside: ['disk /pg'] };
     expect(effectsOf(to, running)).toEqual({ ...set, makes: ['disk /new'] });
     expect(effectsOf(to, { ...running, retained: [kept(moved)] })).toEqual({
@@ -121,7 +121,7 @@ describe('effects', () => {
 
   test('destroy: lists deleted and retained resources', () => {
     const gone = { ...none, removes: ['root disk', 'disk /data'], keeps: ['disk /pg'] };
-    expect(planOf(buildLab([]), running).nodes[0]?.released.effects).toEqual(gone);
+    expect(planOf(buildLab([]), running).nodes[0]?.actionEffects).toEqual(gone);
     expect(effectsOf({}, withRecord(running, 'node-1', { phase: 'destroying' }))).toEqual(gone);
     const changed = withRecord(running, 'node-1', { phase: 'creating', vm: buildResource('vm', 'error') });
     expect(effectsOf({ cpus: 8 }, changed)).toEqual(gone);
@@ -149,11 +149,11 @@ describe('disk changes', () => {
     [[dataDisk, { ...pg, persistent: false }], 'recreate', { path: 'vm_disks[/pg].persistent', from: true, to: false }],
     [
       [pg],
-      'recreate',
+      'unchanged',
       { path: 'vm_disks[/data]', from: { path: '/data', size: '128GiB', fs: 'auto', persistent: false }, to: null },
     ],
   ])('%j is %s', (disks, outcome, change) => {
     const plan = planOf(buildLab([buildNode('node-1', 11, { spec: { disks } })]), running);
-    expect(plan.nodes[0].released).toMatchObject({ outcome, changes: [change] });
+    expect(plan.nodes[0]).toMatchObject({ outcome, changes: [change] });
   });
 });

@@ -15,5 +15,5 @@ test.each([
 });
 
 test('moving an existing lab to a bridge needs a recreate', () => {
-  expect(planOf(bridged, converged(buildLab([meta]))).nodes[0]?.released.outcome).toBe('envelope-drift');
+  expect(planOf(bridged, converged(buildLab([meta]))).nodes[0]?.outcome).toBe('envelope-drift');
 });

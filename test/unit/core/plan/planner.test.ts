@@ -8,7 +8,7 @@ const state = converged(lab);
 const gib = 2 ** 30;
 
 function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
-  return Object.fromEntries(plan.nodes.map((node) => [node.name, node.released.outcome]));
+  return Object.fromEntries(plan.nodes.map((node) => [node.name, node.outcome]));
 }
 
 describe('the outcome of one edit against a running lab', () => {
@@ -54,8 +54,8 @@ describe('the outcome of one edit against a running lab', () => {
   ])('$spec is $outcome and has a matching command', ({ spec, outcome, change }) => {
     const plan = planOf(buildLab([meta, buildNode('node-1', 11, { spec })]), state);
     const command = outcome === 'unchanged' ? 'up' : outcome;
-    expect(plan.nodes[1]).toMatchObject({ released: { outcome, changes: [change] }, next: [command, 'node-1'] });
-    expect(plan.nodes[0]).toMatchObject({ released: { outcome: 'unchanged' }, action: 'none' });
+    expect(plan.nodes[1]).toMatchObject({ outcome, changes: [change], next: [command, 'node-1'] });
+    expect(plan.nodes[0]).toMatchObject({ outcome: 'unchanged', action: 'none' });
   });
 
   test('a host removed or skipped is missing', () => {
@@ -67,7 +67,7 @@ describe('the outcome of one edit against a running lab', () => {
     for (const plan of [removed, skipped]) {
       expect(plan.nodes[1]).toMatchObject({
         name: 'node-1',
-        released: { outcome: 'missing' },
+        outcome: 'missing',
         desired: null,
         next: ['destroy', 'node-1'],
       });
@@ -105,9 +105,9 @@ describe('the outcome of one edit against a running lab', () => {
     const plan = planOf(buildLab([meta, node1], { adminAddress: '10.10.10.11' }), state);
     expect(plan.control).toBe('node-1');
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
-    expect(plan.nodes.map((node) => node.released.changes)).toEqual([
-      [{ path: 'control', from: true, to: false, needs: 'record' }],
-      [{ path: 'control', from: false, to: true, needs: 'record' }],
+    expect(plan.nodes.map((node) => node.changes)).toEqual([
+      [{ kind: 'control_role', path: 'control', from: true, to: false }],
+      [{ kind: 'control_role', path: 'control', from: false, to: true }],
     ]);
   });
 });
@@ -115,20 +115,20 @@ describe('the outcome of one edit against a running lab', () => {
 describe('incomplete instances', () => {
   test('a destroyed instance counts as absent', () => {
     const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }));
-    expect(plan.nodes[1]).toMatchObject({ released: { outcome: 'create' }, committed: null });
+    expect(plan.nodes[1]).toMatchObject({ outcome: 'create', committed: null });
   });
 
   test('an interrupted creation resumes if its spec is unchanged', () => {
     const begun = withRecord(state, 'node-1', { phase: 'creating' });
-    expect(planOf(lab, begun).nodes[1]).toMatchObject({ released: { outcome: 'create' }, next: ['up', 'node-1'] });
+    expect(planOf(lab, begun).nodes[1]).toMatchObject({ outcome: 'create', next: ['up', 'node-1'] });
     const edited = planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), begun);
-    expect(edited.nodes[1]).toMatchObject({ released: { outcome: 'resize' }, next: ['destroy', 'node-1'] });
+    expect(edited.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
     expect(edited.blocked).toMatchObject([{ reason: 'creation_unfinished', next: [['destroy', 'node-1']] }]);
   });
 
   test('an interrupted destruction can only be finished', () => {
     const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroying' }));
-    expect(plan.nodes[1]).toMatchObject({ released: { outcome: 'recreate' }, next: ['destroy', 'node-1'] });
+    expect(plan.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
     expect(plan.blocked).toMatchObject([{ reason: 'destruction_unfinished', next: [['destroy', 'node-1']] }]);
   });
 });

@@ -95,10 +95,10 @@ describe('planning and authorization', () => {
       fc.property(labAndDocument, ({ after, state }) => {
         const plan = planOf(after, state);
         for (const node of plan.nodes) {
-          if (node.desired === null) expect(node.released.outcome).toBe('missing');
-          else if (node.committed === null) expect(node.released.outcome).toBe('create');
-          else if (plan.drift.length > 0) expect(node.released.outcome).toBe('envelope-drift');
-          else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.released.outcome)).toBe(true);
+          if (node.desired === null) expect(node.outcome).toBe('missing');
+          else if (node.committed === null) expect(node.outcome).toBe('create');
+          else if (plan.drift.length > 0) expect(node.outcome).toBe('envelope-drift');
+          else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.outcome)).toBe(true);
         }
       }),
       { numRuns },
@@ -164,7 +164,7 @@ describe('running the suggested commands on a fault-free host', () => {
       fc.property(fittingLabAndDocument, ({ after, state }) => {
         const host = new ModelHost(state);
         const plan = follow(host, after);
-        expect(plan.nodes.map(({ name, released, action }) => ({ name, outcome: released.outcome, action }))).toEqual(
+        expect(plan.nodes.map(({ name, outcome, action }) => ({ name, outcome, action }))).toEqual(
           after.nodes.map(({ spec }) => ({ name: spec.name, outcome: 'unchanged', action: 'none' })),
         );
         const before = { state: host.state, actions: host.done.length };
