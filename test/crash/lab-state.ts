@@ -56,7 +56,7 @@ async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly 
 
 function daemonName(line: string): string | null {
   if (line.includes(' --paddock-switch ')) return 'switch';
-  return line.includes(' -uuid ') ? (/ -name (\S+)/u.exec(line)?.[1] ?? line) : null;
+  return line.includes(' -uuid ') ? (/ -name guest=(\S+)/u.exec(line)?.[1] ?? line) : null;
 }
 
 function filesOf(home: string): readonly string[] {

@@ -114,6 +114,9 @@ export const variables = {
   }),
   nodename: variable(nodeName, {
     help: 'Unique node name: 1-63 lowercase letters, digits and inner hyphens.',
+    details: [
+      'Programs read a name that is only a number as an IPv4 address, so other nodes cannot reach such a node by name.',
+    ],
     example: 'meta',
     defaultHelp: 'the first label of a named host key, else <pg_cluster>-<pg_seq>, else node-<last octet>',
     change: 'rename',

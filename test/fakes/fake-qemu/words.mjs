@@ -22,7 +22,7 @@ export function readVm(argv) {
   const objects = valuesOf(argv, '-object').map((value) => JSON.parse(value));
   const memory = readLegacy(valuesOf(argv, '-m')[0] ?? 'size=128M');
   return {
-    name: valuesOf(argv, '-name')[0] ?? '',
+    name: valuesOf(argv, '-name')[0]?.replace(/^guest=/u, '') ?? '',
     uuid: valuesOf(argv, '-uuid')[0] ?? '00000000-0000-0000-0000-000000000000',
     pidFile: valuesOf(argv, '-pidfile')[0] ?? null,
     paused: argv.includes('-S'),

@@ -28,7 +28,9 @@ function vmOf(pid: number, folder: string): readonly VmProcess[] {
     // Fields after the program's name, which may hold spaces: the state is the first, the start time the twentieth.
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     if (stat[0] === 'Z') return [];
-    return [{ pid, startTime: stat[19] ?? '', name: words[words.indexOf('-name') + 1] ?? '', uuid }];
+    return [
+      { pid, startTime: stat[19] ?? '', name: words[words.indexOf('-name') + 1]?.replace(/^guest=/u, '') ?? '', uuid },
+    ];
   } catch {
     return [];
   }

@@ -61,7 +61,8 @@ export function vmArgv(
   searchDomains: readonly string[] = [],
 ): readonly string[] {
   return [
-    ...['-name', config.name],
+    // QEMU reads a bare `id` or `noid` as an option of its own.
+    ...['-name', `guest=${config.name}`],
     // The process table is searched for exactly these two arguments.
     ...['-uuid', config.uuid],
     ...['-S', '-nodefaults', '-no-user-config', '-display', 'none'],

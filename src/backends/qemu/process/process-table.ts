@@ -13,7 +13,7 @@ export function listVms(processes: Processes): readonly ListedVm[] {
     const option = (name: string): string => argv[argv.indexOf(name) + 1] ?? '';
     const uuid = option('-uuid') as Uuid;
     if (!isVmProcess({ executable: identity.executable, argv }, uuid)) return [];
-    const name = option('-name') as NodeName;
+    const name = option('-name').replace(/^guest=/u, '') as NodeName;
     const hasInternet = !isClosedVm(argv);
     return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv), hasInternet }];
   });

@@ -29,7 +29,7 @@ const suspendedDad = `-smbios type=11,value=io.systemd.credential.binary:sysctl.
 
 test('builds the exact arguments for an amd64 node without firmware', () => {
   expect(lines(vmArgv(sampleVm, machineProfiles.amd64))).toEqual([
-    '-name node-1',
+    '-name guest=node-1',
     '-uuid 8f14e45f-ceea-467f-a8d5-0123456789ab',
     '-S',
     '-nodefaults',
@@ -126,7 +126,7 @@ const arm64Vm: VmConfig = {
 
 test('builds the exact arguments for an arm64 node with AAVMF and memory headroom', () => {
   expect(lines(vmArgv(arm64Vm, machineProfiles.arm64))).toEqual([
-    '-name node-1',
+    '-name guest=node-1',
     '-uuid 8f14e45f-ceea-467f-a8d5-0123456789ab',
     '-S',
     '-nodefaults',
