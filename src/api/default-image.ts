@@ -1,4 +1,4 @@
-// Chooses the image of a new manifest.
+// Chooses the image for a manifest or a boot check that names none.
 import { ok, type Result } from '../core/errors/result.ts';
 import { miniImage } from '../core/manifest/presets.ts';
 import { isInstalled } from './compose.ts';
@@ -6,8 +6,8 @@ import type { LabLocation, ReadOnlyPorts } from './environment.ts';
 
 export const downloadedImage = 'u24';
 
-/** Prefers mini if the host can build it or has it cached. */
-export async function defaultImage(
+/** A boot check prefers mini if the host can build it or has it cached. */
+export async function bootCheckImage(
   env: LabLocation['env'],
   openPorts: () => Result<ReadOnlyPorts>,
 ): Promise<Result<string>> {

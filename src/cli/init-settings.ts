@@ -1,5 +1,5 @@
 // Reads the options of `init`, and builds the manifest of a preset.
-import { defaultImage, downloadedImage } from '../api/default-image.ts';
+import { downloadedImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
@@ -46,9 +46,7 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${initPresets.join(', ')}`);
-  const settings = await readSettings(invocation, () =>
-    name === 'web' ? projectImage(invocation) : defaultImage(invocation.env, invocation.readOnlyPorts),
-  );
+  const settings = await readSettings(invocation, () => projectImage(invocation));
   if (!settings.ok) return settings;
   return ok({
     text: presetManifest(name, settings.value),
@@ -59,7 +57,7 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   });
 }
 
-/** The default image of the presets `dev` and `web`. The others prefer the mini image, as released. */
+/** The default image of every preset. */
 export function projectImage({ env }: Invocation, preferred = downloadedImage): Result<string> {
   const override = readImageOverride(env);
   return override.ok ? ok(repeatedImage(env) ?? preferred) : override;
@@ -68,7 +66,7 @@ export function projectImage({ env }: Invocation, preferred = downloadedImage): 
 /** The options outrank `preferred`, which outranks the defaults of every image except the mini image. */
 export async function readSettings(
   invocation: Invocation,
-  chooseImage: () => Result<string> | Promise<Result<string>>,
+  chooseImage: () => Result<string>,
   preferred: Partial<PresetSettings> = {},
 ): Promise<Result<PresetSettings>> {
   const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
@@ -78,7 +76,7 @@ export async function readSettings(
   if (invocation.options['internet'] !== undefined)
     return usageError('--internet needs --from with an inventory. For a preset, set vm_internet in the new manifest');
   const requested = listOption(invocation, 'image').at(-1) ?? null;
-  const selected = requested === null ? await chooseImage() : ok(requested);
+  const selected = requested === null ? chooseImage() : ok(requested);
   if (!selected.ok) return selected;
   const image = selected.value.toLowerCase();
   const imageBytes = await checkImage(invocation, image);

@@ -5,7 +5,7 @@ import type { BootReport } from '../../core/report/boot-check.ts';
 import type { DoctorReport, SetUpHostReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { type OperationContext, withPorts } from '../context.ts';
-import { defaultImage } from '../default-image.ts';
+import { bootCheckImage } from '../default-image.ts';
 import type { LabPorts } from '../environment.ts';
 import { isAbsentManifest, loadManifest } from '../manifest.ts';
 import { vagrantfileNameIn } from '../selection/conversion-hint.ts';
@@ -43,7 +43,7 @@ export function checkBoot(
     // The project's first node supplies the defaults.
     const node = manifest.ok ? manifest.value.desired.nodes[0] : undefined;
     const named = image ?? node?.spec.image;
-    const selector = named === undefined ? await defaultImage(context.env, context.readOnlyPorts) : ok(named);
+    const selector = named === undefined ? await bootCheckImage(context.env, context.readOnlyPorts) : ok(named);
     if (!selector.ok) return selector;
     const { runBootCheck } = await import('../boot-check/run.ts');
     const bootTimeoutSeconds = timeoutSeconds ?? node?.bootTimeoutSeconds ?? null;

@@ -57,7 +57,7 @@ export const initCommand: Command = {
     {
       flags: '--image <name>',
       description:
-        'Base image, such as d13 (default: local-mini, or u24 on a host without apt; for dev, web and an inventory, $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
+        'Base image, such as d13 (default: $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
       repeatable: true,
     },
     {

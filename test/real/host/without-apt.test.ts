@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -31,14 +31,8 @@ function copyCheckout(to: string) {
 withRealQemu(() => {
   if (lacksRoot('hide apt')) return;
 
-  test('init selects mini only if it is cached, and up suggests a downloaded image', async () => {
+  test('up suggests a downloaded image if mini is not cached', async () => {
     const { lab, emptyCache } = open();
-    const init = async (file: string, env = {}) => {
-      await lab.run(['init', '-f', file], { under, env });
-      return readFileSync(join(lab.folder, file), 'utf8');
-    };
-    expect(await init('cached.yml')).toContain('vm_image: local-mini');
-    expect(await init('empty.yml', emptyCache)).toMatch(/vm_image: u24.*vm_mem: 2GiB/su);
     const up = await lab.run(['up', '--json'], { under, env: emptyCache });
     expect(JSON.parse(up.stdout)).toMatchObject({ reason: 'recipe_needs', message: expect.stringContaining('u24') });
   });

@@ -21,11 +21,23 @@ test.each(presetNames)('the options apply to every node of %s', async (name) => 
 });
 
 test.each([
-  [[], { image: 'local-mini', cpus: 1, memoryBytes: GiB / 4, rootDiskBytes: GiB }],
+  [[], { image: 'u24:stable', cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes: 64 * GiB }],
+  [['--image', 'local-mini'], { image: 'local-mini', cpus: 1, memoryBytes: GiB / 4, rootDiskBytes: GiB }],
   [['--image', 'el9'], { cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes: 64 * GiB }],
   [['--image', 'local-debian'], { cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes: 64 * GiB }],
 ])('init %j chooses sizes that fit the image', async (argv, spec) => {
   expect((await init(...argv)).nodes).toMatchObject([{ spec }]);
+});
+
+test.each(presetNames)('%s uses --image, or else PADDOCK_IMAGE, or else u24', async (name) => {
+  const imageOf = async (env, ...options) => {
+    const folder = createTestDirectory();
+    await runInProcess(['init', name, ...options], folder, { env });
+    return resolved(readFileSync(join(folder, 'paddock.yml'), 'utf8')).envelope.image;
+  };
+  expect(await imageOf({})).toBe('u24:stable');
+  expect(await imageOf({ PADDOCK_IMAGE: 'd13' })).toBe('d13:stable');
+  expect(await imageOf({ PADDOCK_IMAGE: 'd13' }, '--image', 'el9')).toBe('el9:stable');
 });
 
 test('the preset web has two Ubuntu nodes, and only db has a data disk', async () => {
@@ -37,8 +49,8 @@ test('the preset web has two Ubuntu nodes, and only db has a data disk', async (
 });
 
 test.each([
-  [[], true],
-  [['web'], false],
+  [['--image', 'local-mini'], true],
+  [[], false],
   [['--image', 'u24'], false],
 ])('init %j notes the limits of local-mini: %s', async (argv, isNoted) => {
   const { exit, stdout } = await runInProcess(['init', ...argv], createTestDirectory());
