@@ -90,7 +90,6 @@ const table = {
   'group members': nodes.groupMembers,
   'node names': nodes.listNodeNames,
   'check access': access.checkAccess,
-  'find program': access.findProgram,
   exec: access.exec,
   'exec nodes': access.execOnNodes,
   session: access.runSession,

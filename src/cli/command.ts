@@ -58,7 +58,7 @@ export interface Invocation extends OperationContext {
   /** Camel-cased option values; absent options are absent. */
   readonly options: { readonly [name: string]: string | boolean | readonly string[] | undefined };
   /** Set if `--` precedes the first argument of a command that takes a guest command. */
-  readonly mayOmitNode?: true;
+  readonly omitsNode?: true;
   /** The line with `--` before the first argument, in case that argument is a program and not a node. */
   readonly asGuestCommand?: NextCommand;
   readonly global: GlobalOptions;

@@ -1,50 +1,34 @@
-// Separates the node from the command in the arguments of `ssh` and `exec`.
+// Separates the node from the command in the arguments of `ssh` and `exec`, and explains a misplaced `--`.
+import { labRegistry } from '../api/compose.ts';
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf } from '../api/operations.ts';
-import type { NextCommand } from '../core/errors/classes.ts';
-import { fail, type Failed, failure, ok, type Result } from '../core/errors/result.ts';
-import { shellCommand } from '../core/guest/session.ts';
-import type { Invocation } from './command.ts';
-import { flag, listOption, textOption } from './options.ts';
+import { fail, type Failed, failure } from '../core/errors/result.ts';
+import { notFoundStatus } from '../core/guest/session.ts';
+import { warning } from '../core/warnings/catalog.ts';
+import type { CommandResult, Invocation } from './command.ts';
 
-type GuestCommand = Pick<RequestOf<'exec'>, 'node' | 'argv'>;
-
-/** A first word after `--` that names a node or a group. */
-interface Target {
-  readonly command: 'ssh' | 'exec';
-  readonly word: string;
-  /** The words that follow it. */
-  readonly argv: readonly string[];
-  /** Null for a node. */
-  readonly members: readonly string[] | null;
+/** The words after `--` are always the command, so the names in a lab cannot change the meaning of a line. */
+export function splitNode({ arguments: words, omitsNode }: Invocation): Pick<RequestOf<'exec'>, 'node' | 'argv'> {
+  const [node = null, ...argv] = words;
+  return omitsNode === true ? { node: null, argv: words } : { node, argv };
 }
 
-/** After `--`, the first word selects the nodes only if the lab has a node or a group of that name. */
-export async function splitNode(
-  command: Target['command'],
+/** Adds a warning if a command without a node was not found or could not start, and its first word names a node. */
+export async function withNodeHint(
+  command: 'ssh' | 'exec',
   invocation: Invocation,
-  context: OperationContext,
-): Promise<Result<GuestCommand>> {
-  const [word = null, ...argv] = invocation.arguments;
-  const onTarget = ok({ node: word, argv });
-  if (word === null || invocation.mayOmitNode !== true) return onTarget;
-  // Without a lab, nothing is known about the word.
-  const selected = context.readOnlyPorts();
-  if (!selected.ok) return selected;
-  const nodes = await operations['node names']({}, context);
-  if (!nodes.ok && command === 'exec' && argv.length === 0) return nodes;
-  let members: Target['members'] = null;
-  if (!nodes.ok || !nodes.value.includes(word)) {
-    const listed = await operations.groups({}, context);
-    const groups = listed.ok ? listed.value : [];
-    members = groups.find(({ name }) => name === word)?.nodes ?? null;
-    if (members === null && nodes.ok) return ok({ node: null, argv: invocation.arguments });
-    // A lab whose state is damaged can still have running nodes. Its groups come from the last valid state.
-    if (members === null && !groups.some((group) => group.nodes.includes(word))) return onTarget;
+  result: CommandResult,
+): Promise<CommandResult> {
+  const [word] = invocation.arguments;
+  const hasNotRun = 'failures' in result || ('exit' in result && result.exit === notFoundStatus);
+  if (!hasNotRun || invocation.omitsNode !== true || word === undefined || invocation.signal.aborted) return result;
+  const [, lab] = /^[\w-]+\.([\w-]+)$/u.exec(word) ?? [];
+  const isTarget = lab === undefined ? (await targetNames(invocation)).includes(word) : await isLab(lab, invocation);
+  if (isTarget) {
+    const events = await invocation.environment.openEvents();
+    events.emit({ kind: 'warning', node: null, warning: warning('node_after_separator', { command, word }) });
   }
-  if (flag(invocation, 'forwardOnly')) return onTarget;
-  const clear = await requireNoProgram({ command, word, argv, members }, invocation, context);
-  return clear.ok ? onTarget : clear;
+  return result;
 }
 
 /** The error for `exec` without a command. Its only operand is the command if the lab has no such node or group. */
@@ -53,8 +37,7 @@ export async function missingCommand(
   context: OperationContext,
 ): Promise<Failed> {
   if (word !== undefined && asGuestCommand !== undefined) {
-    const groups = await operations.groups({}, context);
-    const names = groups.ok ? groups.value.flatMap(({ name, nodes }) => [name, ...nodes]) : [];
+    const names = await targetNames(context);
     if (names.length > 0 && !names.includes(word)) {
       const problem = `${word} is not a node or group. If it is a command, -- is missing before it`;
       return fail(failure('usage_error', { problem, alternatives: [asGuestCommand] }));
@@ -64,42 +47,13 @@ export async function missingCommand(
   return fail(failure('usage_error', { problem }));
 }
 
-/** In a work directory, taking `docker` for a group would turn `docker rm web` into `rm web` on the host's files. */
-async function requireNoProgram(
-  target: Target,
-  invocation: Invocation,
-  context: OperationContext,
-): Promise<Result<void>> {
-  const { command, word, members } = target;
-  const found = await operations['find program']({ name: word, command }, context);
-  if (!found.ok) return found;
-  if (found.value === null) return ok(undefined);
-  const { node, failures } = found.value;
-  // Either reading needs the node that did not answer.
-  const needsNode = (members ?? [word]).includes(node);
-  if (failures.length > 0 && (needsNode || context.signal.aborted)) return fail(...failures);
-  const program = failures.length === 0 ? `a program on ${node}` : `may be a program on ${node}, which does not answer`;
-  const problem = `${word} is a ${members === null ? 'node' : 'group'} and ${program}. Put the node or group before --`;
-  const asProgram = [command, ...sshOptions(invocation), node, '--', ...invocation.arguments];
-  const asTarget = targetForms(target, invocation);
-  const alternatives = failures.length === 0 ? [asProgram, ...asTarget] : [...asTarget, asProgram];
-  return fail(failure('usage_error', { problem, alternatives }));
+/** The names of the lab's groups and nodes. Empty if they cannot be read. */
+async function targetNames(context: OperationContext): Promise<readonly string[]> {
+  const groups = await operations.groups({}, context);
+  return groups.ok ? groups.value.flatMap(({ name, nodes }) => [name, ...nodes]) : [];
 }
 
-/** Empty if the word as a node or group leaves no valid command. */
-function targetForms({ command, word, argv, members }: Target, invocation: Invocation): readonly NextCommand[] {
-  if (command === 'ssh' && (members === null || members.length === 1))
-    return [['ssh', ...sshOptions(invocation), word, ...(argv.length === 0 ? [] : ['--', ...argv])]];
-  if (argv.length === 0) return [];
-  const limit = members === null ? null : textOption(invocation, 'parallel');
-  const parallel = limit === null ? [] : ['--parallel', limit];
-  // Only `exec` reaches several nodes.
-  return [['exec', ...parallel, word, '--', ...(command === 'ssh' ? shellCommand(argv) : argv)]];
-}
-
-function sshOptions(invocation: Invocation): readonly string[] {
-  const repeat = (option: string, name: string): readonly string[] =>
-    listOption(invocation, name).flatMap((value) => [option, value]);
-  const agent = flag(invocation, 'forwardAgent') ? ['-A'] : [];
-  return [...agent, ...repeat('-L', 'local'), ...repeat('-R', 'remote'), ...repeat('-D', 'dynamic')];
+async function isLab(name: string, { env }: Invocation): Promise<boolean> {
+  const labs = await labRegistry.read(env);
+  return labs.ok && labs.value.some((lab) => lab.name === name);
 }

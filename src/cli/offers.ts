@@ -72,8 +72,8 @@ export async function findOffer(
 
 /** A session with a command may be part of a script that runs in a terminal. */
 function beforeShell(question: (node: string, commandLine: string) => string): Rule {
-  return (next, { arguments: words, mayOmitNode, options, commandOptions }) => {
-    if (words.length > (mayOmitNode ? 0 : 1) || options['forwardOnly'] === true) return null;
+  return (next, { arguments: words, omitsNode, options, commandOptions }) => {
+    if (words.length > (omitsNode ? 0 : 1) || options['forwardOnly'] === true) return null;
     const remedy = commandArguments(next, withoutOthersManifest(commandOptions));
     return { remedy, question: question(next[1] ?? '', oneLine(shellQuote(['paddock', ...remedy]))) };
   };

@@ -4,6 +4,7 @@ import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 
 import { readRawCommandLine } from '../api/compose.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
+import { parseAddress } from '../core/spec/addresses.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
 import { argumentSyntax, commandOverview, everydayHelp, introduction, parentSummary, topLevelName } from './help.ts';
@@ -18,7 +19,7 @@ export type CommandLine =
   /** `commandName` is the first operand, if there is one. */
   | { readonly kind: 'invalid'; readonly failures: readonly Failure[]; readonly commandName: string | null };
 
-export type CommandInput = Pick<Invocation, 'arguments' | 'options' | 'mayOmitNode' | 'asGuestCommand'>;
+export type CommandInput = Pick<Invocation, 'arguments' | 'options' | 'omitsNode' | 'asGuestCommand'>;
 
 interface Selection {
   readonly command: Command;
@@ -39,11 +40,13 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
   const printed: string[] = [];
   const selections: Selection[] = [];
   const root = rootParser(commands, (text) => printed.push(text));
+  const servers: string[] = [];
+  root.on('option:remote', (server: string) => servers.push(server));
   for (const command of candidateCommands(argv, commands)) {
     addCommand(root, command, (input) => selections.push({ command, input }));
   }
   try {
-    const args = resolveAlias(separateRemoteForwards(separateGuestCommand(argv, commands)), commands);
+    const args = resolveAlias(separateGuestCommand(argv, commands), commands);
     root.parse([...args], { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError)
@@ -52,20 +55,20 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
   }
   const [selected] = selections;
   if (selected === undefined) return { kind: 'help', text: root.helpInformation() + commandOverview(commands) };
-  const empty = emptyArguments(selected);
-  if (empty.length > 0) return { kind: 'invalid', failures: empty, commandName: selected.command.name };
+  const failures = [...emptyArguments(selected), ...(selected.command.name === 'ssh' ? forwardsAmong(servers) : [])];
+  if (failures.length > 0) return { kind: 'invalid', failures, commandName: selected.command.name };
   return {
     kind: 'run',
     command: selected.command,
-    input: markOptionalNode(selected, argv),
+    input: markOmittedNode(selected, argv),
     global: readGlobalOptions(root),
   };
 }
 
-function markOptionalNode({ command, input }: Selection, argv: readonly string[]): CommandInput {
+function markOmittedNode({ command, input }: Selection, argv: readonly string[]): CommandInput {
   const followsSeparator = argv.indexOf('--') === argv.length - input.arguments.length - 1;
   if (command.takesGuestCommand !== true) return input;
-  if (followsSeparator) return { ...input, mayOmitNode: true };
+  if (followsSeparator) return { ...input, omitsNode: true };
   const asGuestCommand = withSeparator(argv, command, labOption);
   return asGuestCommand === null ? input : { ...input, asGuestCommand };
 }
@@ -113,20 +116,15 @@ export function separateGuestCommand(argv: readonly string[], commands: readonly
   return argv;
 }
 
-/**
- * After `ssh`, `--remote` is also the long form of `-R`. A forward is a port, or contains a colon or a slash. A server
- * with a port must therefore have a user name or `ssh://` there.
- */
-function separateRemoteForwards(argv: readonly string[]): readonly string[] {
-  let start = 0;
-  while (argv[start]?.startsWith('-') === true) start += takesNextArgument(argv[start] ?? '', globalOptions) ? 2 : 1;
-  if (argv[start] !== 'ssh') return argv;
-  const end = argv.includes('--') ? argv.indexOf('--') : argv.length;
-  const isForward = (value = ''): boolean => /^\d*$|[:/]/u.test(value) && !/^(?:ssh:\/\/|[^:/]+@)/u.test(value);
-  return argv.flatMap((arg, index) => {
-    const [option, value] = index > start && index < end ? arg.split(/=(.*)/su) : [];
-    if (option !== '--remote' || !isForward(value ?? argv[index + 1])) return [arg];
-    return value === undefined ? ['-R'] : ['-R', value];
+/** Refuses the values of `--remote` that only `-R` accepts: a port, a socket, or more parts than a host and a port. */
+function forwardsAmong(servers: readonly string[]): readonly Failure[] {
+  const isForward = (value: string): boolean =>
+    /^(?:\*?:)?\d+$|\/|:.*:/u.test(value.replaceAll(/\[.*?\]/gu, 'host')) &&
+    !/^(?:ssh:\/\/|[^:/]+@)/u.test(value) &&
+    parseAddress(value) === null;
+  return servers.filter(isForward).map((value) => {
+    const problem = `--remote names a server, and ${JSON.stringify(value)} is a forward. Use -R instead of --remote`;
+    return failure('usage_error', { problem });
   });
 }
 

@@ -4,9 +4,7 @@ import { askUser, composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
 import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
-import { operations } from '../api/operations.ts';
 import { selectLab } from '../api/selection/select-lab.ts';
-import { locateLab } from '../api/remote/locate.ts';
 import { rejectOnStall } from '../api/stall.ts';
 import { withConversionHint } from '../api/selection/conversion-hint.ts';
 import { withExistingNodes, withUnknownLab } from '../api/selection/missing-manifest.ts';
@@ -205,7 +203,7 @@ function checksAgent(
   if (outcome.kind === 'failed') return false;
   if (takesGuestCommand !== true) return name === 'up' || (name === 'status' && flag(input, 'check'));
   // A shell and `ssh -A` have reported the agent at their start.
-  const hasCommand = input.arguments.length > (input.mayOmitNode === true ? 0 : 1) && !flag(input, 'forwardAgent');
+  const hasCommand = input.arguments.length > (input.omitsNode === true ? 0 : 1) && !flag(input, 'forwardAgent');
   // The statuses in between are those of signals.
   const hasFailed =
     outcome.kind === 'passed_through' && outcome.exit !== 0 && (outcome.exit <= 128 || outcome.exit === 255);
@@ -230,10 +228,7 @@ async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }
 
-/**
- * Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. After `--`, the word
- * may be a program, so the lab must also have the node or the group.
- */
+/** Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. */
 async function splitQualifiedNode(
   command: Command,
   input: CommandInput,
@@ -242,23 +237,11 @@ async function splitQualifiedNode(
   const unchanged = { input, lab: location.lab };
   const [first = '', ...rest] = input.arguments;
   const [, node, lab] = /^([\w-]+)\.([\w-]+)$/u.exec(first) ?? [];
-  if (command.takesGuestCommand !== true || flag(input, 'all')) return unchanged;
+  if (command.takesGuestCommand !== true || input.omitsNode === true || flag(input, 'all')) return unchanged;
   if (node === undefined || lab === undefined) return unchanged;
   const selected = await selectLab({ ...location, lab: location.lab ?? lab, file: null });
   if (!selected.ok || selected.value.name !== lab) return unchanged;
-  if (input.mayOmitNode === true && (await lacksName(selected.value, node, location))) return unchanged;
   return { lab, input: { options: input.options, arguments: [node, ...rest] } };
-}
-
-async function lacksName(lab: SelectedLab, name: string, location: Omit<Environment, 'openEvents'>): Promise<boolean> {
-  const located = await locateLab(lab, { ...location, server: null });
-  if (!located.ok) return false;
-  const openEvents = () => Promise.resolve({ emit: () => undefined });
-  const context = openContext(located, { ...location, selected: located.value, openEvents });
-  const nodes = await operations['node names']({}, context);
-  const groups = nodes.ok && !nodes.value.includes(name) ? await operations.groups({}, context) : null;
-  await context.remote?.close();
-  return groups?.ok === true && groups.value.every((group) => group.name !== name);
 }
 
 function isInteractive({ options }: CommandInput, { streams, format }: Presentation): boolean {

@@ -141,7 +141,6 @@ export const traits = {
 
   'check access': query,
   'find guest': query,
-  'find program': query,
   exec: session,
   'exec nodes': { ...session, runsOn: 'server', reportedAs: 'exec' },
   session,

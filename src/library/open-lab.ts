@@ -107,6 +107,7 @@ function labMethods(session: Session): Public.Lab {
     inventory: (options) => run(session, 'inventory', options),
     clone: (options) => cloneLab(session, options),
     node: (name) => nodeMethods(session, checked('node', name)),
+    port: portMethod(session, null),
     snapshots: snapshotMethods(session),
     network: networkMethods(session),
     faults: faultMethods(session),
@@ -148,12 +149,16 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
       const request = { node, source: options?.source ?? 'serial', lines: options?.lines ?? defaultLogLines };
       return (await run(session, 'node log', options, request)).text;
     },
-    async port(guestPort, options) {
-      const request = { node, guestPort: String(checked('guestPort', guestPort)) };
-      return (await run(session, 'port', options, request)).hostPort;
-    },
+    port: portMethod(session, node),
     upload: (hostPath, guestPath, options) => copy('to_node', hostPath, guestPath, options),
     download: (guestPath, hostPath, options) => copy('from_node', guestPath, hostPath, options),
+  };
+}
+
+function portMethod(session: Session, node: string | null): Public.LabNode['port'] {
+  return async (guestPort, options) => {
+    const request = { node, guestPort: String(checked('guestPort', guestPort)) };
+    return (await run(session, 'port', options, request)).hostPort;
   };
 }
 

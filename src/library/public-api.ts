@@ -162,6 +162,8 @@ export interface Lab extends AsyncDisposable {
   /** Copies the lab, with its running programs, into a temporary lab. Disposing of the clone deletes it. */
   clone(options?: CloneOptions): Promise<Lab>;
   node(name: string): LabNode;
+  /** The same as `node(name).port`, for the control node. */
+  port: LabNode['port'];
   readonly snapshots: {
     save(name: string, options?: NodeOptions & ParallelOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
@@ -338,7 +340,6 @@ export interface ExecResult {
   readonly truncated: boolean;
 }
 
-/** `plan()` always returns `blocked`, `next`, `changes` and `actionEffects`. A value that you build may omit them. */
 export interface Plan {
   readonly planHash: string;
   readonly nodes: readonly {
@@ -351,15 +352,15 @@ export interface Plan {
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
     /** The changed fields in manifest notation. An absent value is null. */
-    readonly changes?: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
-    readonly actionEffects?: PlanEffects;
+    readonly changes: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
+    readonly actionEffects: PlanEffects;
     /** The command that performs the action, or must precede it. Null if the node is settled or blocked. */
-    readonly next?: string | null;
+    readonly next: string | null;
   }[];
   /** The reasons why `up` or another needed command would be refused. */
-  readonly blocked?: readonly (Failure & { readonly next: readonly string[] })[];
+  readonly blocked: readonly (Failure & { readonly next: readonly string[] })[];
   /** The commands that apply the plan, in the order to run them. */
-  readonly next?: readonly string[];
+  readonly next: readonly string[];
   /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CachePlan | undefined;
   /** Present for a lab that exists: with `cache`, or with `vm_cache` after an edit that needs a rebuild. */

@@ -221,17 +221,19 @@ describe('with a default lab that has no workdir', () => {
     expect(await labOf('clone')).toBe('copy');
   });
 
-  test('a program after -- is not split at a dot that precedes the name of a lab', async () => {
+  test('NODE.LAB selects a lab only before --', async () => {
     await projects.write('test/paddock.yml', plain);
     for (const line of ['up --lab test', 'stop']) await check('test', line);
     await check('one', 'destroy --yes');
-    const run = (word) =>
-      runInProcess(['--json', 'exec', '--', word, 'x'], projects.env.HOME, {
+    const run = (...words) =>
+      runInProcess(['--json', 'exec', ...words, 'x'], projects.env.HOME, {
         cwd: projects.at('one'),
         env: projects.env,
       });
-    expect(JSON.parse((await run('a.test')).stdout).next).toEqual(['paddock --lab test start a']);
-    expect((await run('hostname.test')).stdout).not.toContain('--lab test');
+    expect(JSON.parse((await run('a.test', '--')).stdout).next).toEqual(['paddock --lab test start a']);
+    const { stdout, stderr } = await run('--', 'a.test');
+    expect(stdout).not.toContain('--lab test');
+    expect(stderr).toContain('exec a.test -- COMMAND');
   });
 });
 

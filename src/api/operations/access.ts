@@ -1,11 +1,10 @@
 // Operations that connect to a guest.
 import { basename, join, resolve } from 'node:path';
-import { describeFailure } from '../../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/copy.ts';
 import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
 import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
-import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';
+import { type Forwarding, notFoundStatus, outwardOptions } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -27,7 +26,6 @@ const silenceMs = 10_000;
 /** Keeps the check of a failed session short when the guest has just shut down. */
 const checkTimeoutMs = 3_000;
 
-const notFoundStatus = 127;
 const loginShellHint =
   "note: to find the programs that the shell's start-up files add, set vm_login_shell: true in the manifest and run up";
 
@@ -91,44 +89,6 @@ export function findGuest(query: GuestQuery, context: OperationContext): Promise
 
 export function overview(_request: EmptyRequest, context: OperationContext): Promise<Result<LabOverview>> {
   return withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview()));
-}
-
-interface PossibleProgram {
-  /** The default node. */
-  readonly node: string;
-  /** Why the node could not be asked. Empty if it has the program. */
-  readonly failures: readonly Failure[];
-}
-
-/**
- * In a lab with a `workdir` share, asks the login shell of the default node for a program or a builtin. Returns null
- * if it has none of that name, and in any other lab.
- */
-export async function findProgram(
-  { name, command }: { readonly name: string; readonly command: string },
-  context: OperationContext,
-): Promise<Result<PossibleProgram | null>> {
-  const ports = context.readOnlyPorts();
-  if (!ports.ok) return ports;
-  const { readStateOrLastValid } = await import('../../engine/inspect/orphans.ts');
-  const read = await readStateOrLastValid(ports.value);
-  const state = read.ok ? read.value.state : null;
-  if (!state?.lab || Object.values(state.lab.applied).every(({ sessions }) => sessions?.workdirs === undefined))
-    return ok(null);
-  const { defaultNode } = await import('../../engine/commands/guests/access.ts');
-  const node = defaultNode(state);
-  if (node === undefined) return ok(null);
-  const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
-  // Unlike `command -v`, `type` also finds the builtins of fish.
-  const probe = { argv: ['type', name], stdin: 'none', signal: context.signal } as const;
-  const answer = await withGuest({ node, command }, context, async (access, guest) =>
-    captureCommand(access, await withLogin(guest, context), probe),
-  );
-  if (!answer.ok) return ok({ node, failures: answer.failures });
-  const { exitStatus } = answer.value;
-  if (exitStatus === 0) return ok({ node, failures: [] });
-  // Shells report an unknown name with 1 or 127.
-  return ok([1, 127].includes(exitStatus) ? null : { node, failures: [failure('exec_failed', { node, exitStatus })] });
 }
 
 /** Runs a command on one node and captures its output. */
@@ -272,13 +232,7 @@ export function copy(request: CopyFilesRequest, context: OperationContext): Prom
     if (copied.ok) return ok({ ...files.value, node: guest.value.name });
     if (!copied.failures.some(({ reason }) => reason === 'copy_failed')) return copied;
     const checked = await checkFailedLogin(access, guest.value, { startMs, signal });
-    // Scripts rely on the exit status of `copy_failed`, so a changed host key only adds a warning.
-    for (const mismatch of checked.ok ? [] : checked.failures) {
-      const lockout = lockoutOf([mismatch]);
-      if (lockout === undefined) access.events.emit({ kind: 'note', text: describeFailure(mismatch).message });
-      else warnAboutLogin(access, guest.value, lockout);
-    }
-    return copied;
+    return checked.ok ? copied : checked;
   });
 }
 

@@ -8,10 +8,11 @@ import {
   type OpenForward,
 } from '../../engine/commands/network/port.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
-import { selectNode, type NodesRequest, selectNodes } from './nodes.ts';
+import { type NodesRequest, selectNodes, selectOptionalNode } from './nodes.ts';
 
 interface NodeRequest {
-  readonly node: string;
+  /** Null selects the control node. */
+  readonly node: string | null;
 }
 
 interface PortRequest extends NodeRequest {
@@ -23,7 +24,7 @@ interface PortRequest extends NodeRequest {
 
 export async function listForwards({ node }: NodeRequest, caller: OperationContext): Promise<Result<ForwardList>> {
   const context = readingStateOnce(caller);
-  const selected = await selectNode({ name: node, command: 'port' }, context);
+  const selected = await selectOptionalNode(node, 'port', context);
   if (!selected.ok) return selected;
   const engine = await import('../../engine/commands/network/port.ts');
   return withPorts(context, (ports) => engine.listForwards(ports, selected.value));
@@ -36,7 +37,7 @@ export async function findPort(
   const wanted = parseGuestPort(guestPort, protocol);
   if (!wanted.ok) return wanted;
   const context = readingStateOnce(caller);
-  const selected = await selectNode({ name: node, command: 'port' }, context);
+  const selected = await selectOptionalNode(node, 'port', context);
   if (!selected.ok) return selected;
   const engine = await import('../../engine/commands/network/port.ts');
   return withPorts(context, (ports) => engine.findPort(ports, selected.value, wanted.value));

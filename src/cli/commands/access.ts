@@ -10,14 +10,14 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
-import { missingCommand, splitNode } from '../guest-command.ts';
+import { missingCommand, splitNode, withNodeHint } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
   name: 'ssh',
   summary: 'Open a shell or run an interactive command on a node',
   arguments: [
-    { ...nodeArgument, required: false, description: 'Node name (default: the control node)' },
+    { ...nodeArgument, required: false, description: 'Node name, before -- (default: the control node)' },
     {
       name: 'command',
       required: false,
@@ -29,7 +29,7 @@ export const sshCommand: Command = {
     { flags: '-A, --forward-agent', description: 'Forward the SSH agent' },
     { flags: '-L, --local <forward>', description: 'Forward a host port: [ADDRESS:]PORT:HOST:PORT', repeatable: true },
     {
-      flags: '-R, --remote <forward>',
+      flags: '-R, --remote-forward <forward>',
       description: 'Forward a guest port: [ADDRESS:]PORT:HOST:PORT',
       repeatable: true,
     },
@@ -44,27 +44,7 @@ export const sshCommand: Command = {
   ],
   takesGuestCommand: true,
   failureExit: sshErrorStatus,
-  async run(invocation) {
-    const context = readingStateOnce(invocation);
-    const split = await splitNode('ssh', invocation, context);
-    if (!split.ok) return split;
-    const { node, argv: words } = split.value;
-    const forwarding = readForwarding(invocation, words);
-    if (!forwarding.ok) return forwarding;
-    if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
-    const allowed = await checkBareCommand(invocation, node === null && words.length > 0);
-    if (!allowed.ok) return allowed;
-    return runSession(
-      {
-        command: 'ssh',
-        node,
-        argv: shellCommand(words),
-        forwarding: forwarding.value,
-        showsHints: words.length > 0 && hasTerminal(invocation),
-      },
-      context,
-    );
-  },
+  run: async (invocation) => withNodeHint('ssh', invocation, await runSsh(invocation)),
 };
 
 export const execCommand: Command = {
@@ -73,7 +53,7 @@ export const execCommand: Command = {
   details:
     'Passes signals such as Ctrl-C to the command, and waits for it. A second Ctrl-C kills it. With vm_login_shell, the command has the variables of a login shell, and a terminal when you run it on one. With a group or --all, gives the command no input, labels the output by node and returns the highest exit status.',
   arguments: [
-    { ...nodeArgument, required: false, description: 'Node or group name (default before --: the control node)' },
+    { ...nodeArgument, required: false, description: 'Node or group name, before -- (default: the control node)' },
     { name: 'command', required: false, variadic: true, description: 'Command and arguments, passed unchanged' },
   ],
   options: [{ flags: '--all', description: 'Run the command on every node, without input' }, parallelOption],
@@ -85,27 +65,8 @@ export const execCommand: Command = {
   ],
   takesGuestCommand: true,
   failureExit: sshErrorStatus,
-  async run(invocation) {
-    const all = flag(invocation, 'all');
-    const context = readingStateOnce(invocation);
-    const split = all ? ok({ node: null, argv: invocation.arguments }) : await splitNode('exec', invocation, context);
-    if (!split.ok) return split;
-    const { node, argv } = split.value;
-    if (argv.length === 0) return missingCommand(invocation, context);
-    const allowed = await checkBareCommand(invocation, node === null && !all);
-    if (!allowed.ok) return allowed;
-    if (all) return execOnSeveral({ nodes: null, argv }, invocation);
-    if (node !== null) {
-      const members = await operations['group members']({ name: node }, context);
-      if (!members.ok) return members;
-      if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
-    }
-    if (invocation.options['parallel'] !== undefined) return usageError('--parallel requires a group or --all');
-    if (invocation.global.format === 'text')
-      return runSession({ command: 'exec', node, argv, showsHints: hasTerminal(invocation) }, context);
-    const result = await operations.exec({ node, argv }, context);
-    return result.ok ? { kind: 'result', exit: result.value.exitStatus, json: result.value, text: '' } : result;
-  },
+  run: async (invocation) =>
+    flag(invocation, 'all') ? execOnAll(invocation) : withNodeHint('exec', invocation, await runExec(invocation)),
 };
 
 export const consoleCommand: Command = {
@@ -165,6 +126,50 @@ async function checkBareCommand({ selected, env, cwd }: Invocation, isBare: bool
   return requireLabUse(selected, { env, cwd, manifest: selected.manifest }, 'bare', { skipsHistory });
 }
 
+async function runSsh(invocation: Invocation): Promise<CommandResult> {
+  const context = readingStateOnce(invocation);
+  const { node, argv: words } = splitNode(invocation);
+  const forwarding = readForwarding(invocation, words);
+  if (!forwarding.ok) return forwarding;
+  if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
+  const allowed = await checkBareCommand(invocation, node === null && words.length > 0);
+  if (!allowed.ok) return allowed;
+  return runSession(
+    {
+      command: 'ssh',
+      node,
+      argv: shellCommand(words),
+      forwarding: forwarding.value,
+      showsHints: words.length > 0 && hasTerminal(invocation),
+    },
+    context,
+  );
+}
+
+async function runExec(invocation: Invocation): Promise<CommandResult> {
+  const context = readingStateOnce(invocation);
+  const { node, argv } = splitNode(invocation);
+  if (argv.length === 0) return missingCommand(invocation, context);
+  const allowed = await checkBareCommand(invocation, node === null);
+  if (!allowed.ok) return allowed;
+  if (node !== null) {
+    const members = await operations['group members']({ name: node }, context);
+    if (!members.ok) return members;
+    if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
+  }
+  if (invocation.options['parallel'] !== undefined)
+    return usageError('--parallel requires --all, or a group before --');
+  if (invocation.global.format === 'text')
+    return runSession({ command: 'exec', node, argv, showsHints: hasTerminal(invocation) }, context);
+  const result = await operations.exec({ node, argv }, context);
+  return result.ok ? { kind: 'result', exit: result.value.exitStatus, json: result.value, text: '' } : result;
+}
+
+function execOnAll(invocation: Invocation): Promise<CommandResult> {
+  const argv = invocation.arguments;
+  return argv.length === 0 ? missingCommand(invocation, invocation) : execOnSeveral({ nodes: null, argv }, invocation);
+}
+
 function rootShellRequest(node: string, { environment, env, options }: Invocation): RequestOf<'console'> {
   const text = textOption({ options }, 'run');
   if (text !== null) return { node, root: { kind: 'script', text } };
@@ -178,7 +183,7 @@ function readForwarding(invocation: Invocation, command: readonly string[]): Res
   const forwarding = {
     forwardAgent: flag(invocation, 'forwardAgent'),
     local: listOption(invocation, 'local'),
-    remote: listOption(invocation, 'remote'),
+    remote: listOption(invocation, 'remoteForward'),
     dynamic: listOption(invocation, 'dynamic'),
     forwardOnly: invocation.options['forwardOnly'] === true,
   };

@@ -12,13 +12,15 @@ export const portCommand: Command = {
   summary: 'Print the host port of a forwarded guest port',
   details: 'Without a guest port, lists the forwards of the node. A stopped node shows the ports of its next start.',
   arguments: [
-    nodeArgument,
+    { ...nodeArgument, required: false, description: 'Node name (default: the control node)' },
     { name: 'guest-port', required: false, variadic: false, description: 'Port in the guest: 5432 or 5353/udp' },
   ],
   options: [],
-  examples: ['paddock port db 5432', 'paddock port db 5353/udp', 'paddock port db --json'],
+  examples: ['paddock port 8080', 'paddock port db 5432', 'paddock port db 5353/udp', 'paddock port db --json'],
   async run(invocation) {
-    const [node = '', guestPort] = invocation.arguments;
+    const words = invocation.arguments;
+    const isPortAlone = words.length === 1 && /^\d+(?:\/|$)/u.test(words[0] ?? '');
+    const [node = null, guestPort] = isPortAlone ? [null, words[0]] : words;
     if (guestPort === undefined) {
       const listed = await operations.forwards({ node }, invocation);
       return listed.ok ? success({ json: listed.value, text: forwardsText(listed.value) }) : listed;

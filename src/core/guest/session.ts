@@ -1,6 +1,9 @@
 // The OpenSSH conventions of `paddock ssh`: shell command lines and forwarding.
 import { agentArgv, type SshConnection } from './ssh.ts';
 
+/** The exit status of a shell that has not found a command. */
+export const notFoundStatus = 127;
+
 /** Each forward is in the syntax of the OpenSSH option. */
 export interface Forwarding {
   readonly forwardAgent: boolean;

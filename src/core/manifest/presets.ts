@@ -59,7 +59,7 @@ export interface ProjectSettings extends PresetSettings {
 const systemAccountPattern =
   /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
 
-/** For `init dev` and `init --share`. It has no group, whose name could be mistaken for a command in `exec -- COMMAND`. */
+/** For `init dev` and `init --share`. */
 export function projectManifest({ user, sharedDirectory, dev, ...settings }: ProjectSettings): string {
   const vars = [machineVars(settings)];
   const login = dev === undefined ? user : guestUserName(user);

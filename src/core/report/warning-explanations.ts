@@ -215,6 +215,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guest refuses new SSH logins or sudo, and the warning names the cause. Run the command below it, or repair the guest with paddock console --root NODE.',
   guest_silent:
     'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',
+  node_after_separator:
+    'The command was not found or could not start, and its first word names a node or a group. Everything after -- is the command, so put the node or group before it, as in paddock exec NODE -- COMMAND.',
   units_failed:
     'A systemd unit has failed, or was restarted after a failure within the last minute. Read its log with journalctl -u UNIT in the guest.',
   units_unchecked: 'The guest did not answer the query for failed units. Run systemctl --failed in the guest.',

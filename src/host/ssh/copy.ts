@@ -165,10 +165,7 @@ async function uploadFiles(
   if (sent?.ok === false) return sent;
   if (!exit.ok) return exit;
   if (exit.value === 0 && sent !== undefined) return sent;
-  // With an absolute path, the released reason code is copy_failed even for a wrong host key.
-  return options.destination.startsWith('/')
-    ? copyFailure(target, exit.value, summarizeCopyError(output.stderr))
-    : toCopyFailure(target, { ...output, exitStatus: exit.value });
+  return toCopyFailure(target, { ...output, exitStatus: exit.value });
 }
 
 function isCopyFailure({ failures }: Failed): boolean {

@@ -20,6 +20,7 @@ test('clones of a protected lab run side by side, and are deleted when they are 
   const [one, two] = await Promise.all([source.clone({ snapshot: 'clean' }), source.clone()]);
   const ports = await Promise.all([source, one, two].map((lab) => lab.node('meta').port(22)));
   expect(new Set(ports).size).toBe(3);
+  expect(await one.port(22)).toBe(ports[1]);
 
   expect(await one.up()).toMatchObject({ operationId: null });
   await one.snapshots.save('own');

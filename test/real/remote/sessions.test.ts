@@ -42,8 +42,10 @@ test("the installed SSH configuration leaves out the user's own host, also after
   }
 });
 
-test('a first word after -- selects the node', async () => {
-  expect(await output('exec -- meta hostname')).toBe('meta\n');
+test('a first word after -- is the command, and a warning says where a node goes', async () => {
+  const { exit, stdout, stderr } = await shell('paddock exec -- meta hostname');
+  expect({ exit, stdout }).toEqual({ exit: 127, stdout: '' });
+  expect(stderr).toContain('exec meta -- COMMAND');
 });
 
 test('up --remote in a new checkout writes a manifest without a share', async () => {

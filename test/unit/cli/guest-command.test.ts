@@ -4,14 +4,14 @@ import { describe, expect, it } from 'vitest';
 import { labRegistry } from '../../../src/api/compose.ts';
 import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
-const lines = ['exec -- pwd', 'exec --parallel 2 -- pwd', 'ssh -- pwd', 'ssh -N -- ls -l'];
+const lines = ['exec -- pwd', 'ssh -- pwd'];
 
 async function reasonOf(line, home, cwd = home) {
   const options = { cwd, env: { PADDOCK_HOME: undefined } };
   return JSON.parse((await runInProcess(['--json', ...line.split(' ')], home, options)).stdout).reason;
 }
 
-describe('a failure to select the lab precedes the usage errors of a command without a node', () => {
+describe('a command without a node reports why it has no lab', () => {
   it.each(lines)('%s with a mistyped lab', async (line) => {
     expect(await reasonOf(`--lab typo ${line}`, createTestDirectory())).toBe('lab_unknown');
   });

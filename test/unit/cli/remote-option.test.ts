@@ -6,19 +6,34 @@ import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 test.each([
-  ['ssh --remote 8080:localhost:80 meta', undefined, ['8080:localhost:80']],
-  ['ssh --remote=8080 meta', undefined, ['8080']],
-  ['--lab ssh ssh meta --remote localhost:1080', undefined, ['localhost:1080']],
-  ['ssh --remote /run/a@1.sock:/tmp/b meta', undefined, ['/run/a@1.sock:/tmp/b']],
+  ['ssh -R 8080:localhost:80 meta', undefined, ['8080:localhost:80']],
+  ['ssh --remote-forward=8080 meta', undefined, ['8080']],
+  ['ssh meta --remote lab:2222', 'lab:2222', undefined],
+  ['ssh --remote ssh://lab:2222 meta', 'ssh://lab:2222', undefined],
+  ['ssh --remote 2001:470:1::1 meta', '2001:470:1::1', undefined],
+  ['ssh --remote [2001:470:1::1]:22 meta', '[2001:470:1::1]:22', undefined],
   ['ssh --remote lab meta', 'lab', undefined],
   ['ssh --remote me@lab:2222 -R 1080 meta', 'me@lab:2222', ['1080']],
-  ['--remote lab:2222 ssh --remote 1080 meta', 'lab:2222', ['1080']],
+  ['--remote lab:2222 ssh -R 1080 meta', 'lab:2222', ['1080']],
   ['ssh meta git archive --remote 1:2', undefined, undefined],
   ['exec --remote lab:2222 meta ssh', 'lab:2222', undefined],
 ])('%s has the server %s and the forwards %j', (line, server, forwards) => {
   const { global, input } = parseCommandLine(line.split(' '), commands);
-  expect([global.remote, input.options.remote]).toEqual([server, forwards]);
-  expect(input.arguments).not.toContain('-R');
+  expect([global.remote, input.options.remoteForward]).toEqual([server, forwards]);
+});
+
+test.each([
+  'ssh --remote 8080:localhost:80 meta',
+  'ssh --remote 5432:db:5432',
+  'ssh --remote=8080 meta',
+  'ssh meta --remote *:1080',
+  'ssh --remote [::1]:8080:localhost:80',
+  'ssh --remote /run/a@1.sock:/tmp/b meta',
+  'ssh --remote 1080 --remote lab meta',
+])('%s is refused, and the error names -R', (line) => {
+  expect(parseCommandLine(line.split(' '), commands)).toMatchObject({
+    failures: [{ reason: 'usage_error', problem: expect.stringContaining(' -R ') }],
+  });
 });
 
 const reasonOf = async (argv, home, env) =>

@@ -92,7 +92,10 @@ describe('empty values', () => {
   );
 
   it.each(argued)('$line: an empty $name is one usage error', async ({ line, name, command }) => {
-    const given = command.arguments.flatMap((each) => (each.name === name ? [''] : each.required ? ['x'] : []));
+    const position = command.arguments.findIndex((each) => each.name === name);
+    const given = command.arguments.flatMap(({ required }, index) =>
+      index === position ? [''] : required || index < position ? ['x'] : [],
+    );
     const typed = await runInProcess([...line.split(' '), ...given], home);
     expect(typed).toMatchObject({ exit: command.failureExit ?? 2, stdout: '' });
     expect(typed.stderr).toMatch(

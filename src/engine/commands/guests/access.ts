@@ -141,7 +141,7 @@ export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Re
 }
 
 /** The control node, or the only node. */
-export function defaultNode(state: LabState): string | undefined {
+function defaultNode(state: LabState): string | undefined {
   const nodes = existingNodes(state);
   return nodes.find(({ name }) => name === state.lab?.control || nodes.length === 1)?.name;
 }

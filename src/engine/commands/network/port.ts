@@ -56,7 +56,7 @@ export async function listOpenForwards(
 }
 
 /** Lists a node's forwards by guest port. */
-export async function listForwards(ports: EnginePorts, node: string): Promise<Result<ForwardList>> {
+export async function listForwards(ports: EnginePorts, node: string | null): Promise<Result<ForwardList>> {
   const read = await readForwards(ports, node);
   return read.ok ? ok(read.value.list) : read;
 }
@@ -64,7 +64,7 @@ export async function listForwards(ports: EnginePorts, node: string): Promise<Re
 /** Of several forwards to the guest port, prefers that to the management address, and then that from loopback. */
 export async function findPort(
   ports: EnginePorts,
-  node: string,
+  node: string | null,
   { guestPort, protocol }: GuestPort,
 ): Promise<Result<PortReport>> {
   const read = await readForwards(ports, node);
@@ -79,7 +79,7 @@ export async function findPort(
   return hostPort === null ? fail(read.value.stopped) : ok({ ...about, ...forward, hostPort });
 }
 
-async function readForwards(ports: EnginePorts, node: string) {
+async function readForwards(ports: EnginePorts, node: string | null) {
   const found = await findNode(ports, { node, command: 'port' });
   if (!found.ok) return found;
   const { state, lab, record, registration } = found.value;

@@ -292,7 +292,8 @@ withRealQemu(() => {
     expect(own.exit).toBe(255);
     expect(own.stderr).toContain('Host key verification failed');
     expect(own.stderr).toContain('restart meta');
-    expect((await lab.run(['cp', 'note', 'meta:/tmp'])).exit).toBe(1);
+    for (const paths of ['note meta:/tmp', 'note meta:', 'meta:/etc/hostname copied'])
+      expect((await lab.runJson(`cp ${paths}`)).json, paths).toMatchObject({ reason: 'guest_identity' });
   });
 
   it('purge restores the SSH configuration byte for byte', async () => {

@@ -15,8 +15,8 @@ function writeManifest(project, { host = '.', workdir = true, hasPeer = false } 
   const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
   const dev = { nodename: 'dev', vm_shares: [{ host, guest: '/src', readonly: false, workdir }] };
   const hosts = { '10.10.10.10': dev, ...(hasPeer && { '10.10.10.11': { nodename: 'tr' } }) };
-  // `env` is a program, `umask` is a builtin, and `web` is neither.
-  const children = Object.fromEntries(['env', 'umask', 'web'].map((name) => [name, { hosts: { '10.10.10.10': {} } }]));
+  // `env` is also a program.
+  const children = Object.fromEntries(['env', 'web'].map((name) => [name, { hosts: { '10.10.10.10': {} } }]));
   mkdirSync(join(path(project), 'app'), { recursive: true });
   writeFileSync(join(path(project), 'paddock.yml'), JSON.stringify({ all: { vars, hosts, children } }));
 }
@@ -29,10 +29,6 @@ withRealQemu(() => {
   });
   afterAll(() => lab.close());
 
-  test('without workdir, the first word selects a group even if it is a program', async () => {
-    expect(await from('shop').check('exec -- env pwd')).toMatchObject({ stdout: 'dev | /home/dba\n', stderr: '' });
-  });
-
   test('a workdir that is not applied yet gives a warning', async () => {
     writeManifest('shop');
     const result = await from('shop').check('exec -- pwd');
@@ -44,32 +40,23 @@ withRealQemu(() => {
     expect(await from('shop').check('exec -- pwd')).toMatchObject({ stdout: '/src\n', stderr: '' });
   });
 
-  describe('a first word that names a group', () => {
-    test.each(['exec', 'ssh'])('is refused by %s if it is also a program or a builtin', async (command) => {
+  describe.each(['exec', 'ssh'])('the first word after -- of %s', (command) => {
+    test('is the program, even if a group has its name', async () => {
+      expect(await from('shop').check(`${command} -- env pwd`)).toMatchObject({ stdout: '/src\n', stderr: '' });
+    });
+
+    test.each(['web', 'dev'])('never selects %s, and a warning says where that word goes', async (word) => {
       writeFileSync(path('shop/notes'), '');
-      for (const word of ['env', 'umask']) {
-        const { exit, stderr } = await from('shop').run(`${command} -- ${word} rm notes`);
-        expect([exit, existsSync(path('shop/notes'))]).toEqual([255, true]);
-        expect(stderr).toContain(`next: paddock ${command} dev -- ${word} rm notes\n`);
-        expect(stderr).toContain(`  or: paddock ${command} ${word} -- rm notes\n`);
-      }
+      const { exit, stderr } = await from('shop').run(`${command} -- ${word} rm notes`);
+      expect([exit, existsSync(path('shop/notes'))]).toEqual([127, true]);
+      expect(stderr).toContain(`${command} ${word} -- COMMAND`);
     });
 
-    test('has explicit forms that keep the lab and the options', async () => {
-      const { reason, next } = await from('shop').json('exec --lab default -- env pwd', refused);
-      expect([reason, next.length]).toEqual(['usage_error', 2]);
-      expect((await paste('shop', next[0])).stdout).toBe('/src\n');
-      expect((await paste('shop', next[1])).stdout).toBe('dev | /src\n');
-      const home = path('.paddock');
-      expect((await from('shop').json(`--home ${home} ssh -A -D 1080 -- env`, refused)).next).toEqual([
-        `paddock --home ${home} ssh -A -D 1080 dev -- env`,
-        `paddock --home ${home} ssh -A -D 1080 env`,
-      ]);
-    });
-
-    test('selects the group or node if it is no program, and keeps the input', async () => {
-      expect(await from('shop').output('exec -- web pwd')).toBe('dev | /src\n');
-      expect(await from('shop').output('exec -- dev cat', { stdin: 'input' })).toBe('input');
+    test('gets no warning if it is only an unknown program', async () => {
+      expect(await from('shop').run(`${command} -- absent.sh`)).toMatchObject({
+        exit: 127,
+        stderr: expect.not.stringContaining('warning'),
+      });
     });
   });
 
@@ -125,16 +112,14 @@ withRealQemu(() => {
     expect(withBrokenManifest).toMatchObject(warned);
   });
 
-  test('a node name is refused if the control node has such a program, or cannot be asked', async () => {
+  test('a node after -- is not used in place of a stopped control node', async () => {
     const project = from('shop.old/app');
     await project.check('up');
-    const forms = ['paddock exec dev -- tr hostname', 'paddock exec tr -- hostname'];
-    expect((await project.json('exec -- tr hostname', refused)).next).toEqual(forms);
     await project.check('stop dev');
-    expect((await project.json('exec -- tr hostname', refused)).next).toEqual(forms.toReversed());
-    expect(await paste('shop.old/app', forms[1])).toMatchObject({ stdout: 'tr\n', stderr: '' });
-    const stopped = await project.json('exec dev -- pwd', refused);
-    expect(await project.json('exec -- dev pwd', refused)).toEqual(stopped);
+    const { exit, stdout, stderr } = await project.run('exec -- tr hostname');
+    expect({ exit, stdout }).toEqual({ exit: 255, stdout: '' });
+    expect(stderr).toContain('exec tr -- COMMAND');
+    expect(await project.output('exec tr -- hostname')).toBe('tr\n');
   });
 
   test('a project that takes over the empty default lab does not inherit its SSH names', async () => {

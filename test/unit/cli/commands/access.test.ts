@@ -15,7 +15,7 @@ async function running(guest: Partial<Guest> = {}) {
 
 test.each([
   ['ssh -L 1:a:2 meta -AL 3:b:4 ls -L', 'meta ls -L', { local: ['1:a:2', '3:b:4'], forwardAgent: true }],
-  ['ssh -D1080 --remote=1:a:2 meta ls -R', 'meta ls -R', { dynamic: ['1080'], remote: ['1:a:2'] }],
+  ['ssh -D1080 -R1:a:2 meta ls -R', 'meta ls -R', { dynamic: ['1080'], remoteForward: ['1:a:2'] }],
   ['exec --all --parallel 2 uname -v', 'uname -v', { all: true, parallel: '2' }],
   ['exec meta ls --all', 'meta ls --all', {}],
   ['logs -f meta', 'meta', { follow: true }],
@@ -86,10 +86,11 @@ test.each([
   ['exec -- uname -a', ['meta: uname -a']],
   ['exec -- uptime', ['meta: uptime']],
   ['exec -- git log -- file', ['meta: git log -- file']],
-  ['exec -- node-1 uptime', ['node-1: uptime']],
-  ['exec -- all uptime', ['meta: uptime', 'node-1: uptime']],
+  ['exec -- node-1 uptime', ['meta: node-1 uptime']],
+  ['exec -- all uptime', ['meta: all uptime']],
+  ['exec all -- uptime', ['meta: uptime', 'node-1: uptime']],
   ['exec meta -- node-1', ['meta: node-1']],
-  ['exec -- node-1', []],
+  ['exec -- node-1', ['meta: node-1']],
   ['exec node-9 -- uptime', []],
   ['exec node-9 uptime', []],
 ])('%s runs %j', async (line, expected) => {

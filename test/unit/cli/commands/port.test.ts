@@ -46,6 +46,15 @@ async function labWith(...ports) {
   return cli;
 }
 
+test('port uses the control node if none is named', async () => {
+  const cli = await labWith(['15432:5432', '15353:5353/udp'], ['25432:5432']);
+  expect(await cli.succeed('port 5432')).toMatchObject({ node: 'db', hostPort: 15_432 });
+  expect([await cli.port('5353/udp'), await cli.port('web 5432')]).toEqual([15_353, 25_432]);
+  expect(await cli.succeed('port')).toEqual(await cli.succeed('port db'));
+  expect(await cli.succeed('port web')).toMatchObject({ node: 'web', forwards: [{ hostPort: 25_432 }] });
+  expect((await cli.run('port 65536')).answer.reason).toBe('usage_error');
+});
+
 describe('an automatic port', () => {
   test('is planned without choosing a port', async () => {
     const cli = withHelpers(modelCli());

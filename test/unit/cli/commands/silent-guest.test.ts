@@ -25,14 +25,13 @@ test.each(['exec', 'cp'])('a failed %s warns only if the guest does not answer',
   expect(await warnings()).toEqual([{ reason: 'guest_silent', node }]);
 });
 
-test('cp keeps its reason code when the host key has changed, and names that cause', async () => {
+test('cp reports a changed host key as the identity failure', async () => {
   const cli = await runningLab();
-  const { guest, seen } = cli.ports;
+  const { guest } = cli.ports;
   const result = fail(failure('copy_failed', { node, exitStatus: 255, output: '' }));
   vi.spyOn(guest, 'copy').mockResolvedValue(result);
   vi.spyOn(guest, 'check').mockResolvedValue(
     fail(failure('guest_identity', { node, detail: '', differs: 'host key', lockout: { cause: 'host_key' } })),
   );
-  expect(await sessions.cp(contextOf(cli))).toEqual(result);
-  expect(seen.at(-1)).toMatchObject({ warning: { reason: 'guest_locked_out', lockout: { cause: 'host_key' } } });
+  expect(await sessions.cp(contextOf(cli))).toMatchObject({ failures: [{ reason: 'guest_identity', node }] });
 });
