@@ -86,7 +86,7 @@ it.each([
 it('up prints the forwards and counts a changed forward', async () => {
   const fixture = lab();
   await bringUp(fixture, manifest());
-  const text = operationText('up', await bringUp(fixture, manifest(forward)));
+  const text = operationText('up', await bringUp(fixture, manifest(forward)), {});
   expect(text).toContain('meta: forwards 127.0.0.1:8080:80');
   expect(text).toContain('1 updated, 1 unchanged');
 });

@@ -33,7 +33,7 @@ describe('operation summary', () => {
     ['start_vm', 'pending'],
   ])('omits the accelerator if the step %s is %s', (kind, state) => {
     const steps = [{ node: 'meta', kind, state }];
-    expect(operationText('restart', report({ nodes: [node('meta')], steps }))).not.toContain('tcg');
+    expect(operationText('restart', report({ nodes: [node('meta')], steps }), {})).not.toContain('tcg');
   });
 
   it('prints an aligned row for each node, then the totals', () => {
@@ -45,7 +45,7 @@ describe('operation summary', () => {
         warnings: [{ reason: 'guest_setup_limited', detail: 'clock is off' }],
       }),
     ];
-    expect(operationText('up', report({ nodes, steps: started('meta') })).split('\n')).toEqual([
+    expect(operationText('up', report({ nodes, steps: started('meta') }), {}).split('\n')).toEqual([
       'NODE    ACTION     STATE    READY  ADDRESS      SSH',
       'meta    created    running  yes    10.10.10.10  dba@127.0.0.1:40022',
       'node-1  unchanged  running  yes    10.10.10.11  dba@127.0.0.1:40022',
@@ -56,7 +56,7 @@ describe('operation summary', () => {
   });
 
   it('reports that there was nothing to do', () => {
-    const text = operationText('up', report({ operationId: null, nodes: [node('meta', { action: 'none' })] }));
+    const text = operationText('up', report({ operationId: null, nodes: [node('meta', { action: 'none' })] }), {});
     expect(text.split('\n').at(-1)).toBe('up: nothing to do');
   });
 
@@ -66,14 +66,14 @@ describe('operation summary', () => {
       node('b', { state: 'error', ready: false }),
       node('c', { state: 'pending', action: 'none', ssh: null }),
     ];
-    const lines = operationText('up', report({ status: 'partial', nodes })).split('\n');
+    const lines = operationText('up', report({ status: 'partial', nodes }), {}).split('\n');
     expect(lines.at(-1)).toBe('up partial: 1 created, 1 error, 1 pending');
     expect(lines[3]).toBe('c     -        pending  -      10.10.10.10  -');
   });
 
   it('counts nodes, not snapshots, after a deletion', () => {
     const nodes = ['a', 'b'].map((name) => node(name, { action: 'snapshot_deleted' }));
-    const lines = operationText('snapshot delete', report({ nodes })).split('\n');
+    const lines = operationText('snapshot delete', report({ nodes }), {}).split('\n');
     expect(lines.at(-1)).toBe('snapshot delete complete: snapshot deleted on 2 nodes');
   });
 
@@ -88,14 +88,14 @@ describe('operation summary', () => {
       file: 'disks/d.qcow2',
       retainedAt: '2026-01-01T00:00:00.000Z' as Instant,
     };
-    expect(operationText('destroy', report({ retained: [disk] }))).toContain(
+    expect(operationText('destroy', report({ retained: [disk] }), {})).toContain(
       'retained disk: /data of node-1, 128GiB, disks/d.qcow2',
     );
   });
 
   it('lists the nodes by accelerator if they differ', () => {
     const nodes = [node('a'), node('b', { accelerator: { name: 'kvm', reason: 'works' } })];
-    const text = operationText('up', report({ nodes, steps: started('a', 'b') }));
+    const text = operationText('up', report({ nodes, steps: started('a', 'b') }), {});
     expect(text).toContain('accelerator: tcg (/dev/kvm never finished): a');
     expect(text).toContain('accelerator: kvm (works): b');
   });
