@@ -1,6 +1,7 @@
 // Builds dist/: the launchers (paddock.cjs, paddock-inventory.cjs), the minified bundle (program.cjs), its V8 code cache
 // (program.cache), the network switch (switch.cjs), the library (library.cjs) with its declarations and its worker
-// (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for the live view and the HTTP client.
+// (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for the live view, the HTTP client
+// and transliteration.
 // THIRD-PARTY-NOTICES.txt covers the bundled packages.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
@@ -12,6 +13,7 @@ import { renderNotices } from './lib/notices.mjs';
 const chunks = [
   { entry: 'src/ui/tui/live-view.tsx', file: 'tui.mjs', name: 'openLiveView' },
   { entry: 'src/host/images/undici.ts', file: 'http.mjs', name: 'createDispatcher' },
+  { entry: 'src/host/system/transliterate.ts', file: 'ascii.mjs', name: 'transliterate' },
 ];
 const executables = [
   { entry: 'src/main.ts', name: 'paddock' },

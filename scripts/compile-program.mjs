@@ -45,6 +45,7 @@ mkdirSync('bin');
 for (const name of programs) writeFileSync(join('bin', name), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
 process.env.PATH = `${join(folder, 'bin')}:${process.env.PATH}`;
 process.env.PADDOCK_HOME = join(folder, 'home');
+delete process.env.PADDOCK_LAB;
 process.env.PADDOCK_CACHE = join(folder, 'cache');
 
 const output = [];

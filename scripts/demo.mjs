@@ -12,7 +12,7 @@ const nodes = [
   { name: 'meta', address: '10.10.10.10' },
   { name: 'node-1', address: '10.10.10.11' },
 ];
-const env = { ...process.env, PADDOCK_HOME: home, PADDOCK_CACHE: cache };
+const env = { ...process.env, PADDOCK_HOME: home, PADDOCK_LAB: undefined, PADDOCK_CACHE: cache };
 
 function print(text) {
   process.stdout.write(`${text}\n`);

@@ -104,7 +104,7 @@ async function openProject(subject: Subject): Promise<Project> {
   execFileSync('git', ['init', '--quiet', directory]);
   const image = ['--image', 'local-debian'];
   // A build without the preset offers this manifest instead.
-  if ((await lab.run(['init', 'dev', ...image])).exit !== 0) await run(lab, ['init', '--share', ...image]);
+  await run(lab, ['init', 'dev', ...image]);
   await run(lab, ['up']);
   await lab.guest('dev', 'systemctl is-system-running --wait');
 

@@ -104,11 +104,9 @@ const furtherCases = [
   'sequence/checkpoints',
   'sequence/faults',
   'sequence/image-override',
-  'sequence/ownership-random',
   'sequence/raw-disks',
   'sequence/rebuilds',
   'sequence/regressions',
-  'sequence/released-selection',
   'sequence/removed-disks',
   'sequence/reports',
   // crash/every-point and crash/every-command/recreate

@@ -2,11 +2,11 @@
 import { existsSync, statSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { RemoteRecord } from '../core/remote/record.ts';
-import type { RegisteredLab } from '../ports/labs.ts';
 import { directories, labRegistry } from './compose.ts';
 import type { Environment } from './environment.ts';
 import { forgetServer } from './remote/registry.ts';
-import { labOfProject, labsBeforeMove, labsOfProject, readLabs, selectByName } from './selection/select-lab.ts';
+import { releaseLab } from './selection/claims.ts';
+import { readLabs } from './selection/records.ts';
 
 type Location = Pick<Environment, 'env' | 'cwd'>;
 
@@ -24,56 +24,46 @@ interface Attachment {
 
 /**
  * Makes `directory` the project of an existing lab, and that lab the one that the directory selects. The other labs of a
- * moved project follow in their order.
+ * moved project follow.
  */
 export async function attachLab(location: Location, name: string, directory: string): Promise<Result<Attachment>> {
-  const labs = await readLabs(location);
+  const labs = await readLabs(location.env, [directory]);
   if (!labs.ok) return labs;
-  const lab = selectByName(labs.value, name, location);
+  const lab = labs.value.select(name);
   if (!lab.ok) return lab;
   if (!existsSync(directory) || !statSync(directory).isDirectory())
     return fail(failure('usage_error', { problem: `${directory}: not a directory` }));
   const project = directories.realPath(directory);
-  const present = labsOfProject(labs.value, project);
-  const arriving = movedLabs(labs.value, lab.value, project);
-  const moved = arriving.map((each) => each.name).filter((other) => other !== name);
+  const previous = lab.value.recorded ?? lab.value.project;
+  const present = labs.value.at(project);
+  // After a move to another file system, the only evidence is that the old directory is gone and the new one has no lab.
+  const hasLeft = previous !== null && !existsSync(previous) && present.length === 0;
+  const arriving = hasLeft ? labs.value.at(previous) : present.filter(({ recorded }) => typeof recorded === 'string');
+  const moved = arriving.filter((each) => each.name !== name);
+  const isLeaving = lab.value.project !== project && !hasLeft;
+  const left = isLeaving ? await labs.value.keepOthersSecondary(lab.value) : ok(undefined);
+  if (!left.ok) return left;
   // The named lab comes first, so that an interruption cannot leave another lab selected.
-  const records = [
-    { name, project, priority: (present[0]?.priority ?? 0) + 1 },
-    ...moved.map((other, index) => ({ name: other, project, priority: (present.at(-1)?.priority ?? 0) - 1 - index })),
-  ];
-  for (const record of records) {
-    const written = await labRegistry.write(location.env, record);
-    if (!written.ok) return written;
-  }
-  const before = (present[0] ?? arriving[0])?.name ?? name;
-  return ok({ lab: name, project, previous: lab.value.project, moved, switchedFrom: before === name ? null : before });
+  const records = moved.map((each) => labs.value.newRecord(each.name, project, { isMain: false }));
+  const written = await labs.value.write([labs.value.newRecord(name, project, { isMain: true }), ...records]);
+  if (!written.ok) return written;
+  const before = (labs.value.mainOf(project) ?? arriving[0])?.name ?? name;
+  const switchedFrom = before === name ? null : before;
+  return ok({ lab: name, project, previous, moved: moved.map((each) => each.name), switchedFrom });
 }
 
-/** After a move to another file system, the only evidence is that the old directory is gone and the new one has no lab. */
-function movedLabs(
-  labs: readonly RegisteredLab[],
-  { project }: RegisteredLab,
-  directory: string,
-): readonly RegisteredLab[] {
-  const renamed = labsBeforeMove(labs, directory);
-  if (renamed.length > 0) return renamed;
-  const hasMoved = project !== null && !existsSync(project) && labOfProject(labs, directory) === undefined;
-  return hasMoved ? labsOfProject(labs, project) : [];
-}
-
-/** Releases the name and the project directory of an empty lab. */
+/** Releases the name and the project directory of an empty lab. A name that no lab has is free already. */
 export async function forgetLab(
   location: Environment,
   name: string,
   { detach = false } = {},
 ): Promise<Result<RemoteRecord | null>> {
-  const labs = await labRegistry.read(location.env);
-  const lab = labs.ok ? selectByName(labs.value, name, location) : labs;
+  const labs = await readLabs(location.env);
+  const lab = labs.ok ? labs.value.select(name, { allowNew: true }) : labs;
   if (!lab.ok) return lab;
   const released = await forgetServer(location, { ...lab.value, detach });
   if (!released.ok) return released;
   if ((await labRegistry.contents(lab.value.home)) !== 'nothing') return fail(failure('lab_not_empty', { name }));
-  const removed = await labRegistry.remove(location.env, name);
+  const removed = await releaseLab(location.env, name);
   return removed.ok ? released : removed;
 }

@@ -9,6 +9,7 @@ import { system } from '../host/system/platform.ts';
 import type { LabLocation, LabPorts } from './environment.ts';
 import { version } from './version.ts';
 
+export { transliterate } from '../host/system/transliterate.ts';
 export { createManifestFiles, directories, labRegistry, userHome };
 
 export function composeState({

@@ -15,7 +15,7 @@ import { createPrograms, isInstalled, searchPath } from '../host/system/exec.ts'
 import { system } from '../host/system/platform.ts';
 import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
 import type { OtherLabs } from '../ports/labs.ts';
-import type { Layout, StateStore } from '../ports/state.ts';
+import type { Layout } from '../ports/state.ts';
 import type { HostInfo } from './adapters.ts';
 import { composeState } from './compose-state.ts';
 import {
@@ -49,7 +49,6 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
   const adapters = createAdapters(environment, state.value, hostInfo(environment));
   const manifests = withProjectManifest(adapters.manifests, environment);
   const approver = withLabName(adapters.approver, environment);
-  const discardGuard = composeDiscardGuard(state.value.store, environment);
   return ok({
     version,
     events,
@@ -57,32 +56,8 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
     ...adapters,
     manifests,
     approver,
-    discardGuard,
-    writeGuard: composeWriteGuard({ ...state.value, manifests }, environment),
     otherLabs: otherLabs(environment),
   });
-}
-
-export function composeDiscardGuard(
-  store: Pick<StateStore, 'operations'>,
-  location: LabLocation,
-): LabPorts['discardGuard'] {
-  return async (state, discarded) => {
-    const { requireOwnData } = await import('./selection/discard-guard.ts');
-    return requireOwnData({ store }, location, { state, discarded });
-  };
-}
-
-export function composeWriteGuard(
-  ports: Pick<ReadOnlyPorts, 'manifests' | 'identifiers' | 'layout'> & {
-    readonly store: Pick<StateStore, 'operations'>;
-  },
-  location: LabLocation,
-): NonNullable<LabPorts['writeGuard']> {
-  return async (state, write) => {
-    const { requireOwnWrite } = await import('./selection/discard-guard.ts');
-    return requireOwnWrite(ports, location, { state, write });
-  };
 }
 
 function otherLabs({ env, cwd }: LabLocation): OtherLabs {

@@ -38,8 +38,6 @@ export interface RemoteCalls {
   run(operation: string, request: unknown, context: OperationContext): Promise<Result<unknown>>;
   /** Updates this machine's files after a command that may have changed the nodes. */
   finish(command: string, context: OperationContext): Promise<readonly Failure[]>;
-  /** Reads the lab's history over the connection of an earlier call. */
-  readonly operations: LabPorts['store']['operations'];
   /** Ends the worker on the server. The end of this process does the same. */
   close(): Promise<void>;
 }

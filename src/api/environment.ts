@@ -1,7 +1,6 @@
 // The inputs that callers supply to open a lab, and the ports that they get back.
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { IgnoredName } from '../core/errors/lab.ts';
 import type { Readable, Writable } from 'node:stream';
 import { oneLine } from '../core/base/text.ts';
 import type { TextDestination } from '../core/base/wrap.ts';
@@ -20,15 +19,17 @@ import type { Layout, StateStore } from '../ports/state.ts';
 /** Ansible passes no options to an inventory script, so this variable takes the place of `-f`. */
 export const manifestVariable = 'PADDOCK_INVENTORY_MANIFEST';
 
+export type Env = { readonly [name: string]: string | undefined };
+
 /** The inputs that locate a lab. */
 export interface LabLocation {
-  readonly env: { readonly [name: string]: string | undefined };
+  readonly env: Env;
   /** Null if the working directory has been deleted. */
   readonly cwd: string | null;
-  /** The lab directory, or null to use PADDOCK_HOME or the default. */
+  /** The lab directory, or null to use PADDOCK_HOME. */
   readonly home: string | null;
   /** The result of `selectLab`, which takes precedence over `home`. */
-  readonly selected?: SelectedLab;
+  readonly selected?: SelectedLab | undefined;
 }
 
 export interface SelectedLab {
@@ -39,20 +40,21 @@ export interface SelectedLab {
   readonly project: string | null;
   /** The recorded identity of the project directory. */
   readonly identity?: string | null;
-  readonly selectedBy: 'home' | 'name' | 'directory';
+  /** With `nothing`, the caller is outside every project, and `home` never holds a lab. */
+  readonly selectedBy: 'home' | 'name' | 'directory' | 'nothing';
   /** Set if the lab is not registered yet, and `up` gives it to this project. */
   readonly newProject?: string;
-  /** Set for `--lab .`. */
-  readonly isNearest?: true;
-  /** Set if the lab directory overrides the name of another lab. */
-  readonly ignored?: IgnoredName & {
-    /** PADDOCK_HOME selects the main lab of the named lab's project. */
-    readonly selectsOriginal: boolean;
-  };
   /** The absolute path of the specified or discovered manifest. Null if there is no such project file. */
   readonly manifest: string | null;
   /** Set by `locateLab` if the lab is on a server. `home` then holds only the record and copies of keys. */
   readonly remote?: RemoteRecord & { readonly isRecorded: boolean };
+}
+
+/** The project that a directory selected when the library opened it. `name` is its lab, for as long as that exists. */
+export interface OpenedLab {
+  readonly project: string;
+  readonly name: string | null;
+  readonly identity: string | null;
 }
 
 /** Selects a lab by its directory. */

@@ -1,18 +1,13 @@
 // Summarizes every lab of the user. Takes no lock.
-import { existsSync } from 'node:fs';
 import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
-import { standingOf } from '../core/plan/lab-use.ts';
-import { defaultLabName } from '../core/state/paths.ts';
 import { labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import type { Summary } from './operations/inspect.ts';
 import { locateLab } from './remote/locate.ts';
-import { gatherFacts } from './selection/facts.ts';
-import { isInPlace } from './selection/project.ts';
-import { readLabs } from './selection/select-lab.ts';
+import { isInPlace, readLabs } from './selection/records.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
 
@@ -26,31 +21,25 @@ export interface LabSummary extends Lab, Summary {
 
 /** Lists the named labs, and the selected lab if it has no name. A lab that cannot be read has the state `unknown`. */
 export async function listLabs(environment: Environment): Promise<Result<readonly LabSummary[]>> {
-  const labs = await readLabs(environment);
+  const labs = await readLabs(environment.env, [environment.cwd]);
   if (!labs.ok) return labs;
   const { selected } = environment;
   const summaries: LabSummary[] = [];
   const unreachable = new Map<string, Failed>();
   for (const { name, home, project, identity = null } of [
-    ...labs.value,
+    ...labs.value.all,
     ...(selected?.name === null ? [selected] : []),
   ]) {
-    const isImplicit = name === defaultLabName || name === null;
-    if (isImplicit && (await labRegistry.contents(home)) === 'nothing') continue;
+    if (name === null && (await labRegistry.contents(home)) === 'nothing') continue;
     const lab = { name, home, project };
     const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
     const remote = located.ok ? located.value.remote : undefined;
     const summary = located.ok ? await summarize({ ...environment, selected: located.value }, unreachable) : located;
-    const current = labs.value.filter((each) => each.project === project && isInPlace(each));
-    const caller = { env: environment.env, cwd: project, manifest: null };
-    const isReplaced =
-      (current.length > 0 && current.every((each) => each.name !== name)) ||
-      standingOf(await gatherFacts({ ...lab, identity }, caller, { skipsHistory: true })) === 'stranger';
     summaries.push({
       ...lab,
       ...(remote !== undefined && { server: remote.server }),
       selected: selected?.name === name,
-      projectMissing: project !== null && (isReplaced || !existsSync(project)),
+      projectMissing: project !== null && !isInPlace({ project, identity }),
       ...(summary.ok ? summary.value : await unknownSummary(home, summary)),
     });
   }

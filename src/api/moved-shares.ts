@@ -1,19 +1,21 @@
 // Keeps the nodes of a moved project from starting with the directory that has taken its old path.
 import { existsSync } from 'node:fs';
+import { isAtOrBelow } from '../core/base/paths.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { OperationContext } from './context.ts';
-import { readState } from './selection/facts.ts';
-import { areNested, firstManifest, readWorkdirs, workdirsOf } from './selection/project.ts';
+import { firstManifest, readWorkdirs, workdirsOf } from './selection/project.ts';
 
 /** Fails if a node's work directory lies outside the project, although the project's manifest shares the project. */
 export async function requireProjectShares(
-  { selected, env }: OperationContext,
+  { selected, readOnlyPorts }: OperationContext,
   scope: readonly string[] | null,
 ): Promise<Result<void>> {
   const project = selected?.project ?? null;
   if (selected === undefined || project === null) return ok(undefined);
-  const overlaps = (share: string): boolean => areNested(share, project);
-  for (const applied of Object.values((await readState(selected.home, env))?.lab?.applied ?? {})) {
+  const overlaps = (share: string): boolean => isAtOrBelow(share, project) || isAtOrBelow(project, share);
+  const ports = readOnlyPorts();
+  const state = ports.ok ? await ports.value.store.read() : ports;
+  for (const applied of Object.values((state.ok ? state.value : null)?.lab?.applied ?? {})) {
     const workdirs = workdirsOf([applied]);
     const [host] = workdirs.filter((share) => existsSync(share));
     const node = applied.spec.name;

@@ -161,6 +161,6 @@ export const operations = Object.fromEntries(
 export async function suggestedManifest(context: OperationContext): Promise<ManifestOptions> {
   const path = await operations['manifest path']({}, context);
   if (!path.ok) return { file: null };
-  const { keepingLab } = await import('./selection/suggested-manifest.ts');
+  const { keepingLab } = await import('./selection/lab-choice.ts');
   return { ...path.value, ...(await keepingLab(path.value.file, context)) };
 }

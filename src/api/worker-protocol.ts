@@ -1,5 +1,6 @@
 // The messages between the library and a worker process, which runs one call at a time.
 import type { DisplayEvent } from '../core/events.ts';
+import type { OpenedLab } from './environment.ts';
 import type { RequestOf } from './operations.ts';
 
 /** The operations that the library offers. */
@@ -45,8 +46,7 @@ export interface WorkerRequest {
   readonly home: string | null;
   readonly lab: string | null;
   readonly remote: string | null;
-  /** The working directory selected `lab` when it was opened. The caller did not name it. */
-  readonly labInferred?: boolean;
+  readonly opened?: OpenedLab;
   /** True if the caller answers `confirm` messages. */
   readonly canApprove: boolean;
   /** The worker may stay for another call. */

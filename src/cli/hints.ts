@@ -52,6 +52,7 @@ const foreignOptions: readonly ForeignOption[] = [
     flags: ['--playbook'],
     hint: 'To run any playbook, use paddock ansible-playbook FILE',
   },
+  { commands: ['init'], flags: ['--share'], hint: 'For a node that works in this checkout, use paddock init dev' },
   { commands: ['logs'], flags: ['--tail'], hint: 'To show the last lines, use -n COUNT' },
   { commands: ['stop'], flags: ['-f'], hint: 'To skip the guest shutdown, use --force' },
   {

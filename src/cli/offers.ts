@@ -1,19 +1,16 @@
 // On a terminal, turns the advice of some errors into a question. run.ts follows the advice and repeats the command.
-import { relative } from 'node:path';
-import { userHome } from '../api/compose.ts';
-import { findCheckoutManifest, isAtOrBelow } from '../api/selection/project.ts';
+import { holdsHome } from '../api/selection/project.ts';
 import { oneLine, shellQuote } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Failure } from '../core/errors/result.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
-import { defaultLabName } from '../core/state/paths.ts';
 import type { CallName } from '../core/traits.ts';
-import { commandArguments, formatCommand, type InvocationOptions } from '../ui/errors.ts';
+import { commandArguments, formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
 import { projectFile } from './commands/setup.ts';
 import { projectImage } from './init-settings.ts';
-import { devCheckout } from './init-share.ts';
+import { devCheckout } from './init-dev.ts';
 
 export interface Offer {
   /** The name of the suggested command. */
@@ -22,8 +19,6 @@ export interface Offer {
   readonly question?: string;
   /** The complete arguments of the command to run first. */
   readonly remedy?: readonly string[];
-  /** The repeated command creates a separate lab. */
-  readonly isSeparate?: boolean;
   /** Printed after the error if the user declines. */
   readonly alternative?: string;
   /** The manifest for the repeated command. */
@@ -32,13 +27,12 @@ export interface Offer {
 
 type Proposal = Omit<Offer, 'advice'> | null;
 /** `invocation` has the options of the commands that the failure suggests. */
-type Rule = (next: NextCommand, invocation: Invocation, failure: Failure) => Proposal | Promise<Proposal>;
+type Rule = (next: NextCommand, invocation: Invocation) => Proposal | Promise<Proposal>;
 
 /** By the failed command, and then by the command that it suggests. No remedy here may discard data. */
 const rules: { readonly [Name in CallName]?: Readonly<Record<string, Rule>> } = {
   up: {
     init: offerManifest,
-    up: offerSeparateLab,
     setup: (next, { commandOptions }) => ({ remedy: commandArguments(next, commandOptions) }),
   },
   ssh: {
@@ -57,61 +51,34 @@ export async function findOffer(
   invocation: Invocation,
 ): Promise<Offer | null> {
   const [next = [], ...others] = failures.map((each) => describeFailure(each).next[0] ?? []);
-  const [[advice], [failure]] = [next, failures];
-  if (advice === undefined || failure === undefined || others.some(([name]) => name !== advice)) return null;
-  const proposal = await rules[command]?.[advice]?.(next, invocation, failure);
-  if (!proposal) return null;
-  const isDefault = failure.reason === 'lab_of_other_project' && failure.name === defaultLabName;
-  const line = formatCommand(['up', '--lab', defaultLabName], invocation.commandOptions);
-  return {
-    advice,
-    ...proposal,
-    ...(isDefault && { alternative: `To use lab ${defaultLabName} from here, run: ${line}` }),
-  };
+  const [advice] = next;
+  if (advice === undefined || others.some(([name]) => name !== advice)) return null;
+  const proposal = await rules[command]?.[advice]?.(next, invocation);
+  return proposal ? { advice, ...proposal } : null;
 }
 
 /** A session with a command may be part of a script that runs in a terminal. */
 function beforeShell(question: (node: string, commandLine: string) => string): Rule {
   return (next, { arguments: words, omitsNode, options, commandOptions }) => {
     if (words.length > (omitsNode ? 0 : 1) || options['forwardOnly'] === true) return null;
-    const remedy = commandArguments(next, withoutOthersManifest(commandOptions));
+    const remedy = commandArguments(next, commandOptions);
     return { remedy, question: question(next[1] ?? '', oneLine(shellQuote(['paddock', ...remedy]))) };
   };
 }
 
-/** In another project, `up` must see that project, and not the manifest of the lab that was selected. */
-function withoutOthersManifest(options: InvocationOptions): InvocationOptions {
-  return options.otherProject === undefined ? options : { ...options, file: null, image: undefined };
-}
-
-function offerSeparateLab(_next: NextCommand, _invocation: Invocation, failure: Failure): Proposal {
-  if (failure.reason !== 'lab_of_other_project' || failure.isApplied !== true) return null;
-  const question = `${ownerLine(failure)}Create the separate lab ${failure.suggestedName ?? ''} for this project?`;
-  return { question, isSeparate: true };
-}
-
-function ownerLine(failure: Failure): string {
-  return failure.reason === 'lab_of_other_project'
-    ? `Lab ${failure.name} belongs to ${JSON.stringify(failure.owner)}.\n`
-    : '';
-}
-
 /** The advice to convert a Vagrantfile or an inventory stays an error, because a conversion has choices. */
-async function offerManifest(next: NextCommand, invocation: Invocation, failure: Failure): Promise<Proposal> {
+async function offerManifest(next: NextCommand, invocation: Invocation): Promise<Proposal> {
   const { cwd, env, global, commandOptions } = invocation;
   const image = projectImage(invocation);
   if (next.includes('--from') || invocation.arguments.length > 0 || cwd === null || !image.ok) return null;
   // A project in the home directory would contain every other project.
-  if (isAtOrBelow(userHome(env), cwd)) return null;
-  const existing = await findCheckoutManifest(invocation);
-  if (existing !== null)
-    return { file: existing, question: `There is no manifest here. Start the nodes of ${relative(cwd, existing)}?` };
+  if (holdsHome(cwd, env)) return null;
   const [file, shared] = [projectFile(invocation), await devCheckout(invocation)];
   const system = findCatalogImage(image.value)?.family.title ?? image.value;
   const access = shared === null ? '' : ` that can edit ${shared === cwd ? 'this directory' : oneLine(shared)}`;
   const server = global.remote === undefined ? [] : ['--remote', global.remote];
   return {
-    question: `${ownerLine(failure)}There is no manifest here. Write ${file} with one ${system} node${access}, and start it?`,
+    question: `There is no manifest here. Write ${file} with one ${system} node${access}, and start it?`,
     remedy: commandArguments(['init', 'dev', '--image', image.value, ...server], commandOptions),
     alternative: `To write that manifest later, run: ${formatCommand(['init', 'dev'], commandOptions)}`,
     ...(file.includes('/') && { file }),

@@ -19,7 +19,7 @@ export const globalOptions: readonly OptionSpec[] = [
   { flags: '-v, --verbose', description: 'Print detailed progress, and every finding and note' },
   {
     flags: '--lab <name>',
-    description: "Lab name, or . for the nearest manifest's own lab (default: $PADDOCK_LAB or the project's lab)",
+    description: "Lab name, or . for the project's main lab (default: $PADDOCK_LAB or .)",
   },
   {
     flags: '--remote <server>',
@@ -27,7 +27,7 @@ export const globalOptions: readonly OptionSpec[] = [
   },
   {
     flags: '--home <directory>',
-    description: 'Lab directory; overrides --lab, except to discard data (default: $PADDOCK_HOME)',
+    description: 'Lab directory, in place of a name (default: $PADDOCK_HOME)',
   },
 ];
 

@@ -1,25 +1,22 @@
 // Runs one command line, from parsing to output and exit status.
 import { checkLabAgents } from '../api/agent.ts';
-import { askUser, composeNewFiles } from '../api/compose.ts';
+import { askUser, composeNewFiles, labRegistry } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
 import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
-import { selectLab } from '../api/selection/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
-import { withConversionHint } from '../api/selection/conversion-hint.ts';
-import { withExistingNodes, withUnknownLab } from '../api/selection/missing-manifest.ts';
+import { withLabAdvice } from '../api/selection/advice.ts';
 import { describeUndecodableDirectory } from '../api/working-directory.ts';
 import { oneLine } from '../core/base/text.ts';
 import { columnsOf } from '../core/base/wrap.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
-import type { LabWork } from '../core/plan/lab-use.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
 import { type CallName, readsManifest, traits } from '../core/traits.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failureOptions, success, type Output } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
-import { otherProjectOf, withLabDetails } from '../ui/results.ts';
+import { withLabDetails } from '../ui/results.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
 import {
@@ -59,8 +56,6 @@ interface Execution extends Pick<Presentation, 'commandOptions'> {
 interface Attempt extends Pick<Invocation, 'isRemedy'> {
   /** The advice that has been offered for this command, and is not offered again. */
   readonly offered?: readonly string[];
-  /** The user has accepted the offer of a separate lab. */
-  readonly isSeparate?: boolean;
 }
 
 interface Call {
@@ -97,7 +92,7 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
     const { command, input } =
       line.kind === 'run' ? line : { command: versionCommand, input: { arguments: [], options: {} } };
     const context = { host, presentation, views, attempt };
-    const { outcome, commandOptions, offer } = await rejectOnStall(execute(command, input, context));
+    const { outcome, commandOptions, offer } = await rejectOnStall(execute(command, { ...input, argv }, context));
     if (offer !== null && attempt.offered?.includes(offer.advice) !== true)
       return await followOffer(
         offer,
@@ -121,7 +116,7 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
 
 /** Asks, runs the remedy, and repeats the command line. A refusal leaves the error that the question has replaced. */
 async function followOffer(
-  { advice, question, remedy, file, isSeparate = false, alternative }: Offer,
+  { advice, question, remedy, file, alternative }: Offer,
   {
     argv,
     name,
@@ -144,14 +139,14 @@ async function followOffer(
     if (exit !== 0) return presentation.failureExit ?? exit;
   }
   const offered = [...(attempt.offered ?? []), advice];
-  return runCli(file === undefined ? argv : [...argv, '-f', file], host, {
-    ...attempt,
-    offered,
-    isSeparate: isSeparate || attempt.isSeparate === true,
-  });
+  return runCli(file === undefined ? argv : [...argv, '-f', file], host, { ...attempt, offered });
 }
 
-async function execute(command: Command, typed: CommandInput, context: Omit<Context, 'choice'>): Promise<Execution> {
+async function execute(
+  command: Command,
+  { argv, ...typed }: CommandInput & { readonly argv: readonly string[] },
+  context: Omit<Context, 'choice'>,
+): Promise<Execution> {
   const { host, presentation, views } = context;
   const { global, streams } = presentation;
   const notify = async (event: Event): Promise<void> => {
@@ -159,27 +154,26 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     await writeAll(streams.stderr, `${oneLine(line ?? '')}\n`);
   };
   const location = { ...processContext(host, presentation), home: global.home, lab: global.lab ?? null };
-  const { input, lab } = await splitQualifiedNode(command, typed, { ...location, streams });
+  const { input, lab } = await splitQualifiedNode(command, typed, location);
   const isDryRun = flag(input, 'dryRun');
   const interactive = isInteractive(input, presentation);
+  const name = flag(input, 'purge') ? 'purge' : command.name;
   const choice = await chooseLab({
     ...location,
     lab,
     remote: global.remote ?? null,
-    command: command.name,
+    command: name,
+    words: argv,
     file: textOption(input, 'file'),
     needsManifest: needsManifest(command, input),
     dryRun: isDryRun,
-    works: interactive ? terminalWork(command) : [],
-    namesNodes: input.arguments.length > 0,
-    isSeparate: context.attempt.isSeparate === true,
     notify,
   });
   const invocation = createInvocation(command, input, { ...context, choice });
   const ended = await runCommand(command, invocation);
   const outcome = await withAdvice(ended, { command, invocation });
   closeViews(views);
-  if (!isDryRun) for (const event of await finishCall(command.name, invocation)) await notify(event);
+  if (!isDryRun) for (const event of await finishCall(name, invocation)) await notify(event);
   if (checksAgent(command, input, { outcome, interactive }) && !isDryRun && !host.signal.aborted)
     for (const event of await checkLabAgents(invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
@@ -210,11 +204,6 @@ function checksAgent(
   return interactive && hasCommand && hasFailed;
 }
 
-function terminalWork({ name, takesGuestCommand }: Command): readonly LabWork[] {
-  if (takesGuestCommand === true) return ['shell'];
-  return name === 'up' ? ['offer'] : [];
-}
-
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
 async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call): Promise<CommandOutcome> {
   if (outcome.kind !== 'failed') return outcome;
@@ -222,8 +211,7 @@ async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call
   // Every path below the directory is wrong, which may be the cause of the failure.
   if (problem !== null && outcome.failures.every(({ reason }) => reason !== 'usage_error'))
     return { ...outcome, failures: [...outcome.failures, failure('usage_error', { problem })] };
-  const explained = await withExistingNodes(outcome.failures, command.name, invocation);
-  const failures = await withUnknownLab(await withConversionHint(explained, invocation), invocation);
+  const failures = await withLabAdvice(outcome.failures, command.name, invocation);
   if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }
@@ -232,15 +220,15 @@ async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call
 async function splitQualifiedNode(
   command: Command,
   input: CommandInput,
-  location: Omit<Environment, 'openEvents'> & { readonly lab: string | null },
+  location: Pick<Environment, 'env'> & { readonly lab: string | null },
 ): Promise<{ readonly input: CommandInput; readonly lab: string | null }> {
   const unchanged = { input, lab: location.lab };
   const [first = '', ...rest] = input.arguments;
   const [, node, lab] = /^([\w-]+)\.([\w-]+)$/u.exec(first) ?? [];
   if (command.takesGuestCommand !== true || input.omitsNode === true || flag(input, 'all')) return unchanged;
   if (node === undefined || lab === undefined) return unchanged;
-  const selected = await selectLab({ ...location, lab: location.lab ?? lab, file: null });
-  if (!selected.ok || selected.value.name !== lab) return unchanged;
+  const labs = (location.lab ?? lab) === lab ? await labRegistry.read(location.env) : null;
+  if (labs?.ok !== true || labs.value.every(({ name }) => name !== lab)) return unchanged;
   return { lab, input: { options: input.options, arguments: [node, ...rest] } };
 }
 
@@ -266,11 +254,7 @@ function needsManifest(command: Command, input: CommandInput): boolean {
 /** Adds the lab's details, and starts the text of some commands with the lab's name or its server. */
 function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name }, invocation }: Call): CommandOutcome {
   if (outcome.kind !== 'result' && outcome.kind !== 'failed') return outcome;
-  const detailed = withLabDetails(outcome, {
-    command: name,
-    lab,
-    otherProject: invocation.commandOptions.otherProject,
-  });
+  const detailed = withLabDetails(outcome, name, lab);
   const heading = headingOf(lab, name, flag(invocation, 'dryRun'));
   if (heading === null) return detailed;
   const withHeading = <T extends Output>(output: T): T => ({ ...output, text: [heading, output.text].join('\n\n') });
@@ -349,9 +333,8 @@ function createInvocation(
   const { color, global, streams } = presentation;
   // Suggested commands repeat `--remote` until the lab remembers its server.
   const remote = choice.ok && choice.value.lab.remote?.isRecorded !== true ? (global.remote ?? null) : null;
-  const otherProject = choice.ok ? otherProjectOf(choice.value, presentation.commandOptions) : undefined;
   const lab = choice.ok ? choice.value.labOption : null;
-  const commandOptions = { ...presentation.commandOptions, lab, remote, otherProject };
+  const commandOptions = { ...presentation.commandOptions, lab, remote };
   const shared = processContext(host, presentation);
   const environment: Environment = {
     ...shared,

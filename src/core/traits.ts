@@ -1,16 +1,16 @@
 // The traits of every operation and CLI command. A name that is missing here does not compile.
 
 interface Traits {
-  /** `optional` accepts the name of a lab that does not exist yet. `unused` acts on a machine, whichever lab is selected. */
+  /** `optional` accepts a name that no lab has. `unused` acts on a machine, whichever lab is selected. */
   readonly lab: 'required' | 'optional' | 'unused';
   /**
    * - `host`: images, packages, the lab registry or the user's configuration.
    * - `guest`: whatever the user does in a session.
-   * - `lab`: the lab's state or disks. Warns if the lab belongs to another project.
+   * - `lab`: the lab's state or disks.
    * - `nodes`: like `lab`, and also the set of nodes or their ports, so the SSH configuration is updated afterwards.
    */
   readonly changes: 'nothing' | 'host' | 'guest' | 'lab' | 'nodes';
-  /** It can discard disk data, so the lab must be clearly selected. */
+  /** It can discard disk data. */
   readonly discards: boolean;
   /** How much it reads of the manifest in `-f`. Only with `files` may a server ask for the files and secrets of its steps. */
   readonly manifest: 'none' | 'definitions' | 'files';
@@ -75,7 +75,7 @@ export const traits = {
   suspend: nodeChange,
   resume: nodeChange,
   destroy: discardingChange,
-  purge: discardingChange,
+  purge: { ...discardingChange, lab: 'optional' },
   'destroy preview': query,
   unprotect: labChange,
 
@@ -159,7 +159,7 @@ export const traits = {
   'rehearsal marker': query,
   'ssh hosts': query,
   inventory: { ...query, manifest: 'definitions', runsOn: 'both' },
-  'ansible hosts': { ...query, manifest: 'definitions' },
+  'ansible hosts': { ...query, lab: 'optional', manifest: 'definitions' },
   'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' },
   'ansible targets': query,
   'check guests': query,
@@ -173,8 +173,8 @@ export const traits = {
   // Commands without an operation of the same name.
   init: { ...clientChange, lab: 'unused' },
   list: { ...hostQuery, runsOn: 'client' },
-  attach: clientChange,
-  forget: clientChange,
+  attach: { ...clientChange, lab: 'unused' },
+  forget: { ...clientChange, lab: 'unused' },
   ssh: session,
   ansible: session,
   'ansible-playbook': session,
@@ -185,7 +185,7 @@ export const traits = {
   'network install': { ...clientChange, lab: 'optional', manifest: 'definitions' },
   'network uninstall': { ...clientChange, lab: 'optional' },
   'hosts install': { ...clientChange, manifest: 'definitions' },
-  'hosts uninstall': clientChange,
+  'hosts uninstall': { ...clientChange, lab: 'optional' },
   completion: clientQuery,
   explain: clientQuery,
   version: clientQuery,

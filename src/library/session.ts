@@ -23,7 +23,7 @@ export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
 }
 
 interface Settings extends Pick<OpenOptions, 'file' | 'temporary' | 'onEvent'> {
-  readonly location: Pick<WorkerRequest, 'cwd' | 'home' | 'lab' | 'labInferred' | 'remote'>;
+  readonly location: Pick<WorkerRequest, 'cwd' | 'home' | 'lab' | 'opened' | 'remote'>;
   readonly env: NodeJS.ProcessEnv;
   readonly disposeOnExit: boolean;
   readonly manifest: string | undefined;
@@ -33,25 +33,18 @@ interface Settings extends Pick<OpenOptions, 'file' | 'temporary' | 'onEvent'> {
 export async function openSession(options: OpenOptions): Promise<Session> {
   const settings = await readSettings(options);
   const { env, file, temporary } = settings;
-  const { cwd, remote } = settings.location;
+  const { cwd } = settings.location;
   const directory = temporary === true ? await createDirectory(settings) : null;
   const location = { ...settings.location, home: directory?.home ?? settings.location.home };
   const { signal = new AbortController().signal } = options;
   try {
     const request = { ...location, call: null, file };
-    const { home, name, project, selectedBy, isNearest, newProject, ignored } = (await callWorker(request, {
-      env,
-      signal,
-    })) as SelectedLab;
-    // The name of a lab that does not exist yet would not lead `up` to a manifest in a parent directory.
-    const own = isNearest === true && project === null && file === undefined ? '.' : name;
-    // Another project may take the name of a new lab first.
-    const lab = newProject === undefined ? own : null;
-    // An explicit directory would hide a conflict between PADDOCK_HOME and PADDOCK_LAB from the calls.
+    const lab = (await callWorker(request, { env, signal })) as SelectedLab;
+    const { home, name, project, identity = null, newProject, selectedBy } = lab;
+    // Another project may take the name of a new or purged lab, so a lab that a directory has selected is not named.
+    const opened = { project: project ?? newProject ?? cwd, name: project === null ? null : name, identity };
     const selected =
-      selectedBy === 'home'
-        ? { cwd, remote, home: ignored === undefined ? home : null, lab: null }
-        : { cwd, remote, home: null, lab, labInferred: selectedBy === 'directory' };
+      selectedBy === 'directory' ? { ...location, opened } : { ...location, ...(selectedBy === 'home' && { home }) };
     return new Session(home, { ...settings, location: selected }, directory);
   } catch (error) {
     if (directory !== null) await removeDirectory(directory);
@@ -93,13 +86,18 @@ async function readSettings(options: OpenOptions): Promise<Settings> {
   );
   return {
     location: { cwd, home, lab, remote },
-    env,
+    env: temporary === true ? withoutLabName(env) : env,
     file: text === undefined ? file : '-',
     manifest: text,
     temporary,
     disposeOnExit,
     onEvent,
   };
+}
+
+/** A temporary lab has a directory of its own, with which a name would conflict. */
+function withoutLabName(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return { ...env, PADDOCK_LAB: undefined };
 }
 
 export class Session {
@@ -138,7 +136,7 @@ export class Session {
   async openTemporary({
     disposeOnExit = this.#settings.disposeOnExit,
   }: Pick<OpenOptions, 'disposeOnExit'>): Promise<Session> {
-    const settings = { ...this.#settings, temporary: true, disposeOnExit };
+    const settings = { ...this.#settings, env: withoutLabName(this.#settings.env), temporary: true, disposeOnExit };
     const directory = await createDirectory(settings);
     const { home } = directory;
     const { cwd, remote } = settings.location;

@@ -1,6 +1,7 @@
 // The registry of the user's labs, and the directory queries that select a lab.
 import type { Result } from '../core/errors/result.ts';
 import type { RemoteRecord } from '../core/remote/record.ts';
+import type { GitLink } from '../core/shares/paths.ts';
 import type { LabState } from '../core/state/model.ts';
 
 type Env = { readonly [name: string]: string | undefined };
@@ -12,14 +13,15 @@ export interface RegisteredLab {
   readonly project: string | null;
   /** The project directory's `Directories.identity`, which detects a moved project. Null if unknown. */
   readonly identity: string | null;
-  /** If several labs have the same project directory, it selects the lab with the highest priority. */
+  /** Of the labs of a project that are not secondary, the one with the highest priority is the main lab. */
   readonly priority: number;
+  readonly isSecondary?: true | undefined;
   /** The project's `Directories.repositoryMarks`, which recognize a new clone. Absent if they were never read. */
   readonly repository?: readonly string[] | undefined;
 }
 
 /** Without `identity`, the lab belongs to the directory that is now at `project`. */
-export interface LabRecord extends Pick<RegisteredLab, 'name' | 'priority'> {
+export interface LabRecord extends Pick<RegisteredLab, 'name' | 'priority' | 'isSecondary' | 'repository'> {
   readonly project: string;
   readonly identity?: string | null | undefined;
 }
@@ -52,16 +54,12 @@ export interface Directories {
   readonly ancestorsOf: (path: string) => readonly string[];
   /** A value that survives a rename, or null if the file system has none. */
   readonly identity: (directory: string) => string | null;
-  /** Null if the file system has no creation times. */
-  readonly createdAtMs: (directory: string) => number | null;
   /** The new path of the directory. Null unless it is still in the same parent. */
   readonly renamedTo: (oldPath: string, identity: string) => string | null;
-  /** The latest time at which the directory can have left `oldPath`. Null unless it is still in the same parent. */
-  readonly renamedAtMs: (oldPath: string, identity: string) => number | null;
   /** Values of which two clones of one Git repository share at least one. Empty if Git cannot provide any. */
   readonly repositoryMarks: (directory: string) => Promise<readonly string[]>;
-  /** The SHA-256 digest of a manifest file, or null if it is unreadable. */
-  readonly manifestDigest: (path: string) => Promise<string | null>;
+  /** Null unless the checkout's `.git` is a file that leads out of it. */
+  readonly gitLink: (checkout: string) => Promise<GitLink | null>;
   /** The file name of the directory's manifest. */
   readonly findManifest: (directory: string) => Promise<string | null>;
 }

@@ -5,7 +5,6 @@ import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import { failureTexts } from '../core/errors/reasons.ts';
 import type { Failure } from '../core/errors/result.ts';
-import { workOf } from '../core/plan/lab-use.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
 import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
 import type { Terminal } from './format.ts';
@@ -43,16 +42,6 @@ export interface InvocationOptions extends Terminal {
   readonly lab?: string | null;
   /** Value of `--remote`, if the lab does not remember it. */
   readonly remote?: string | null;
-  readonly otherProject?: OtherProject | undefined;
-}
-
-/** Describes a lab that belongs to another project. */
-export interface OtherProject {
-  readonly owner: string;
-  /** The caller may not discard the lab's data. */
-  readonly isForeign: boolean;
-  /** The command line that creates a separate lab. */
-  readonly remedy: string;
 }
 
 /** Builds the JSON output of a failed command. `failures` must not be empty. */
@@ -157,15 +146,7 @@ export function stderrLines(stderr: string): readonly string[] {
 }
 
 export function formatSuggestions(commands: readonly NextCommand[], options: InvocationOptions): readonly string[] {
-  return [...new Set(commands.map((command) => formatSuggestion(command, options)))];
-}
-
-/** Suggests a separate lab in place of a command that would configure another project's lab or discard its data. */
-export function formatSuggestion(next: NextCommand, options: InvocationOptions): string {
-  const { otherProject } = options;
-  const command = commandOf(next);
-  const isGuarded = command !== undefined && workOf(command).some((work) => work === 'apply' || work === 'erase');
-  return isGuarded && otherProject?.isForeign === true ? otherProject.remedy : formatCommand(next, options);
+  return [...new Set(commands.map((command) => formatCommand(command, options)))];
 }
 
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab`, `-f` and `--image`. */

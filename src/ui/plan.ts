@@ -23,7 +23,7 @@ import type {
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
-import { type InvocationOptions, failureJson, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
+import { type InvocationOptions, failureJson, formatCommand, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
 import { closedNodeLines, describeAccess } from './network.ts';
@@ -366,7 +366,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     specHash: desired?.specHash ?? null,
     settled: action === 'none',
     leaves,
-    next: next === null ? null : formatSuggestion(next, options),
+    next: next === null ? null : formatCommand(next, options),
   };
 }
 

@@ -1,13 +1,12 @@
 // Renders the results of the operations that both the CLI and the library offer, so that the two agree.
 import type { SelectedLab } from '../api/environment.ts';
-import type { LabChoice } from '../api/selection/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
 import type { ChangeResult } from '../api/operations/lifecycle.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import type { CommandRequest } from '../core/command-line.ts';
 import { foldNotices, formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
-import { formatCommand, type InvocationOptions, type OtherProject } from './errors.ts';
+import { formatCommand } from './errors.ts';
 import {
   operationOutcome,
   type FinalOutcome,
@@ -22,11 +21,6 @@ import { suggestedByWarnings } from './warnings.ts';
 
 interface PlanContext extends Pick<SuggestionContext, 'commandOptions'> {
   readonly color: boolean;
-}
-
-export function otherProjectOf({ conflict }: LabChoice, { file, image }: InvocationOptions): OtherProject | undefined {
-  if (conflict === null) return undefined;
-  return { ...conflict, remedy: formatCommand(conflict.separateLab, { file, image, home: null }) };
 }
 
 export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext, verbose = false): FinalOutcome {
@@ -100,25 +94,9 @@ export function withNotices(outcome: FinalOutcome, notices: readonly Notice[], l
   return outcome.report === null ? outcome : { ...outcome, report: amended(outcome.report) };
 }
 
-/** Names the lab and its server in the JSON of `status` and `plan`, and the lab's project in `nodes_removed`. */
-export function withLabDetails(
-  outcome: FinalOutcome,
-  {
-    command,
-    lab,
-    otherProject,
-  }: { readonly command: string; readonly lab: SelectedLab; readonly otherProject: OtherProject | undefined },
-): FinalOutcome {
-  if (outcome.kind === 'failed') {
-    if (otherProject === undefined) return outcome;
-    const { owner, remedy } = otherProject;
-    // The nodes of another project are missing from this manifest for a good reason, so no destroy is suggested.
-    const failures = outcome.failures.map((each) =>
-      each.reason === 'nodes_removed' ? { ...each, owner, next: [] } : each,
-    );
-    return { ...outcome, failures, ...(outcome.report === null && { firstSuggestion: remedy }) };
-  }
-  if (command !== 'status' && command !== 'plan') return outcome;
+/** Names the lab and its server in the JSON of `status` and `plan`. */
+export function withLabDetails(outcome: FinalOutcome, command: string, lab: SelectedLab): FinalOutcome {
+  if (outcome.kind === 'failed' || (command !== 'status' && command !== 'plan')) return outcome;
   const { name, remote } = lab;
   const place = { ...(name !== null && { lab: name }), ...(remote !== undefined && { server: remote.server }) };
   return { ...outcome, json: Object.assign(place, outcome.json) };

@@ -1,6 +1,6 @@
 // The context of an operation on a server. The ports that need the user or the project call the client.
 import { readFile } from 'node:fs/promises';
-import { isAbsolute, join } from 'node:path';
+import { normalize, isAbsolute, join } from 'node:path';
 import { type PassThrough, Writable } from 'node:stream';
 import { userHome } from '../api/compose.ts';
 import type { OperationContext, OutputSink } from '../api/context.ts';
@@ -8,7 +8,7 @@ import type { Environment, LabPorts, Streams } from '../api/environment.ts';
 import { openContext } from '../api/open-context.ts';
 import { type Channel, receivePayload, withTransferDirectory } from '../api/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
-import { isInDirectory } from '../api/selection/project.ts';
+import { isBelow } from '../core/base/paths.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';
@@ -57,8 +57,6 @@ export function openClientContext(call: ServerCall, home: string, session: Clien
       client: project,
       stepHost: { ...ports.value.stepHost, ...clientStepHost(call, home, session) },
       scripts: { read: () => ask(client.call('readScript')) },
-      discardGuard: (state, discarded) => ask(client.call('guardDiscard', state, discarded)),
-      writeGuard: (state, write) => ask(client.call('guardWrite', state, write)),
     });
   };
   return {
@@ -88,7 +86,7 @@ function clientProject(
 ): ClientProject {
   return {
     async loadManifest({ file }) {
-      const isSaved = file !== null && isAbsolute(file) && isInDirectory(file, home);
+      const isSaved = file !== null && isAbsolute(file) && isBelow(normalize(file), home);
       const savedText = isSaved ? await readFile(file, 'utf8').catch(() => null) : null;
       return ask(client.call('loadManifest', { file, savedText, serverHome }));
     },

@@ -70,10 +70,6 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
     },
     readKeys: (lab, inheritedKey) => readLabKeys(serverLabDirectory(env, lab), inheritedKey),
     readBanner: async (port, timeoutMs) => ok(await readBanner(port, timeoutMs)),
-    async readHistory(lab) {
-      const ports = statePorts(lab);
-      return ports.ok ? ports.value.store.operations() : ports;
-    },
     readChunk: (offset) => session.download?.read(offset) ?? Promise.reject(new Error('no download is in progress')),
     consoleInput(bytes) {
       if (bytes === null) session.consoleInput.end();

@@ -53,10 +53,10 @@ test('init keeps its templates and their sizes', async () => {
   expectBaseline('templates.txt', lines);
 });
 
-test('init --share keeps its manifest', async () => {
+test('init dev keeps its manifest', async () => {
   const cwd = join(lab.folder, 'shop');
   mkdirSync(join(cwd, '.git'), { recursive: true });
-  const { exit, stdout } = await runCompat(lab, ['init', '--share', '--image', 'u24', '--json'], { cwd });
+  const { exit, stdout } = await runCompat(lab, ['init', 'dev', '--image', 'u24', '--json'], { cwd });
   expect(exit, stdout).toBe(0);
   const manifest = join(cwd, 'paddock.yml');
   const resolved = JSON.parse(JSON.stringify(await json('validate', '-f', manifest)).replaceAll(cwd, 'CHECKOUT'));
@@ -66,7 +66,7 @@ test('init --share keeps its manifest', async () => {
     `data disks = ${resolved.nodes[0].disks.length}`,
   ];
   const dependsOnHost = /\.(vm_cpu|vm_mem|node_admin_username|cpus|memoryBytes|user) = /u;
-  expectBaseline('init-share.txt', [
+  expectBaseline('init-dev.txt', [
     ...keysOf(JSON.parse(stdout)).map((key) => `init: ${key}`),
     ...values.filter((line) => !dependsOnHost.test(line)),
   ]);

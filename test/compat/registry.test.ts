@@ -35,9 +35,9 @@ test('a released registry selects the same labs', async () => {
     for (const directory of ['api', 'web', 'web/src', '.']) await observe(directory, 'list');
     await observe('api', 'list --lab web');
     await observe('api', 'list', { PADDOCK_LAB: 'web' });
-    await observe('api', 'list', { PADDOCK_LAB: 'web', PADDOCK_HOME: join(home, '.paddock-labs', 'test') });
+    await observe('api', 'list', { PADDOCK_LAB: 'test', PADDOCK_HOME: join(home, '.paddock-labs', 'test') });
     renameSync(join(home, 'api'), join(home, 'moved'));
-    await observe('moved', 'status');
+    await observe('moved', 'list');
     await expectReleasedBy(version, 'registry.txt', lines);
   }
 });

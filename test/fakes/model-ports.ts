@@ -112,7 +112,6 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     events: { emit: (event) => void seen.push(event) },
     approver: modelApprover(options.answer ?? { kind: 'approved' }),
     logs: { tail: () => Promise.resolve({ ok: true, value: null }) },
-    discardGuard: () => Promise.resolve({ ok: true, value: undefined }),
   };
 }
 

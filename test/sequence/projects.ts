@@ -1,16 +1,20 @@
-// Project directories that share one user's labs, for the tests of ownership.
+// Project directories that share one user's labs, for the tests of lab selection.
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { expect } from 'vitest';
 import { type Rig, World } from './world.ts';
 
 export const persistentDisk = { path: '/data', size: '64MiB', persistent: true };
 
-/** Manifests with different titles describe the same node, so only ownership can refuse a command. */
+/** Manifests with different titles describe the same node. */
 export function manifest(title: string, variables = {}): string {
   const node = { nodename: 'a', vm_image: 'local-base', vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [] };
   return `# ${title}\n${JSON.stringify({ all: { hosts: { '10.10.10.10': { ...node, ...variables } } } })}\n`;
 }
+
+export const workdirShare = (host = '.') => ({ vm_shares: [{ host, guest: '/src', readonly: false, workdir: true }] });
 
 /** File times advance in ticks of up to 10 ms. */
 const nextTick = () => setTimeout(12);
@@ -21,7 +25,7 @@ export async function openProjects(rig: Rig) {
   const at = (path) => join(world.paths.project, path);
   const list = (path) => (existsSync(path) ? readdirSync(path) : []);
   const registry = join(world.paths.home, '.paddock-labs');
-  return {
+  const projects = {
     at,
     registry,
     env: world.env,
@@ -42,6 +46,21 @@ export async function openProjects(rig: Rig) {
       const { exit, stdout, stderr } = await world.run(argv, { cwd: directory === null ? null : at(directory), env });
       return { ...JSON.parse(stdout), exit, stderr };
     },
+    async check(directory, line, env = {}) {
+      const result = await projects.run(directory, line, env);
+      expect(result.exit, `${line}: ${result.message}`).toBe(0);
+      return result;
+    },
+    git(directory, ...args) {
+      const author = ['-c', 'user.name=t', '-c', 'user.email=t@example.org'];
+      execFileSync('git', ['-C', at(directory), ...author, ...args], { stdio: 'pipe' });
+    },
+    /** Each repository has another first commit. */
+    async repository(directory, text = null) {
+      await projects.write(`${directory}/src/NAME`, `${directory} ${performance.now()}`);
+      if (text !== null) await projects.write(`${directory}/paddock.yml`, text);
+      for (const args of [['init'], ['add', '.'], ['commit', '-m', directory]]) projects.git(directory, ...args);
+    },
     /** The names of the instances and the data disks of each lab that has any. */
     data() {
       const labs = new Set(['default', ...list(registry).map((name) => name.replace('.json', ''))]);
@@ -49,4 +68,5 @@ export async function openProjects(rig: Rig) {
       return Object.fromEntries([...labs].map((lab) => [lab, filesOf(lab)]).filter(([, files]) => files.length > 0));
     },
   };
+  return projects;
 }

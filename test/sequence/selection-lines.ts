@@ -34,7 +34,7 @@ const linesByEffect = {
     export: ['OUTPUT/lab.tar.gz'],
     import: ['OUTPUT/lab.tar.gz'],
     ssh: ['-- pwd', 'dev pwd', ''],
-    exec: ['-- pwd', 'dev -- pwd', '--all -- pwd', 'web -- pwd', 'dev.LAB -- pwd', '-- dev.LAB pwd', '-- hostname.LAB'],
+    exec: ['-- pwd', 'dev -- pwd', '--all -- pwd', 'web -- pwd', 'dev.LAB -- pwd'],
     console: ['absent'],
     cp: ['OUTPUT/script.sh dev:/tmp'],
     port: ['dev'],
@@ -70,7 +70,7 @@ const linesByEffect = {
   },
   /** These commands take no lab, or take it as an argument. */
   none: {
-    init: ['', '--share', 'dev'].map((preset) => `${preset} --image local-base --cpu 1 --mem 256MiB`),
+    init: ['', 'dev'].map((preset) => `${preset} --image local-base --cpu 1 --mem 256MiB`),
     list: [''],
     attach: ['LAB'],
     forget: ['LAB'],
@@ -86,7 +86,7 @@ const linesByEffect = {
     doctor: [''],
     setup: ['--dry-run'],
     completion: ['bash'],
-    explain: ['lab_of_other_project'],
+    explain: ['lab_not_selected'],
     version: [''],
   },
 };

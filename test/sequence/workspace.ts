@@ -27,7 +27,8 @@ export function pickerOf(seed: number): Pick {
 const topPaths = ['shop', 'blog', 'wiki', 'a/app', 'b/app', 'archive/shop'].map((path) => `code/${path}`);
 const changes = [
   ...['create', 'clone', 'worktree', 'copy', 'rename', 'rename', 'delete', 'replace', 'clone again', 'move and clone'],
-  ...['nested manifest', 'nested worktree', 'nested repository', 'nested Vagrantfile', 'edit', 'edit', 'untrack'],
+  ...['nested manifest', 'nested worktree', 'nested repository', 'nested Vagrantfile', 'nested submodule'],
+  ...['edit', 'edit', 'untrack'],
 ];
 
 const gitEnv = { PATH: process.env['PATH'], GIT_CONFIG_GLOBAL: '/dev/null', GIT_CONFIG_NOSYSTEM: '1' };
@@ -98,7 +99,7 @@ export class Workspace {
     writeFileSync(join(output, 'script.sh'), 'true\n');
     writeFileSync(join(output, 'site.yml'), '[]\n');
     for (const name of ['ansible', 'ansible-playbook'])
-      writeFileSync(join(output, name), `#!/bin/sh\necho >>${output}/plays\n`, { mode: 0o755 });
+      writeFileSync(join(output, name), '#!/bin/sh\n', { mode: 0o755 });
     Object.assign(this.world.variables, { PATH: `${output}:${process.env['PATH']}`, PADDOCK_DNS_CHECK: 'off' });
     mkdirSync(this.at('code'));
     return this;
@@ -123,7 +124,7 @@ export class Workspace {
 
   /** The top directories and the projects nested in them. */
   directories(): string[] {
-    const nested = ['', 'api', 'tree', 'vendor', 'box'];
+    const nested = ['', 'api', 'tree', 'vendor', 'box', 'module'];
     return topPaths.flatMap((top) => nested.map((name) => join(top, name))).filter((path) => this.has(path));
   }
 
@@ -144,6 +145,25 @@ export class Workspace {
 
   isMainCheckout(path: string): boolean {
     return this.has(`${path}/.git`) && statSync(this.at(`${path}/.git`)).isDirectory();
+  }
+
+  isWorktree(path: string): boolean {
+    return (
+      this.has(`${path}/.git`) && !this.isMainCheckout(path) && /worktrees\/[^/]+$/u.test(this.read(`${path}/.git`))
+    );
+  }
+
+  identityOf(path: string): string {
+    const { ino, birthtimeNs } = statSync(this.at(path), { bigint: true });
+    return `${ino}:${birthtimeNs}`;
+  }
+
+  registeredLabs(): string[] {
+    return list(this.at('.paddock-labs')).flatMap((name) => /^(.+)\.json$/u.exec(name)?.[1] ?? []);
+  }
+
+  recordOf(lab: string) {
+    return JSON.parse(this.read(`.paddock-labs/${lab}.json`));
   }
 
   /** A committed file identifies the repository in its clones, copies and worktrees. */
@@ -215,12 +235,20 @@ export class Workspace {
 
   async #nest(change: string, path: string) {
     if (change === 'nested worktree') return this.checkOut('worktree', path, `${path}/tree`);
+    if (change === 'nested submodule') return this.#addSubmodule(path);
     const [name, kind] = {
       'nested manifest': ['api', this.pick(this.kinds.filter((each) => !['bare', 'Vagrantfile'].includes(each)))],
       'nested repository': ['vendor', 'bare'],
       'nested Vagrantfile': ['box', 'Vagrantfile'],
     }[change];
     if (!this.has(`${path}/${name}`)) await this.create(`${path}/${name}`, kind, kind === 'bare');
+  }
+
+  async #addSubmodule(path: string) {
+    if (!this.isMainCheckout(path) || this.has(`${path}/module`)) return;
+    if (!this.has('library')) await this.create('library', 'bare', true);
+    await this.#begin(`git submodule add in ${path}/module`);
+    git(this.at(path), '-c', 'protocol.file.allow=always', 'submodule', 'add', '-q', this.at('library'), 'module');
   }
 
   #edit(change: string, path: string) {
@@ -259,7 +287,6 @@ export class Workspace {
   /** Runs a line whose placeholders LAB and NEW have been replaced. */
   async run(selection: Selection, { command, rest }: Line) {
     const before = this.observe();
-    const playsBefore = this.#countPlays();
     this.guestCalls.length = 0;
     const { typed, ...result } = await this.#invoke(selection, command, rest);
     this.log.push(`in ${selection.directory}: ${typed} -> ${result.json.reason ?? result.exit}`);
@@ -269,13 +296,12 @@ export class Workspace {
       const isCalled = ([, path]) => calls.some(({ rootDisk }) => isAtOrBelow(rootDisk, this.at(path)));
       return [...this.labDirectories()].filter(isCalled).map(([name]) => name);
     };
-    const hasPlayed = this.#countPlays() > playsBefore;
     const isChanged = (name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]);
     return {
       ...{ ...result, before, after },
       changed: Object.keys({ ...before, ...after }).filter(isChanged),
       entered: labsCalled('run', 'capture', 'copy'),
-      provisioned: hasPlayed ? [await this.selectedLab(selection)] : labsCalled('provision', 'runStep'),
+      provisioned: labsCalled('provision', 'runStep'),
     };
   }
 
@@ -287,20 +313,12 @@ export class Workspace {
     return json.lab ?? null;
   }
 
-  async listLabs(directory: string) {
-    return (await this.#invoke({ directory }, 'list', '')).json.labs ?? [];
-  }
-
   relative(path: string): string {
     return relative(this.home, path) || '.';
   }
 
   story(): string {
     return this.log.join('\n');
-  }
-
-  #countPlays(): number {
-    return statSync(join(this.world.paths.output, 'plays'), { throwIfNoEntry: false })?.size ?? 0;
   }
 
   async #invoke({ directory, lab, home, file, isInline }: Selection, command: string, rest: string) {

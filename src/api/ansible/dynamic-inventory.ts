@@ -4,7 +4,6 @@ import { resolve } from 'node:path';
 import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { DynamicInventory } from '../../core/ansible/connections.ts';
 import { checkSshPath, absoluteSshFiles } from '../../core/guest/ssh.ts';
-import type { ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { composeReadOnly, composeState } from '../compose.ts';
 import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../environment.ts';
@@ -12,10 +11,8 @@ import { lastManifestPath, loadManifest } from '../manifest.ts';
 import { describeException, openContext } from '../open-context.ts';
 import { operations } from '../operations.ts';
 import { ansibleHosts } from '../operations/connections.ts';
-import { withExistingNodes } from '../selection/missing-manifest.ts';
-import { requireLabUse, requireOwnPlaybooks } from '../selection/refusal.ts';
-import { locateLab, requestedServer } from '../remote/locate.ts';
-import { selectLab } from '../selection/select-lab.ts';
+import { withLabAdvice } from '../selection/advice.ts';
+import { chooseLab } from '../selection/lab-choice.ts';
 import { rejectOnStall } from '../stall.ts';
 
 export interface InventoryReport {
@@ -25,8 +22,6 @@ export interface InventoryReport {
 }
 
 type Caller = Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams'>;
-
-type Location = ManifestLocation & Pick<Environment, 'env'>;
 
 export async function readDynamicInventory(caller: Caller): Promise<InventoryReport> {
   try {
@@ -40,23 +35,27 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const { env, cwd } = caller;
   const named = env[manifestVariable] ?? '';
   const file = named === '' ? null : resolve(cwd ?? '/', named);
-  const server = requestedServer(null, env);
-  if (!server.ok) return blockAll(server.failures);
-  const found = await selectLab({ env, cwd, file, home: null, lab: null, allowNew: true });
-  const selected = found.ok ? await locateLab(found.value, { server: server.value, env, cwd }) : found;
-  if (!selected.ok) return blockAll(selected.failures);
-  const clear = await requireLabUse(selected.value, { env, cwd, manifest: null }, 'run', { skipsHistory: true });
-  if (!clear.ok) return blockAll(clear.failures);
+  const choice = await chooseLab({
+    env,
+    cwd,
+    file,
+    home: null,
+    lab: null,
+    remote: null,
+    command: 'ansible hosts',
+  });
+  if (!choice.ok) return blockAll(choice.failures);
+  const selected = choice.value.lab;
   const environment: Environment = {
     ...caller,
     home: null,
-    selected: selected.value,
+    selected,
     openEvents: () => Promise.resolve({ emit: () => undefined }),
   };
-  const read = selected.value.remote === undefined ? readLocalHosts : readRemoteHosts;
-  const report = await read(environment, selected.value, file);
+  const read = selected.remote === undefined ? readLocalHosts : readRemoteHosts;
+  const report = await read(environment, selected, file);
   if (report.failures.length === 0) return report;
-  const failures = await withExistingNodes(report.failures, 'inventory', openContext(ok(null), environment));
+  const failures = await withLabAdvice(report.failures, 'inventory', openContext(ok(null), environment));
   return { ...report, failures };
 }
 
@@ -65,11 +64,11 @@ async function readLocalHosts(
   selected: SelectedLab,
   file: string | null,
 ): Promise<InventoryReport> {
-  const { env, cwd } = environment;
+  const { cwd } = environment;
   const ports = composeReadOnly(environment);
   if (!ports.ok) return blockAll(ports.failures);
 
-  const state = await readOwnState(ports.value, selected, { env, cwd, file });
+  const state = await readState(ports.value, selected);
   const lab = state.ok ? state.value : null;
   const failures = state.ok ? [] : state.failures;
   const path = file ?? (lab === null ? null : await lastManifestPath(ports.value, cwd));
@@ -95,8 +94,7 @@ async function readRemoteHosts(
   const context = openContext(ok(null), environment);
   const applied = await operations['manifest path']({}, context);
   if (!applied.ok) return blockAll(applied.failures);
-  const own = await requireOwnPlaybooks(lab, { ...context, file });
-  const inventory = own.ok ? await operations.inventory({ file }, context) : own;
+  const inventory = await operations.inventory({ file }, context);
   if (!inventory.ok) return blockAll(inventory.failures);
   const { hosts, ...files } = inventory.value;
   const blocksOtherHosts = file === null && applied.value.file !== null && lab.manifest !== null;
@@ -107,17 +105,11 @@ function blockAll(failures: readonly Failure[]): InventoryReport {
   return { inventory: { lab: null, blocksOtherHosts: true }, failures };
 }
 
-/** Returns null if the lab has not been created. Fails if a playbook that runs from here must not reach the lab. */
-async function readOwnState(
-  ports: ReadOnlyPorts,
-  lab: SelectedLab,
-  location: Location,
-): Promise<Result<LabState | null>> {
+/** Returns null if the lab has not been created. */
+async function readState(ports: ReadOnlyPorts, lab: SelectedLab): Promise<Result<LabState | null>> {
   const state = await ports.store.read();
   if (!state.ok) return state;
   if (!state.value?.lab) return ok(null);
   const usable = checkSshPath(lab.home);
-  if (!usable.ok) return usable;
-  const own = await requireOwnPlaybooks(lab, location);
-  return own.ok ? state : own;
+  return usable.ok ? state : usable;
 }

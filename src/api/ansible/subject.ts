@@ -1,5 +1,4 @@
 // Chooses the manifest and the nodes for the user's own Ansible command.
-import { resolve } from 'node:path';
 import { isBelow } from '../../core/base/paths.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded.ts';
@@ -15,7 +14,6 @@ import type { OperationContext } from '../context.ts';
 import type { ReadOnlyPorts } from '../environment.ts';
 import { loadManifest, locateManifest } from '../manifest.ts';
 import { requireLocalTasks } from './rehearsal.ts';
-import { requireOwnPlaybooks } from '../selection/refusal.ts';
 
 /** The lab may be on a server. */
 export interface LabQueries {
@@ -36,17 +34,11 @@ export async function findSubject(
   context: OperationContext,
   lab: LabQueries,
 ): Promise<Result<Subject>> {
-  const { selected, cwd } = context;
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
   const applied = await lab.findManifest();
   if (!applied.ok) return applied;
-  const path = file === null || file === '-' ? null : resolve(cwd ?? '/', file);
-  const own = selected === undefined ? ok(undefined) : await requireOwnPlaybooks(selected, { ...context, file: path });
-  if (!own.ok && !onlyLists(args)) return own;
-  const loaded = own.ok
-    ? await loadLabManifest(ports.value, { file, applied: applied.value.file }, context, lab)
-    : await loadManifest(ports.value, { file, cwd });
+  const loaded = await loadLabManifest(ports.value, { file, applied: applied.value.file }, context, lab);
   if (!loaded.ok) return loaded;
   const manifest = loaded.value;
   const policy = await readAnsiblePolicy(ports.value.manifests, manifest);
@@ -58,22 +50,20 @@ export async function findSubject(
     onlyLists(args) ? ok(undefined) : requireLocalTaskChoice(policy.value, checked);
   const chosen = requireChoice(nodes.map(({ spec }) => spec));
   if (!chosen.ok) return chosen;
-  if (own.ok) {
-    const wanted = nodes.map(({ hostKey, spec }) => ({
-      name: spec.name,
-      hostKey,
-      ...accessOf(spec),
-      ...(spec.serverAddresses && !onlyLists(args) && { serverAddresses: spec.serverAddresses }),
-    }));
-    const targets = await lab.findTargets({ command: program, nodes: wanted });
-    if (targets.ok) {
-      // A node keeps its addresses until an edit that removes them is applied.
-      const allowed = requireChoice(targets.value.hosts);
-      return allowed.ok ? ok({ ...subject, targets: targets.value }) : allowed;
-    }
-    const isAbsent = targets.failures.every(({ reason }) => reason === 'no_deployment' || reason === 'not_created');
-    if (!isAbsent || !onlyLists(args)) return targets;
+  const wanted = nodes.map(({ hostKey, spec }) => ({
+    name: spec.name,
+    hostKey,
+    ...accessOf(spec),
+    ...(spec.serverAddresses && !onlyLists(args) && { serverAddresses: spec.serverAddresses }),
+  }));
+  const targets = await lab.findTargets({ command: program, nodes: wanted });
+  if (targets.ok) {
+    // A node keeps its addresses until an edit that removes them is applied.
+    const allowed = requireChoice(targets.value.hosts);
+    return allowed.ok ? ok({ ...subject, targets: targets.value }) : allowed;
   }
+  const isAbsent = targets.failures.every(({ reason }) => reason === 'no_deployment' || reason === 'not_created');
+  if (!isAbsent || !onlyLists(args)) return targets;
   const hosts = nodes.map(({ hostKey, spec: { name, address } }) => ({ name, hostKey, address, connection: null }));
   return ok({
     ...subject,

@@ -1,5 +1,4 @@
 // Operations that check or apply a manifest.
-import { dirname } from 'node:path';
 import { usesCache } from '../../core/copy/cache-setting.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { foldNotices, formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
@@ -201,7 +200,7 @@ function isCached({ command, request, manifest: { desired }, prefetch: { state }
 async function plannedRequest(
   ports: LabPorts,
   { command, request, manifest, prefetch }: Application,
-  { cwd, signal, env }: OperationContext,
+  { signal, env }: OperationContext,
 ): Promise<Result<PlannedRequest>> {
   const { desired, source, userData, groups } = manifest;
   const state = prefetch.state.ok ? prefetch.state.value : null;
@@ -227,12 +226,10 @@ async function plannedRequest(
       text: 'note: vm_proxy is host, but http_proxy and https_proxy are not set, so the guests get no proxy',
     });
 
-  const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
   return ok({
     command,
     desired,
     source,
-    ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
     userData,
     scope: scope.value,
     expectPlan: request.expectPlan ?? null,

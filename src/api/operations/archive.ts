@@ -1,14 +1,13 @@
 // The operations that write a lab to an archive, and create the selected lab from an archive.
-import { dirname } from 'node:path';
 import type { Result } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
 import type { ExportReport } from '../../engine/commands/copies/export.ts';
 import type { ImportReport } from '../../engine/commands/copies/import.ts';
+import { isAtOrBelow } from '../../core/base/paths.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../selection/new-lab.ts';
-import { isAtOrBelow } from '../selection/project.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { findRehearsal, markRehearsal, rehearsalPath } from '../ansible/rehearsal.ts';
 
@@ -58,15 +57,10 @@ export async function importLab(
   });
 }
 
-/**
- * As with `up`, a lab without a project joins the project of the manifest that the working directory has. Returns null
- * for a lab directory that the user chose.
- */
+/** As with `up`, a new lab joins the caller's project. Returns null for a lab directory that the user chose. */
 export function importTarget({ selected, cwd }: OperationContext): NewLab | null {
   if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return null;
-  const { name, manifest } = selected;
-  const isInProject = selected.project !== null && cwd !== null && isAtOrBelow(cwd, selected.project);
-  const ownProject = isInProject ? selected.project : null;
-  const project = manifest === null ? ownProject : directories.realPath(dirname(manifest));
-  return { name, project, replacesEmptyLab: true };
+  const { name, project, newProject = null, selectedBy } = selected;
+  const isOwn = selectedBy === 'directory' || isAtOrBelow(directories.realPath(cwd ?? '/'), project ?? '');
+  return { name, project: (isOwn ? project : null) ?? newProject, mayBeMain: true };
 }

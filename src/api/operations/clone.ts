@@ -58,7 +58,7 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
 function withOwnEvents(ports: LabPorts, target: CloneRequest['target'], { env }: OperationContext): LabPorts {
   // A server does not know the lab's name on the client.
   if ('sibling' in target) return ports;
-  // PADDOCK_HOME overrides --lab.
+  // --lab would conflict with PADDOCK_HOME.
   const lab = 'name' in target && env['PADDOCK_HOME'] === undefined ? target.name : null;
   const about = { lab, home: lab === null ? ports.layout.home : null };
   const emit: LabPorts['events']['emit'] = (event) => {

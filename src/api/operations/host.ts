@@ -8,7 +8,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { bootCheckImage } from '../default-image.ts';
 import type { LabPorts } from '../environment.ts';
 import { isAbsentManifest, loadManifest } from '../manifest.ts';
-import { vagrantfileNameIn } from '../selection/conversion-hint.ts';
+import { vagrantfileNameIn } from '../selection/project.ts';
 import type { EmptyRequest } from './nodes.ts';
 
 interface SetupRequest {
@@ -66,7 +66,7 @@ export function setUp(request: SetupRequest, context: OperationContext): Promise
       ports.events.emit({ kind: 'note', text: 'note: playbooks run on the client, so install Ansible there' });
     const directories = isServer ? [] : [context.cwd, manifest?.inventory.directory, context.selected?.project];
     const purposes = implied.filter((purpose) => !isServer || purpose !== 'playbooks');
-    if (directories.some((each) => vagrantfileNameIn(each) !== undefined)) purposes.push('vagrantfile');
+    if (directories.some((each) => each && vagrantfileNameIn(each))) purposes.push('vagrantfile');
     return setUpHost(ports, {
       all: request.all,
       purposes,

@@ -2,7 +2,7 @@
 import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, failure, ok, type Result, type Failure } from '../../core/errors/result.ts';
 import { traits } from '../../core/traits.ts';
-import { composeDiscardGuard, composeReadOnly, composeState, composeWriteGuard, withLabName } from '../compose.ts';
+import { composeReadOnly, composeState, withLabName } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import { type Streams, describeLab } from '../environment.ts';
 import type { OperationName, RequestOf, ResultOf } from '../operations.ts';
@@ -84,14 +84,11 @@ async function send<Name extends OperationName>(
   // Its warnings and forwards are about the server.
   if (operation === 'up') events.emit({ kind: 'note', text: describeLab(lab.selected) });
   const approver = withLabName(ports.approver, environment);
-  const store = { operations: () => connection.askOpen('readHistory', record.name) };
   const user: UserFunctions = {
     emit: (event) => {
       events.emit(event);
     },
     confirm: (question) => approver.confirm(question),
-    guardDiscard: composeDiscardGuard(store, environment),
-    guardWrite: composeWriteGuard({ ...files.value, store }, environment),
     output: async (output) => context.onOutput?.(output),
     log: async (addition) => context.onLog?.(addition),
     capture: async (bytes) => (await context.onCapture?.(bytes)) ?? false,

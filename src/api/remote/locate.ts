@@ -1,23 +1,19 @@
 // Decides on which machine the selected lab is. Contacts no server and writes nothing.
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
-import { dirname } from 'node:path';
 import type { NextCommand } from '../../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { RemoteRecord } from '../../core/remote/record.ts';
 import { parseServer } from '../../core/remote/server.ts';
-import { defaultLabName } from '../../core/state/paths.ts';
 import { directories, labRegistry } from '../compose.ts';
-import type { LabLocation, SelectedLab } from '../environment.ts';
+import type { Env, LabLocation, SelectedLab } from '../environment.ts';
 import { unusedLabName } from '../selection/lab-name.ts';
-import { labOfProject } from '../selection/select-lab.ts';
-
-type Env = LabLocation['env'];
+import { readLabs } from '../selection/records.ts';
 
 /** In place of a server, names this machine. */
 export const noServer = 'none';
 
-interface Placement extends Pick<LabLocation, 'env' | 'cwd'> {
+interface Placement extends Pick<LabLocation, 'env'> {
   /** The server that the user named, or null to use that of the lab or its project. */
   readonly server: string | null;
   /** The command acts on a machine and not on the lab, so any server will do. */
@@ -68,31 +64,29 @@ export async function attachCommandFor(
 ): Promise<NextCommand> {
   const labs = await labRegistry.read(env);
   const isTaken = name !== localName && labs.ok && labs.value.some((lab) => lab.name === name);
-  const alias = isTaken ? ['--as', localName ?? unusedLabName(name, labs.value)] : [];
+  const alias = isTaken ? ['--as', localName ?? (await unusedLabName(name, labs.value))] : [];
   return ['attach', name, '--remote', server, ...alias];
 }
 
 /** A new lab of a project runs where the project's lab does. */
-async function serverOfProject({ home, project, manifest, selectedBy }: SelectedLab, env: Env): Promise<string> {
-  if (selectedBy !== 'name' || project !== null || manifest === null) return noServer;
-  const labs = await labRegistry.read(env);
-  const first = labOfProject(labs.ok ? labs.value : [], directories.realPath(dirname(manifest)));
+async function serverOfProject({ home, newProject }: SelectedLab, env: Env): Promise<string> {
+  if (newProject === undefined) return noServer;
+  const labs = await readLabs(env);
+  const first = labs.ok ? labs.value.mainOf(newProject) : undefined;
   if (first === undefined || (await labRegistry.contents(home)) !== 'nothing') return noServer;
   const record = await labRegistry.readRemote(first.home);
   return (record.ok ? record.value?.server : undefined) ?? noServer;
 }
 
 /**
- * Several machines may use one account, and each of them has a `default` and its own lab directories. No two labs of
+ * Several machines may use one account, and each of them has its own lab directories. No two labs of
  * this machine get the same name, because two addresses may lead to one server.
  */
-async function nameOnServer({ name, home, project, manifest }: SelectedLab, { env, cwd }: Placement): Promise<string> {
+async function nameOnServer({ name, home }: SelectedLab, { env }: Placement): Promise<string> {
   if (name === null) {
     const place = createHash('sha256').update(`${hostname()} ${directories.realPath(home)}`);
-    return `${unusedLabName(home, []).slice(0, 31)}-${place.digest('hex').slice(0, 8)}`;
+    return `${(await unusedLabName(home, [])).slice(0, 31)}-${place.digest('hex').slice(0, 8)}`;
   }
   const taken = [...(await otherRemoteLabs(env, name)).values()];
-  if (name === defaultLabName)
-    return unusedLabName((manifest === null ? project : dirname(manifest)) ?? cwd ?? '/', taken);
   return taken.some((other) => other.name === name) ? unusedLabName(name, taken) : name;
 }

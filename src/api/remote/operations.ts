@@ -62,7 +62,6 @@ export function openRemoteCalls(environment: Environment): RemoteCalls {
       return result.ok ? result : fail(...result.failures.map((each) => withWayBack(lab, each)));
     },
     finish: (command, context) => finish(lab, command, context),
-    operations: () => connection.askOpen('readHistory', record.name),
     close() {
       connection.close();
       return Promise.resolve();

@@ -6,14 +6,11 @@ import type { Event } from '../../core/events.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
-import type { GuestWrite } from '../../core/provision/writes.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
-import type { LabState } from '../../core/state/model.ts';
 import type { NodeOutput } from '../../engine/commands/guests/exec.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';
 import type { PasswordStore, PlaybookRequest, Secret } from '../../ports/provision.ts';
-import type { StateStore } from '../../ports/state.ts';
 import type { LogAddition } from '../context.ts';
 import type { OperationName } from '../operations.ts';
 
@@ -66,7 +63,6 @@ export interface ServerFunctions {
   /** `inheritedKey` is that of a `GuestTarget`. Returns null if the lab has no keys. */
   readKeys(lab: string, inheritedKey: string | null): Promise<Result<LabKeys | null>>;
   readBanner(port: number, timeoutMs: number): Promise<Result<string | null>>;
-  readHistory(lab: string): ReturnType<StateStore['operations']>;
   readChunk: ReadChunk;
   /** Null ends the input. */
   consoleInput(bytes: Uint8Array | null): void;
@@ -105,9 +101,6 @@ export interface ProjectFunctions
 export interface UserFunctions {
   emit(event: Event): void;
   confirm(question: Confirmation): Promise<Answer>;
-  /** The client knows which project selected the lab. */
-  guardDiscard(state: LabState | null, discarded: readonly Uuid[]): Promise<Result<void>>;
-  guardWrite(state: LabState | null, write: GuestWrite): Promise<Result<void>>;
   output(output: NodeOutput): Promise<void>;
   log(addition: LogAddition): Promise<void>;
   capture(bytes: Uint8Array): Promise<boolean>;

@@ -5,7 +5,7 @@ import { isReplaced, remoteLabsDirectory, type RemoteRecord, usedRecord } from '
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
 import type { Environment } from '../environment.ts';
-import { readLabs, selectByName } from '../selection/select-lab.ts';
+import { readLabs } from '../selection/records.ts';
 import { requestedServer, noServer, otherRemoteLabs } from './locate.ts';
 
 /**
@@ -19,17 +19,17 @@ export async function attachServer(
   option: string | null,
 ): Promise<Result<void>> {
   const { env } = environment;
-  const labs = await readLabs(environment);
+  const labs = await readLabs(env);
   if (!labs.ok) return labs;
-  const server = requestedServer(option, labs.value.some((lab) => lab.name === name) ? {} : env);
+  const server = requestedServer(option, labs.value.all.some((lab) => lab.name === name) ? {} : env);
   if (!server.ok) return server;
   if (server.value === null || server.value === noServer)
     return nameOnServer === null
       ? ok(undefined)
       : fail(failure('usage_error', { problem: '--as needs --remote SERVER' }));
-  const lab = selectByName(labs.value, name, { env, allowNew: true });
+  const lab = labs.value.select(name, { allowNew: true });
   if (!lab.ok) return lab;
-  const named = selectByName([], nameOnServer ?? name, { env, allowNew: true });
+  const named = labs.value.select(nameOnServer ?? name, { allowNew: true });
   if (!named.ok) return named;
   const { home } = lab.value;
   const known = await labRegistry.readRemote(home);

@@ -1,45 +1,36 @@
-// Makes a command that lacks a manifest or a lab suggest the conversion of a Vagrantfile or an inventory.
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Failure } from '../../core/errors/result.ts';
-import type { OperationContext } from '../context.ts';
-import { inventoryDirectory, inventoryNameIn } from './inventory-search.ts';
-
-/** The names that Vagrant looks for. */
-const vagrantfileNames = ['Vagrantfile', 'vagrantfile'];
-
-/** Returns undefined if the directory is unknown or has no Vagrantfile. */
-export function vagrantfileNameIn(directory: string | null | undefined): string | undefined {
-  return typeof directory === 'string' ? vagrantfileNames.find((name) => existsSync(join(directory, name))) : undefined;
-}
+// Finds a Vagrantfile or an inventory, so that a command without a manifest can suggest its conversion.
+import { join, resolve } from 'node:path';
+import { readAnsibleConfig } from '../../convert/inventory/config.ts';
+import { inspectPath, listNames } from '../adapters.ts';
+import { userHome } from '../compose.ts';
+import type { Env } from '../environment.ts';
+import { vagrantfileNameIn } from './project.ts';
 
 /** The argument of `init --from` for a project, relative to its directory. */
-export function conversionSourceIn(directory: string | null): string | undefined {
-  return directory === null ? undefined : (vagrantfileNameIn(directory) ?? inventoryNameIn(directory));
+export function conversionSourceIn(root: string, env: Env): string | undefined {
+  const files = { root, userHome: userHome(env), inspect: inspectPath, list: listNames };
+  const { inventories } = readAnsibleConfig(files, join(root, 'ansible.cfg'));
+  const config = inventories.length > 0 && inventories.every((path) => inspectPath(path)) ? 'ansible.cfg' : undefined;
+  const names = staticNames(root).filter((name) => /^(?:hosts(?:\.|$)|inventor(?:y|ies))/u.test(name));
+  const found = names.map((name) => (isFile(join(root, name)) ? name : inventoryDirectory(name, root)));
+  return vagrantfileNameIn(root) ?? config ?? found.find((path) => path !== undefined);
 }
 
-export async function withConversionHint(
-  failures: readonly Failure[],
-  context: Pick<OperationContext, 'cwd' | 'readOnlyPorts'>,
-): Promise<readonly Failure[]> {
-  const nearby = failures.some(lacksProject) ? await findUnconverted(context) : undefined;
-  return failures.map((each) => {
-    let convertFrom = lacksProject(each) ? nearby : undefined;
-    if (each.reason === 'manifest_not_regular') convertFrom = inventoryDirectory(each.path, context.cwd ?? '/');
-    return convertFrom === undefined ? each : { ...each, convertFrom };
-  });
+/** Returns `path` if that directory has inventory files, or else the first environment in it, such as `path/production`. */
+export function inventoryDirectory(path: string, base: string): string | undefined {
+  for (const candidate of [path, ...staticNames(resolve(base, path)).map((name) => join(path, name))]) {
+    const files = staticNames(resolve(base, candidate)).filter((name) => isFile(resolve(base, candidate, name)));
+    if (files.length > 0) return files.some((name) => /^paddock\.ya?ml$/u.test(name)) ? undefined : candidate;
+  }
+  return undefined;
 }
 
-function lacksProject(failure: Failure): boolean {
-  if (failure.reason === 'manifest_not_found') return !failure.isExplicit && failure.existing === undefined;
-  return failure.reason === 'nothing_desired' || failure.reason === 'no_deployment';
+function staticNames(directory: string): readonly string[] {
+  return listNames(directory).filter(
+    (name) => /^[^.]+(?:\.(?:ini|ya?ml|json))?$/u.test(name) && !name.endsWith('_vars'),
+  );
 }
 
-async function findUnconverted(context: Pick<OperationContext, 'cwd' | 'readOnlyPorts'>): Promise<string | undefined> {
-  const { cwd } = context;
-  const name = conversionSourceIn(cwd);
-  const ports = name === undefined ? null : context.readOnlyPorts();
-  if (ports?.ok !== true) return undefined;
-  const manifest = await ports.value.manifests.read({ file: null, cwd });
-  return !manifest.ok && manifest.failures.every(({ reason }) => reason === 'manifest_not_found') ? name : undefined;
+function isFile(path: string): boolean {
+  return inspectPath(path)?.kind === 'file';
 }

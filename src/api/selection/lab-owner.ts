@@ -23,16 +23,16 @@ export async function openAsOwner(environment: Environment, { user, ...query }: 
   const owner = await becomeOwner(environment, user);
   if (!owner.ok) return owner;
   const { env, shell } = owner.value;
-  const lab = await selectLab({ ...query, env, cwd: environment.cwd, home: environment.home, allowNew: true });
-  if (!lab.ok) return lab;
-  const ports = await compose({ ...environment, env, selected: lab.value });
-  return ports.ok ? ok({ lab: lab.value, ports: ports.value, shell }) : ports;
+  const selected = await selectLab({ ...query, env, cwd: environment.cwd, home: environment.home, allowNew: true });
+  if (!selected.ok) return selected;
+  const { lab } = selected.value;
+  const ports = await compose({ ...environment, env, selected: lab });
+  return ports.ok ? ok({ lab, ports: ports.value, shell }) : ports;
 }
 
-async function becomeOwner(
-  { env, home }: Environment,
-  user: string | null,
-): Promise<Result<{ readonly env: Environment['env']; readonly shell: RootShell }>> {
+type Owner = Pick<Environment, 'env'> & Pick<OwnedLab, 'shell'>;
+
+async function becomeOwner({ env, home }: Environment, user: string | null): Promise<Result<Owner>> {
   const uid = String(process.getuid?.() ?? 0);
   const unchanged = ok({ env, shell: rootShell() });
   if (uid !== '0') {

@@ -3,15 +3,15 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labRegistry } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { LabPorts, SelectedLab } from '../environment.ts';
-import { labOfProject, readLabs, selectByName } from './select-lab.ts';
+import { readLabs } from './records.ts';
 
 export interface NewLab {
   readonly name: string;
   readonly project: string | null;
   /** A clone has the owner of its source, even if another directory has taken the path of that project. */
   readonly identity?: string | null | undefined;
-  /** The project switches to the new lab if its current lab is empty. Otherwise it keeps its selection. */
-  readonly replacesEmptyLab?: true;
+  /** The new lab becomes the main lab if the project has none, or an empty one. */
+  readonly mayBeMain?: boolean;
 }
 
 /** The machine that gets the new lab. */
@@ -43,13 +43,13 @@ export function thisMachine(context: OperationContext): LabSite<LabPorts> {
 /** Runs `run` on a named lab that has no data. If `run` fails and leaves none, a lab that is new is removed again. */
 export async function withNewLab<Target, T>(
   context: OperationContext,
-  { name, project, identity, replacesEmptyLab, site }: NewLab & { readonly site: LabSite<Target> },
+  { name, project, identity, mayBeMain = false, site }: NewLab & { readonly site: LabSite<Target> },
   run: (target: Target) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const { env } = context;
-  const labs = await readLabs(context);
+  const labs = await readLabs(env);
   if (!labs.ok) return labs;
-  const lab = selectByName(labs.value, name, { env, allowNew: true });
+  const lab = labs.value.select(name, { allowNew: true });
   if (!lab.ok) return lab;
   const { home, project: owner } = lab.value;
   const target = await site.open({ name, home, project, selectedBy: 'name', manifest: null });
@@ -57,17 +57,13 @@ export async function withNewLab<Target, T>(
   // That project's commands would act on the copy.
   if (owner !== null && owner !== project) return fail(failure('lab_name_taken', { name, owner }));
   const isNew = owner === null && (await labRegistry.contents(home)) === 'nothing';
-  const current = labOfProject(labs.value, project ?? '');
-  const priority = (current?.priority ?? 0) - 1;
-  const registered =
-    owner === null && project !== null
-      ? await labRegistry.write(env, { name, project, identity, priority })
-      : ok(undefined);
+  const current = labs.value.mainOf(project);
+  const register = (isMain: boolean): Promise<Result<void>> =>
+    labs.value.write(project === null ? [] : [{ ...labs.value.newRecord(name, project, { isMain }), identity }]);
+  const registered = owner === null ? await register(mayBeMain && current === undefined) : ok(undefined);
   const result = registered.ok ? await run(target.value) : registered;
   if (!result.ok && isNew && (await site.removeIfEmpty(target.value))) await labRegistry.remove(env, name);
-  if (!result.ok || replacesEmptyLab !== true || project === null || current === undefined) return result;
-  if (!(await isEmpty(current.home))) return result;
-  const selected = await labRegistry.write(env, { name, project, priority: current.priority + 1 });
+  const selected = result.ok && mayBeMain && current && (await isEmpty(current.home)) ? await register(true) : result;
   return selected.ok ? result : selected;
 }
 

@@ -1,8 +1,6 @@
 // Commands that connect to a guest: `ssh`, `exec`, `console` and `cp`.
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
-import { isAtOrBelow } from '../../api/selection/project.ts';
-import { requireLabUse } from '../../api/selection/refusal.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { parseCopyRequest } from '../../core/guest/copy.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
@@ -119,21 +117,12 @@ export const cpCommand: Command = {
   },
 };
 
-/** Only the lab's names show whether the first word is a node, so `chooseLab` cannot know this kind of work. */
-async function checkBareCommand({ selected, env, cwd }: Invocation, isBare: boolean): Promise<Result<void>> {
-  if (selected === undefined || !isBare) return ok(undefined);
-  const skipsHistory = cwd !== null && isAtOrBelow(cwd, selected.project ?? cwd);
-  return requireLabUse(selected, { env, cwd, manifest: selected.manifest }, 'bare', { skipsHistory });
-}
-
 async function runSsh(invocation: Invocation): Promise<CommandResult> {
   const context = readingStateOnce(invocation);
   const { node, argv: words } = splitNode(invocation);
   const forwarding = readForwarding(invocation, words);
   if (!forwarding.ok) return forwarding;
   if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
-  const allowed = await checkBareCommand(invocation, node === null && words.length > 0);
-  if (!allowed.ok) return allowed;
   return runSession(
     {
       command: 'ssh',
@@ -150,8 +139,6 @@ async function runExec(invocation: Invocation): Promise<CommandResult> {
   const context = readingStateOnce(invocation);
   const { node, argv } = splitNode(invocation);
   if (argv.length === 0) return missingCommand(invocation, context);
-  const allowed = await checkBareCommand(invocation, node === null);
-  if (!allowed.ok) return allowed;
   if (node !== null) {
     const members = await operations['group members']({ name: node }, context);
     if (!members.ok) return members;

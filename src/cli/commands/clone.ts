@@ -33,7 +33,7 @@ export const cloneCommand: Command = {
     };
     const cloned = await operations.clone(request, invocation);
     if (!cloned.ok) return cloned;
-    // PADDOCK_HOME overrides --lab.
+    // --lab would conflict with PADDOCK_HOME.
     const lab = invocation.env['PADDOCK_HOME'] === undefined ? name : null;
     return cloneOutcome(lab, cloned.value, suggestionContext(invocation));
   },

@@ -41,7 +41,7 @@ const attachCommand: Command = {
     { name: 'directory', required: false, variadic: false, description: 'Project directory (default: .)' },
   ],
   options: [{ flags: '--as <name>', description: "With --remote, this machine's name for the server's lab" }],
-  examples: ['paddock attach web', 'paddock attach default ../api', 'paddock attach web --remote me@server'],
+  examples: ['paddock attach web', 'paddock attach api ../api', 'paddock attach web --remote me@server'],
   async run(invocation) {
     const [given = '', path = '.'] = invocation.arguments;
     const alias = textOption(invocation, 'as');
@@ -66,8 +66,9 @@ const attachCommand: Command = {
 
 const forgetCommand: Command = {
   name: 'forget',
-  summary: 'Remove a purged or remote lab from the list',
-  details: 'Its project directory then selects the lab of a parent directory, or the default lab.',
+  summary: 'Remove an empty or remote lab from the list',
+  details:
+    'A purged remote lab stays in the list, so that its project keeps the server. Succeeds if no lab has the name.',
   arguments: [labArgument],
   options: [{ flags: '--detach', description: 'Forget a remote lab, and leave it as it is on its server' }],
   examples: ['paddock forget web', 'paddock forget web --detach'],

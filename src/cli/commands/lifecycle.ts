@@ -108,7 +108,7 @@ export const destroyCommand: Command = {
 export const purgeCommand: Command = {
   name: 'purge',
   summary: 'Delete the lab, including all disks, keys and state',
-  details: 'Keeps the image cache. Asks for confirmation.',
+  details: 'Releases the name of a local lab, and keeps the image cache. Asks for confirmation.',
   arguments: [],
   options: [yesOption, dryRunOption, expectPlanOption, stepParallelOption],
   examples: ['paddock purge', 'paddock purge --dry-run'],
@@ -162,10 +162,7 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     if (!preview.ok) return preview;
     const view = { command, ...preview.value };
     const exact = commandLine(command, { ...request, yes: false, expectPlan: view.planHash, scope: request.nodes });
-    const { commandOptions, selected } = invocation;
-    // Another project must name the lab to delete its data.
-    const named = commandOptions.otherProject?.isForeign === true && { lab: selected?.name ?? null };
-    const text = destructionText(view, formatCommand(exact, { ...commandOptions, ...named }));
+    const text = destructionText(view, formatCommand(exact, invocation.commandOptions));
     return success({ json: destructionJson(view), text });
   }
   const change = await operations[command](request, invocation);

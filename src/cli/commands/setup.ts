@@ -3,7 +3,7 @@ import { dirname, join, relative } from 'node:path';
 import { directories } from '../../api/compose.ts';
 import { findCheckout } from '../../api/selection/project.ts';
 import { initProject } from '../../api/selection/init-project.ts';
-import { labOption, rememberServerOf } from '../../api/selection/lab-choice.ts';
+import { labOption } from '../../api/selection/lab-choice.ts';
 import { type LabQuery, selectLab } from '../../api/selection/select-lab.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
@@ -37,7 +37,7 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset, inventory or Vagrantfile',
   details:
-    'The preset dev has one node that works in this Git checkout, and gets a lab that is named after the directory. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    'The preset dev has one node that works in this Git checkout. It uses your user name and up to half of this host, and goes to the root of the checkout. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. The project gets a lab that is named after its directory. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',
@@ -49,11 +49,6 @@ export const initCommand: Command = {
   ],
   options: [
     { flags: '-f, --file <path>', description: `File to create (default: ./${defaultFile})` },
-    {
-      flags: '--share',
-      description:
-        'Like the preset dev, but take the default lab if it is free. Both use your user name, up to half of this host, and $PADDOCK_IMAGE or u24, and write to the root of the checkout',
-    },
     {
       flags: '--image <name>',
       description:
@@ -116,8 +111,7 @@ export const initCommand: Command = {
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {
-    const file =
-      textOption(invocation, 'file') ?? (describesCheckout(invocation) ? projectFile(invocation) : defaultFile);
+    const file = textOption(invocation, 'file') ?? (isDevPreset(invocation) ? projectFile(invocation) : defaultFile);
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
     if (!path.ok) return path;
@@ -152,14 +146,13 @@ export const initCommand: Command = {
       companions.push(...created.value);
       return files[replaces ? 'replace' : 'create'](path.value, text);
     };
-    const written = await initProject(location, { path: path.value, isSeparate: isDevPreset(invocation), create });
+    const { remote: server = null } = invocation.global;
+    const written = await initProject(location, { path: path.value, server, create });
     if (!written.ok) return written;
     const beside = describeCompanions(companions);
     warn([...warnings, ...beside.warnings]);
-    const lab = written.value;
-    const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
-    const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
-    const remote = isRemembered ? null : (invocation.global.remote ?? null);
+    const lab = written.value.isNew ? written.value.name : null;
+    const remote = written.value.remote?.isRecorded === true ? null : server;
     const { commandOptions, labName } = await optionsAfterInit(
       { ...location, file, path: path.value },
       { ...invocation.commandOptions, remote },
@@ -195,20 +188,16 @@ async function optionsAfterInit(
 ): Promise<{ readonly commandOptions: InvocationOptions; readonly labName: string | null }> {
   const query = { ...location, file: options.file, allowNew: true };
   const usual = await selectLab(query);
-  const isFound = usual.ok && directories.realPath(usual.value.manifest ?? '/') === directories.realPath(path);
+  const isFound = usual.ok && directories.realPath(usual.value.lab.manifest ?? '/') === directories.realPath(path);
   const complete = isFound ? query : { ...query, file };
   const selected = await selectLab(complete);
-  const labName = selected.ok ? await labOption(selected.value, complete) : location.lab;
-  const lab = selected.ok && selected.value.selectedBy === 'name' ? labName : location.lab;
+  const labName = selected.ok ? await labOption(selected.value.lab, complete) : location.lab;
+  const lab = selected.ok && selected.value.lab.selectedBy === 'name' ? labName : location.lab;
   return { commandOptions: { ...options, file: complete.file, lab }, labName };
 }
 
 function isDevPreset(invocation: Invocation): boolean {
   return invocation.arguments[0] === 'dev';
-}
-
-function describesCheckout(invocation: Invocation): boolean {
-  return isDevPreset(invocation) || flag(invocation, 'share');
 }
 
 /** The manifest of `init dev`, relative to the working directory. */
@@ -218,7 +207,7 @@ export function projectFile(invocation: Invocation): string {
 }
 
 async function buildManifest(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
-  if (describesCheckout(invocation)) return (await import('../init-share.ts')).manifestOfProject(invocation, path);
+  if (isDevPreset(invocation)) return (await import('../init-dev.ts')).manifestOfProject(invocation, path);
   const from = textOption(invocation, 'from');
   if (from === null) return (await import('../init-settings.ts')).manifestOfPreset(invocation);
   return (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path });

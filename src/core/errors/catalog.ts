@@ -35,8 +35,7 @@ export function describeFailure(failure: Failure, format: CommandFormatter = com
   );
   const repair =
     'lockout' in failure && failure.lockout !== undefined ? [lockoutCommand(failure.node, failure.lockout)] : [];
-  // A mistyped lab name is no reason to create a project.
-  const source = 'unknownLab' in failure ? undefined : failure.convertFrom;
+  const source = failure.convertFrom;
   return {
     class: text.class,
     reason: failure.reason,

@@ -4,6 +4,7 @@ import { displaySize } from '../base/text.ts';
 import type { UnfinishedChange, Deletable } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import { defineError, type CommandFormatter } from './classes.ts';
+import { listLabs } from './lab.ts';
 import { exportCommand, retainedExportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
@@ -57,6 +58,11 @@ const rebuildAdvice = {
   recreate: 'recreate the node, which erases the root disk and non-persistent data disks',
   destroy: 'destroy the node and create it again',
 } as const;
+
+function describeOtherLabs({ otherLabs = [] }: { readonly otherLabs?: readonly string[] }): string {
+  if (otherLabs.length === 0) return '';
+  return `. Each project has its own lab. To use another lab (${listLabs(otherLabs)}), add --lab NAME or set PADDOCK_LAB`;
+}
 
 export const engineTexts = {
   evidence_unknown: defineError<{
@@ -161,22 +167,21 @@ export const engineTexts = {
     commands: ['start <node>'],
   }),
   /** `unknownLab` is the selected name, if no lab has it. */
-  no_deployment: defineError<{ command: string; unknownLab?: string; hasOtherLabs?: true }>({
+  no_deployment: defineError<{ command: string; unknownLab?: string; otherLabs?: readonly string[] }>({
     class: 'conflict',
     message: (f) =>
-      `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}${f.hasOtherLabs ? ' for this directory. To use the lab of a project, go there or add --lab' : ''}`,
+      `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}${describeOtherLabs(f)}`,
     next: (f) => {
       if (f.unknownLab !== undefined) return [['list']];
       // A user who runs stop does not want a new lab, and may have meant another lab directory.
-      const here = [f.command === 'stop' ? 'status' : 'up'];
-      return f.hasOtherLabs ? [['list'], here] : [here];
+      return [[f.command === 'stop' ? 'status' : 'up']];
     },
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
   }),
-  nothing_desired: defineError<{ command: string }>({
+  nothing_desired: defineError<{ command: string; otherLabs?: readonly string[] }>({
     class: 'usage',
-    message: (f) => `${f.command}: no manifest found, and none has been applied before`,
+    message: (f) => `${f.command}: no manifest found, and none has been applied before${describeOtherLabs(f)}`,
     next: () => [['init']],
     explanation: 'No manifest was found, and none has been applied before. Select one with -f, or create one.',
     commands: ['init'],

@@ -45,7 +45,7 @@ interface RefusedDrift extends RefusedNodes {
 }
 
 /** `owner` is the lab's project directory, if the manifest belongs to another project. */
-type NodesRemovedFields = RefusedChanges & { readonly owner?: string; readonly renames: readonly TakenAddress[] };
+type NodesRemovedFields = RefusedChanges & { readonly renames: readonly TakenAddress[] };
 
 interface NodeProtectedFields {
   readonly nodes: readonly NodeName[];
@@ -186,7 +186,6 @@ export const planTexts = {
 function describeRemovedNodes(f: NodesRemovedFields): string {
   const absent = (nodes: readonly NodeName[]): string =>
     `${nodes.join(', ')}: in the lab, but missing or skipped in the manifest`;
-  if (f.owner !== undefined) return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab`;
   const renamed = f.renames.map(
     ({ node, holder, address }) =>
       `${holder}: the host ${address} is now named ${node} in the manifest. To keep the node, set nodename: ${holder} for that host`,

@@ -47,7 +47,7 @@ interface LeftOverride {
 
 interface Convertible {
   /** A Vagrantfile or an inventory. Its conversion replaces the commands that the reason suggests. */
-  readonly convertFrom?: string;
+  readonly convertFrom?: string | undefined;
 }
 
 export type Failure = { readonly [R in Reason]: FailureOf<R> & LeftOverride & Convertible }[Reason];

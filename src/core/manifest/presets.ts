@@ -51,24 +51,20 @@ export interface ProjectSettings extends PresetSettings {
   readonly user: string;
   /** Relative to the manifest. Null to share nothing. */
   readonly sharedDirectory: string | null;
-  /** Only for `init dev`. The manifest of `init --share` is a released interface. */
-  readonly dev?: { readonly guestDirs: readonly string[] };
+  readonly guestDirs: readonly string[];
 }
 
 /** Images have these accounts, with a home or a shell that allows no login. */
 const systemAccountPattern =
   /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
 
-/** For `init dev` and `init --share`. */
-export function projectManifest({ user, sharedDirectory, dev, ...settings }: ProjectSettings): string {
+/** The manifest of `init dev`. */
+export function projectManifest({ user, sharedDirectory, guestDirs, ...settings }: ProjectSettings): string {
   const vars = [machineVars(settings)];
-  const login = dev === undefined ? user : guestUserName(user);
-  if (login !== null && isLoginName(login)) vars.push(`node_admin_username: ${JSON.stringify(login)}`);
-  if (sharedDirectory !== null && dev !== undefined) vars.push(...devShareVars(sharedDirectory, dev.guestDirs));
-  else if (sharedDirectory !== null)
-    vars.push(`vm_shares: [{ host: ${JSON.stringify(sharedDirectory)}, guest: /src, readonly: false, workdir: true }]`);
-  if (dev !== undefined)
-    vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
+  const login = guestUserName(user);
+  if (login !== null) vars.push(`node_admin_username: ${JSON.stringify(login)}`);
+  if (sharedDirectory !== null) vars.push(...devShareVars(sharedDirectory, guestDirs));
+  vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
   return `# One node for this project. After a change, run: paddock plan
 all:
   vars:
@@ -86,11 +82,7 @@ export function guestUserName(hostUser: string): string | null {
   const account = hostUser.replace(/^.*\\|@.*$/gu, '');
   const unaccented = account.normalize('NFD').replaceAll(/\p{M}/gu, '');
   const name = unaccented.toLowerCase().replaceAll(/[. ]/gu, '-');
-  return isLoginName(name) ? name : null;
-}
-
-function isLoginName(name: string): boolean {
-  return userNamePattern.test(name) && !systemAccountPattern.test(name);
+  return userNamePattern.test(name) && !systemAccountPattern.test(name) ? name : null;
 }
 
 function devShareVars(directory: string, guestDirs: readonly string[]): readonly string[] {

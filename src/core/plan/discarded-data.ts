@@ -1,8 +1,7 @@
 // Identifies the data that a command discards or changes, by the UUIDs of the instances and disks that hold it.
 import type { Uuid } from '../base/primitives.ts';
 import { persistentDisks, reattachableDisks } from '../state/disks.ts';
-import type { NodeRecord, Operation, LabState } from '../state/model.ts';
-import { existingInstances } from '../state/queries.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
 import { givenUpDisks, type Grant } from './actions.ts';
 import { changeRules } from './changes.ts';
 import type { Plan } from './model.ts';
@@ -45,23 +44,7 @@ export function affectedByPlan({
   return affected;
 }
 
-export function labData(state: LabState): readonly Uuid[] {
-  return [...existingInstances(state).flatMap(allDataOf), ...state.retained.map(({ diskUuid }) => diskUuid)];
-}
-
 /** The instance and its persistent disks, which may be older than the instance. */
 export function allDataOf(record: NodeRecord): readonly Uuid[] {
   return [record.uuid, ...persistentDisks(record).map(({ diskUuid }) => diskUuid)];
-}
-
-/** Finds the operation that created an instance or a disk. `history` is ordered newest first. */
-export function findCreation(history: readonly Operation[], uuid: Uuid): Operation | undefined {
-  // A retained disk that is attached again also has a `create_data_disk` step.
-  return history.findLast(({ steps }) =>
-    steps.some(
-      ({ action }) =>
-        (action.kind === 'create_root_disk' && action.uuid === uuid) ||
-        (action.kind === 'create_data_disk' && action.diskUuid === uuid),
-    ),
-  );
 }

@@ -4,12 +4,6 @@ import type { WarningReason } from '../warnings/catalog.ts';
 /** One or two sentences each. */
 export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   // The lab and the host
-  lab_option_ignored:
-    'The --home option or PADDOCK_HOME takes precedence over --lab and PADDOCK_LAB. To select a lab by name, unset PADDOCK_HOME and omit --home.',
-  lab_of_other_project:
-    'The selected lab was created from another project. For a separate lab, run paddock up --lab NAME.',
-  outside_project:
-    'Outside every project, commands use the default lab. To start a project here, run paddock init, or confirm the choice with --lab default.',
   ssh_config_not_updated:
     'The command has finished, but the installed SSH configuration may be outdated. Fix the cause, then run paddock ssh-config --install.',
   state_not_durable:

@@ -93,6 +93,9 @@ export function parseNodeDirectoryName(directory: string): NodeName | null {
 
 export const defaultLabName = 'default';
 
+/** Stands in for a lab outside every project, for the commands that need only the host. No lab can have this name. */
+export const noLabName = '.none';
+
 /** A lab name is part of file names and of SSH host names. */
 export function isLabName(name: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/u.test(name);

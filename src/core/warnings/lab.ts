@@ -1,22 +1,12 @@
 // Warnings about the lab as a whole: its selection, its state, its operations and the host.
 import { displaySize } from '../base/text.ts';
 import type { CommandFormatter, NextCommand } from '../errors/classes.ts';
-import { adviceForIgnoredName, type IgnoredName } from '../errors/lab.ts';
 import { shortImageName } from '../image/selector.ts';
 import { describeEmulation, type KvmProblem } from '../spec/vm.ts';
 import { describeFault, type NetworkFault } from '../state/network-faults.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 export const labWarningTexts = {
-  lab_option_ignored: (f: IgnoredName) =>
-    `ignoring ${f.nameFrom === '--lab' ? '--lab ' : 'PADDOCK_LAB='}${f.name}, because ${f.homeFrom} selects ${f.home}. ${adviceForIgnoredName(f)}`,
-  lab_of_other_project: (
-    f: { lab: string; owner: string; separateLab: readonly string[]; isOwnerGone?: boolean },
-    run: CommandFormatter,
-  ) =>
-    `lab ${f.lab} belongs to ${f.isOwnerGone === true ? 'the project that was in ' : ''}${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
-  outside_project: (f: { lab: string; owner: string; convertFrom: string | null }, run: CommandFormatter) =>
-    `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.convertFrom === null ? '' : `. For a lab from this project, run: ${run(['init', '--from', f.convertFrom])}`}`,
   ssh_config_not_updated: (f: Caused, run: CommandFormatter) => `ssh configuration: ${describeCauses(f, run)}`,
 
   state_not_durable: describeCauses,

@@ -1,5 +1,4 @@
 // The sequence shared by all commands that change a lab.
-import type { Uuid } from '../../core/base/primitives.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -29,8 +28,6 @@ export interface Mutation<Reviewed, Prepared, State = LabState, Value = Operatio
   readonly lock: LockRequest;
   /** Authorizes the command. Read-only. `confirmedHash` is absent until the user has confirmed the change. */
   readonly review: (state: State | LabState, confirmedHash?: string) => Result<Reviewed> | Promise<Result<Reviewed>>;
-  /** The instances and disks whose data the change discards, or whose disks it alters. */
-  readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
   readonly prepare: (reviewed: Reviewed, lock: { readonly isHeld: boolean }) => Promise<Result<Prepared>>;
   /** Returns the result if no operation is needed, otherwise null. */
@@ -61,7 +58,7 @@ export async function runMutation<Reviewed, Prepared, State extends LabState | n
 ): Promise<Result<Value>> {
   const { prompt } = mutation;
   // A refusal caused by a concurrent command is retried under the lock, unless that would skip the prompt.
-  const reviewed = await review(ports, mutation, state);
+  const reviewed = await mutation.review(state);
   if (!reviewed.ok) {
     const refused = await preferOrphanFailure(ports, state, reviewed);
     const shouldRetry = prompt === null && (await shouldRetryUnderLock(ports, state, refused));
@@ -118,9 +115,7 @@ function executeUnderLock<Reviewed, Prepared, State extends LabState | null, Val
   prepared: Prepared,
 ): Promise<Result<Value>> {
   return withRecoveredLab(ports, mutation, (session) =>
-    onlyLockChanged(state, session.state)
-      ? mutation.execute(prepared, session)
-      : recheckAndExecute(ports, mutation, session),
+    onlyLockChanged(state, session.state) ? mutation.execute(prepared, session) : recheckAndExecute(mutation, session),
   );
 }
 
@@ -130,7 +125,7 @@ function recheckUnderLock<Reviewed, Prepared, State extends LabState | null, Val
   mutation: Mutation<Reviewed, Prepared, State, Value>,
   confirmedHash?: string,
 ): Promise<Result<Value>> {
-  return withRecoveredLab(ports, mutation, (session) => recheckAndExecute(ports, mutation, session, confirmedHash));
+  return withRecoveredLab(ports, mutation, (session) => recheckAndExecute(mutation, session, confirmedHash));
 }
 
 /** Calls `run` under the lock, once no interrupted operation is open. */
@@ -159,7 +154,7 @@ export async function previewMutation<Reviewed, Prepared, State extends LabState
 ): Promise<Result<Preview>> {
   const { command, prompt } = mutation;
   if (prompt === null) throw new Error(`${command} has no prompt to preview`);
-  const reviewed = await review(ports, mutation, state);
+  const reviewed = await mutation.review(state);
   if (!reviewed.ok) return markNothingChanged(await preferOrphanFailure(ports, state, reviewed));
   if (isIdle(state)) {
     const prepared = await mutation.prepare(reviewed.value, { isHeld: false });
@@ -185,34 +180,12 @@ export async function previewInLab<Reviewed, Prepared>(
   return state.ok ? previewMutation(ports, state.value, mutation) : state;
 }
 
-async function review<Reviewed, Prepared, State extends LabState | null, Value>(
-  ports: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared, State, Value>,
-  state: State | LabState,
-  confirmedHash?: string,
-): Promise<Result<Reviewed>> {
-  const reviewed = await mutation.review(state, confirmedHash);
-  if (!reviewed.ok) return reviewed;
-  const allowed = await guardDiscarded(ports, state, mutation.discards(reviewed.value));
-  return allowed.ok ? reviewed : allowed;
-}
-
-/** Fails if the lab is not selected clearly enough to discard this data. */
-export async function guardDiscarded(
-  { discardGuard }: EnginePorts,
-  state: LabState | null,
-  discarded: readonly Uuid[],
-): Promise<Result<void>> {
-  return discarded.length === 0 ? ok(undefined) : discardGuard(state, discarded);
-}
-
 async function recheckAndExecute<Reviewed, Prepared, State extends LabState | null, Value>(
-  ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,
   session: StateSession,
   confirmedHash?: string,
 ): Promise<Result<Value>> {
-  const reviewed = await review(ports, mutation, session.state, confirmedHash);
+  const reviewed = await mutation.review(session.state, confirmedHash);
   if (!reviewed.ok) return markNothingChanged(reviewed);
   if (mutation.prompt !== null && confirmedHash !== undefined) {
     const unchanged = requireUnchanged(confirmedHash, mutation.prompt.fingerprint(reviewed.value));

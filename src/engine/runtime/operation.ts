@@ -24,8 +24,7 @@ import { holdWatchers, startWatchers } from '../shares/watchers.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
-  readonly header: Pick<Operation, 'command' | 'scope' | 'asked' | 'workingDirectory'> &
-    Partial<Pick<Operation, 'manifest' | 'planHash'>>;
+  readonly header: Pick<Operation, 'command' | 'scope' | 'asked'> & Partial<Pick<Operation, 'manifest' | 'planHash'>>;
   readonly phases: readonly Phase[];
   /** The steps of the phases in the order in which they are listed. Defaults to the order of the phases. */
   readonly steps?: readonly NodeStep[];

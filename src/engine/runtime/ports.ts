@@ -1,11 +1,9 @@
 // The engine's inputs: the ports through which it performs I/O, and the requests that it accepts.
 import type { Uuid } from '../../core/base/primitives.ts';
-import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PersistentDeletion } from '../../core/plan/authorize-persistent.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
-import type { GuestWrite } from '../../core/provision/writes.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
@@ -52,12 +50,6 @@ export interface EnginePorts {
   readonly approver: Approver;
   /** Set by `holdLock`. Commands then run under that lock, and leave it held. */
   readonly heldLock?: StateSession;
-  /** Fails if the caller may not discard or change these instances and disks, because it is another project's. */
-  readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
-  /** Fails if the caller is another project, and the work could overwrite the data of the lab's project. */
-  readonly writeGuard?: (state: LabState | null, write: GuestWrite) => Promise<Result<void>>;
-  /** Gives a lab that holds no data to the manifest's project. Called under the lock, before nodes are created. */
-  readonly claimLab?: (source: PlanSource) => Promise<Result<unknown>>;
 }
 
 /** The options of every command that runs steps. */
@@ -81,8 +73,8 @@ export interface PlannedRequest extends RunOptions {
   /** Null falls back to the applied specs. */
   readonly desired: ResolvedLab | null;
   readonly source: PlanSource;
-  /** Set unless the manifest is in the working directory. */
-  readonly workingDirectory?: string;
+  /** Refuses a plan that discards or alters other instances and disks than these. */
+  readonly mayAffect?: readonly Uuid[];
   /** The contents of the manifest's user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
   readonly scope: readonly string[] | null;

@@ -74,12 +74,6 @@ export async function findDefaultManifest(cwd: string): Promise<string | null> {
   return null;
 }
 
-/** Returns the digest that an operation records for the manifest, or null if the file is unreadable. */
-export async function manifestDigest(path: string): Promise<string | null> {
-  const read = await readInventoryFile(path, path);
-  return read.ok ? read.value.sha256 : null;
-}
-
 /** Reads the file at `path`, named `file` in messages. A symlink is followed, but its own directory stays the base. */
 async function readInventoryFile(file: string, path: string): Promise<Result<ManifestText>> {
   // If the path does not resolve, readBounded reports why.

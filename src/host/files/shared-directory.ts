@@ -51,7 +51,7 @@ async function findObstacle(root: string, entry: string): Promise<SharedDirector
   return null;
 }
 
-async function readGitLink(checkout: string): Promise<GitLink | null> {
+export async function readGitLink(checkout: string): Promise<GitLink | null> {
   const written = await readPointer(join(checkout, '.git'), 'gitdir: ');
   if (written === null) return null;
   const target = resolve(checkout, written);

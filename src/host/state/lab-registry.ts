@@ -1,6 +1,5 @@
-// The user's labs and their project directories. A record is kept outside the lab directory so that it survives a
-// purge. Otherwise a repeated purge in the same project would select another lab.
-import { type BigIntStats, existsSync, lstatSync, readdirSync, statSync } from 'node:fs';
+// The user's labs and their project directories.
+import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
@@ -17,8 +16,9 @@ import {
   realPath,
   removeIfKind,
 } from '../files/fs.ts';
-import { findDefaultManifest, manifestDigest } from '../files/inputs.ts';
+import { findDefaultManifest } from '../files/inputs.ts';
 import { repositoryMarks } from '../files/repository.ts';
+import { readGitLink } from '../files/shared-directory.ts';
 import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from '../remote/lab-files.ts';
 import { labDirectoryOf, type LayoutOptions, registryDirectory } from './layout.ts';
 
@@ -30,8 +30,8 @@ const recordSchema = z.object({
   project: z.string().startsWith('/'),
   /** Recognizes the project directory after a rename. */
   identity: z.string().nullable(),
-  /** A directory with several labs selects the lab with the highest priority. */
   priority: z.int(),
+  isSecondary: z.literal(true).optional(),
   /** Recognizes a new clone at the project's path. */
   repository: z.array(z.string()).optional(),
 });
@@ -53,11 +53,9 @@ export const directories: Directories = {
   realPath,
   ancestorsOf,
   identity: directoryIdentity,
-  createdAtMs,
   renamedTo,
-  renamedAtMs,
   repositoryMarks,
-  manifestDigest,
+  gitLink: readGitLink,
   findManifest: findDefaultManifest,
 };
 
@@ -66,7 +64,9 @@ async function readRegistry(env: Env): Promise<Result<readonly RegisteredLab[]>>
   const entries = await listDirectory(registryDirectory(env));
   if (!entries.ok) return entries;
   const names = entries.value.map((entry) => entry.replace(/\.json$/u, '')).filter(isLabName);
-  return all(await Promise.all([...new Set([defaultLabName, ...names])].map((name) => readRecord(env, name))));
+  // The directory of this lab is outside the registry.
+  if ((await labContents(labDirectoryOf(env, defaultLabName))) !== 'nothing') names.unshift(defaultLabName);
+  return all(await Promise.all([...new Set(names)].map((name) => readRecord(env, name))));
 }
 
 async function readRecord(env: Env, name: string): Promise<Result<RegisteredLab>> {
@@ -90,7 +90,7 @@ async function writeRecord(env: Env, lab: LabRecord): Promise<Result<void>> {
 
 async function storeRecord(
   env: Env,
-  { name, project, priority, identity = directoryIdentity(project) }: LabRecord,
+  { name, project, priority, isSecondary, identity = directoryIdentity(project), ...known }: LabRecord,
   publish: typeof renameWithoutReplacing,
 ): Promise<Result<boolean>> {
   const created = await ensureDirectory(realPath(registryDirectory(env)));
@@ -98,9 +98,13 @@ async function storeRecord(
   const path = recordPath(env, name);
   const isInRepository = ancestorsOf(project).some((directory) => existsSync(join(directory, '.git')));
   const repository =
-    isInRepository && identity === directoryIdentity(project) ? await repositoryMarks(project) : undefined;
+    isInRepository && identity === directoryIdentity(project) ? await repositoryMarks(project) : known.repository;
   try {
-    await replacePrivateFile(path, `${JSON.stringify({ project, identity, priority, repository })}\n`, publish);
+    await replacePrivateFile(
+      path,
+      `${JSON.stringify({ project, identity, priority, isSecondary, repository })}\n`,
+      publish,
+    );
     return ok(true);
   } catch (error) {
     return errorCode(error) === 'EEXIST' ? ok(false) : fail(fileFailure(error, { path, doing: 'write it' }));
@@ -117,19 +121,12 @@ function recordPath(env: Env, name: string): string {
 
 /** Inode numbers are reused, so a file system without creation times gives no identity. */
 function directoryIdentity(directory: string): string | null {
-  const stats = statWithBirthtime(directory);
-  return stats === null ? null : `${String(stats.ino)}:${String(stats.birthtimeNs)}`;
-}
-
-function createdAtMs(directory: string): number | null {
-  const stats = statWithBirthtime(directory);
-  return stats === null ? null : Number(stats.birthtimeMs);
-}
-
-function renamedAtMs(oldPath: string, identity: string): number | null {
-  const path = renamedTo(oldPath, identity);
-  const stats = path === null ? null : statWithBirthtime(path);
-  return stats === null ? null : Number(stats.ctimeMs);
+  try {
+    const { ino, birthtimeNs } = statSync(directory, { bigint: true });
+    return birthtimeNs === 0n ? null : `${String(ino)}:${String(birthtimeNs)}`;
+  } catch {
+    return null;
+  }
 }
 
 function renamedTo(oldPath: string, identity: string): string | null {
@@ -139,15 +136,6 @@ function renamedTo(oldPath: string, identity: string): string | null {
       (entry) => entry.isDirectory() && directoryIdentity(join(parent, entry.name)) === identity,
     );
     return renamed === undefined ? null : join(parent, renamed.name);
-  } catch {
-    return null;
-  }
-}
-
-function statWithBirthtime(path: string): BigIntStats | null {
-  try {
-    const stats = statSync(path, { bigint: true });
-    return stats.birthtimeNs === 0n ? null : stats;
   } catch {
     return null;
   }

@@ -6,7 +6,7 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { LabDirectoryProblem } from '../../core/errors/host.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { remoteRecordName } from '../../core/remote/record.ts';
-import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
+import { defaultLabName, isLabName, labDirectories, noLabName } from '../../core/state/paths.ts';
 import type { Layout } from '../../ports/state.ts';
 import { errorCode, realPath } from '../files/fs.ts';
 import { system } from '../system/platform.ts';
@@ -29,7 +29,7 @@ export interface LayoutOptions {
 
 export function createLayout(options: LayoutOptions): Result<Layout> {
   const { env, cwd, uid } = options;
-  const labPath = nonEmpty(options.home) ?? nonEmpty(env['PADDOCK_HOME']) ?? labDirectoryOf(env, defaultLabName);
+  const labPath = nonEmpty(options.home) ?? nonEmpty(env['PADDOCK_HOME']) ?? labDirectoryOf(env, noLabName);
   const cachePath = nonEmpty(env['PADDOCK_CACHE']) ?? join(cacheHome(env), 'paddock');
   if (cwd === null && !(isAbsolute(labPath) && isAbsolute(cachePath))) {
     const doing = 'resolve it because the working directory no longer exists';

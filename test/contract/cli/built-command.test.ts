@@ -30,6 +30,7 @@ describe('the built command', () => {
   it('consists of a small launcher, the program, its code cache and lazy chunks', () => {
     const files = [
       'THIRD-PARTY-NOTICES.txt',
+      'ascii.mjs',
       'http.mjs',
       'library.cjs',
       'library.d.cts',

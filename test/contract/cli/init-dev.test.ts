@@ -28,15 +28,12 @@ function project(files?: Record<string, string>) {
   return { home, shop, init };
 }
 
-test('init dev writes a share that works like the checkout, and init --share a plain one', async () => {
+test('init dev writes a share that works like the checkout', async () => {
   const plain = { host: '.', guest: '/src', readonly: false, workdir: true };
   const dev = await project(emptyFiles('package.json')).init();
   expect(dev.vars).toMatchObject({ node_admin_uid: 'host', vm_login_shell: true });
   const fields = { same_path: true, watch: true, guest_dirs: ['node_modules'] };
   expect([dev.vars.vm_shares, dev.notices]).toEqual([[{ ...plain, ...fields }], []]);
-
-  const { vars } = await project(emptyFiles('package.json')).init(undefined, '--share');
-  expect([vars.vm_shares, vars.node_admin_uid, vars.vm_login_shell]).toEqual([[plain], undefined, undefined]);
 });
 
 test('without project files, guest_dirs is an example that works once it is uncommented', async () => {
@@ -121,7 +118,7 @@ test.each([
   ['12345', undefined],
   ['', undefined],
 ])('init dev gives the host user %j the login user %s', (user, expected) => {
-  const text = projectManifest({ ...settingsFor('u24'), user, sharedDirectory: '.', dev: { guestDirs: [] } });
+  const text = projectManifest({ ...settingsFor('u24'), user, sharedDirectory: '.', guestDirs: [] });
   expect(parse(text).all.vars.node_admin_username).toBe(expected);
 });
 

@@ -44,7 +44,6 @@ export async function createCopy(ports: EnginePorts, request: LabCopyRequest): P
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (labState) => authorizeCopy(labState, labName(ports)),
-    discards: () => [],
     async prepare(grant) {
       const names = request.frozen.nodes.map(({ applied }) => applied.spec.name);
       const registered = await requireRegistered(ports, grant.state, 'all');
@@ -116,14 +115,12 @@ async function destroyUnused(
   command: 'destroy' | 'purge',
   options: RunOptions,
 ): Promise<Result<unknown>> {
-  const discardGuard: EnginePorts['discardGuard'] = (state) => {
-    const unused = isUnfinishedCopy(state) ? ok(undefined) : authorizeCopy(state, labName(ports));
-    return Promise.resolve(unused.ok ? ok(undefined) : unused);
-  };
+  const precondition = (state: LabState): Result<unknown> =>
+    isUnfinishedCopy(state) ? ok(undefined) : authorizeCopy(state, labName(ports));
   const request = { ...stateRequest(null, options), deletePersistent: command === 'destroy' };
-  const change = { command, request, confirm: null };
+  const change = { command, request, confirm: null, precondition };
   const events = { emit: () => undefined };
-  return requireComplete(command, await runLifecycleCommand({ ...ports, discardGuard, events }, change));
+  return requireComplete(command, await runLifecycleCommand({ ...ports, events }, change));
 }
 
 async function execute(

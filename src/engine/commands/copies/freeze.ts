@@ -49,7 +49,6 @@ function freezeCurrent(ports: EnginePorts, request: FreezeRequest): Promise<Resu
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeSave(state, save, command),
-    discards: () => [],
     // The copy of a node whose memory cannot be saved boots.
     prepare: (authorized) => prepareSave(ports, save.diskOnly ? 'none' : 'savable', authorized),
     prompt: null,
@@ -80,7 +79,6 @@ function freezeSnapshot(ports: EnginePorts, request: FreezeRequest, name: string
       const authorized = authorizeFreeze(state, name, scope);
       return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
     },
-    discards: () => [],
     async prepare({ snapshot, grants, state }) {
       const checks = grants.flatMap((grant) =>
         snapshot.nodes

@@ -2,7 +2,7 @@
 import type { Uuid } from '../../../core/base/primitives.ts';
 import { mapValues } from '../../../core/base/schema.ts';
 import { frozenFiles } from '../../../core/copy/model.ts';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { ok, type Result } from '../../../core/errors/result.ts';
 import { affectedByPlan, allDataOf, discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { allInstances, existingInstances } from '../../../core/state/queries.ts';
@@ -46,16 +46,8 @@ export async function bootInsteadOfCopies(
   }
   onBoot();
   const confirmed = discardedByGrants(prepared.state, prepared.grants);
-  const discardGuard = allowOnly([...affectedByPlan(prepared), ...copiedData, ...added.map(({ uuid }) => uuid)]);
-  return converge({ ...ports, discardGuard }, { ...repeated, deletePersistent: [...confirmed, ...copiedData] });
-}
-
-/** This command has checked or created that data, so it does not matter how the lab was selected. */
-function allowOnly(allowed: readonly Uuid[]): EnginePorts['discardGuard'] {
-  return (state, discarded) => {
-    const isAllowed = discarded.every((uuid) => allowed.includes(uuid));
-    return Promise.resolve(isAllowed ? ok(undefined) : fail(failure('state_stale', { version: state?.version ?? 0 })));
-  };
+  const mayAffect = [...affectedByPlan(prepared), ...copiedData, ...added.map(({ uuid }) => uuid)];
+  return converge(ports, { ...repeated, mayAffect, deletePersistent: [...confirmed, ...copiedData] });
 }
 
 /** Rolls back a creation that never finished. Refuses if the lab has other data than `copiedData`. */
@@ -77,8 +69,7 @@ async function destroyCopies(
     const unprotected = await locked.heldLock.commit((current) => ({ ...current, lab: { ...lab, applied } }));
     if (!unprotected.ok) return unprotected;
     const everything = { scope: null, force: true, yes: true, deletePersistent: true, expectPlan: null };
-    const discardGuard = allowOnly(copiedData);
-    const destroyed = await destroy({ ...locked, discardGuard }, { ...everything, signal, parallel });
+    const destroyed = await destroy(locked, { ...everything, signal, parallel });
     return ok(destroyed.ok && destroyed.value.status === 'complete');
   });
   return discarded.ok && discarded.value;

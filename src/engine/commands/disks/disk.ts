@@ -151,7 +151,6 @@ function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<Reviewed
     command,
     lock: lockRequest(change),
     review: change.review,
-    discards: ({ actions }) => actions.map((action) => ('diskUuid' in action ? action.diskUuid : action.uuid)),
     prepare: (reviewed) => Promise.resolve(ok(reviewed)),
     prompt: change.yes
       ? null

@@ -17,7 +17,6 @@ import {
   Tally,
 } from '../../../core/provision/progress.ts';
 import { planStep } from '../../../core/provision/status.ts';
-import { type StepOnNode, stepSignature } from '../../../core/provision/writes.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
@@ -47,7 +46,7 @@ function automaticSteps({ steps }: Provisioning): Selection['steps'] {
 export async function checkPlannedSteps(
   ports: EnginePorts,
   request: PlannedRequest,
-  { plan, state }: Pick<Review, 'plan' | 'state'>,
+  { plan }: Pick<Review, 'plan'>,
 ): Promise<Result<unknown>> {
   const allowed = new Set(allowedProvisionSteps(request).map(({ name }) => name));
   const due = (plan?.nodes ?? []).flatMap(({ name: node, steps = [] }) =>
@@ -56,24 +55,7 @@ export async function checkPlannedSteps(
       .map(({ name }) => ({ step: name, node })),
   );
   if (request.provisioning === undefined || due.length === 0) return ok(undefined);
-  const own = await requireOwnSteps(ports, state, { provisioning: request.provisioning }, due);
-  return own.ok ? checkSteps(ports, request.provisioning, due) : own;
-}
-
-/** Exempts the built-in step, which writes none of the user's data. */
-async function requireOwnSteps(
-  { writeGuard }: EnginePorts,
-  state: LabState | null,
-  { provisioning, addedArguments }: Pick<Selection, 'provisioning' | 'addedArguments'>,
-  due: readonly DueStep[],
-): Promise<Result<void>> {
-  const steps: StepOnNode[] = [];
-  for (const { step: name, node } of due) {
-    const step = provisioning.steps.find((each) => each.name === name && each.action.kind !== 'settings');
-    if (step !== undefined) steps.push({ name, node, signature: stepSignature(step, node, addedArguments) });
-  }
-  if (writeGuard === undefined || steps.length === 0) return ok(undefined);
-  return writeGuard(state, { kind: 'steps', steps });
+  return checkSteps(ports, request.provisioning, due);
 }
 
 /** Runs the pending steps on the nodes of a completed operation. Otherwise only reports them. */
@@ -118,8 +100,6 @@ export async function provisionSteps(
   const selection = selectSteps(state.value, request);
   if (!selection.ok) return selection;
   const due = findDue(state.value, selection.value);
-  const own = await requireOwnSteps(ports, state.value, selection.value, request.markDone ? [] : due);
-  if (!own.ok) return own;
   const busy = [...new Set(due.map(({ node }) => node))];
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));

@@ -107,9 +107,13 @@ function planMutation(
   return {
     command,
     lock: { command, signal },
-    review: (labState, confirmedHash) =>
-      reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
-    discards: affectedByPlan,
+    review(labState, confirmedHash) {
+      const reviewed = reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState);
+      const { mayAffect } = request;
+      if (!reviewed.ok || mayAffect === undefined) return reviewed;
+      const isAllowed = affectedByPlan(reviewed.value).every((uuid) => mayAffect.includes(uuid));
+      return isAllowed ? reviewed : fail(failure('state_stale', { version: labState?.version ?? 0 }));
+    },
     prepare: async (reviewed, lock) => {
       const steps = await checkPlannedSteps(ports, request, reviewed);
       if (!steps.ok) return steps;
@@ -273,8 +277,6 @@ async function execute(
   request: ConvergeRequest,
   prepared: PreparedPlan,
 ): Promise<Result<OperationReport>> {
-  const claimed = await ports.claimLab?.(prepared.plan.source);
-  if (claimed?.ok === false) return markNothingChanged(claimed);
   const template = (await request.chooseTemplate?.(prepared)) ?? ok(null);
   if (!template.ok) return markNothingChanged(template);
   const before = session.state;
@@ -300,7 +302,6 @@ async function execute(
           ? null
           : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256, ...image },
       planHash: request.expectPlan ?? planHash,
-      ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
     },
     onOpen: initialUpdate(ports, request, prepared),
     onClose: (state, runs) => finalUpdate(ports, state, { request, prepared }, runs),

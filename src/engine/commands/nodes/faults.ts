@@ -36,9 +36,6 @@ export async function injectFault(
   const known = await requireNodes(ports, command, scope);
   if (!known.ok) return known;
   return withLock(ports, { command, signal }, async (session) => {
-    const allowed =
-      fault.kind === 'pause' ? undefined : await ports.writeGuard?.(session.state, { kind: 'disk_fault' });
-    if (allowed?.ok === false) return markNothingChanged(allowed);
     const recovered = await recoverInterrupted(ports, session, 'recover');
     const selected = recovered.ok ? selectRecords(session.state, scope) : recovered;
     if (!selected.ok) return markNothingChanged(selected);

@@ -8,7 +8,6 @@ import { withKeptClock } from '../../../core/guest/wake.ts';
 import type { Authorized, Grant } from '../../../core/plan/actions.ts';
 import { authorizeState, type StateCommand } from '../../../core/plan/authorize-state.ts';
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
-import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../../core/plan/hash.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
@@ -36,6 +35,8 @@ interface LifecycleChange {
   readonly request: StateRequest;
   /** `resume` only: finishes the setup of running guests, and leaves every other node as it is. */
   readonly onlySetup?: boolean;
+  /** Must hold for the state, also under the lock. */
+  readonly precondition?: (state: LabState) => Result<unknown>;
   /** Builds the confirmation prompt. Null if the command never prompts. */
   readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
 }
@@ -65,13 +66,14 @@ export async function runLifecycleCommand(
     command,
     lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
     review: (stored, confirmedHash) => {
+      const allowed = change.precondition?.(stored);
+      if (allowed?.ok === false) return allowed;
       const labState = withPersistenceOf(stored, request.manifestNodes);
       const grants = reviewLifecycleCommand(ports, change, labState);
       return grants.ok
         ? ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan })
         : grants;
     },
-    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed) => prepare(ports, change, reviewed),
     finishIfNoop: (prepared, current) => reportIfNoop(ports, prepared, current),
     prompt:

@@ -1,11 +1,10 @@
 // `stop --dry-run`. It has no prompt to show, because `stop` never asks.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
-import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import type { NodeNeed } from '../../assess/needs.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
-import { guardDiscarded, noteIfBusy, type Preview, requireState } from '../../runtime/mutation.ts';
+import { noteIfBusy, type Preview, requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 import { previewNeeds, reviewLifecycleCommand } from './lifecycle.ts';
 
@@ -27,8 +26,7 @@ async function findNeeds(
   const change = { command: 'stop', request } as const;
   const grants = reviewLifecycleCommand(ports, change, state);
   if (!grants.ok) return preferOrphanFailure(ports, state, grants);
-  const allowed = await guardDiscarded(ports, state, discardedByGrants(state, grants.value));
-  return allowed.ok ? previewNeeds(ports, change, { state, grants: grants.value }) : allowed;
+  return previewNeeds(ports, change, { state, grants: grants.value });
 }
 
 function describeStop({ name, need, record, evidence }: NodeNeed, { force }: StateRequest): readonly string[] {

@@ -12,7 +12,7 @@ import { updateNode } from '../../../core/state/nodes.ts';
 import { withOutputs } from '../../../core/state/resources.ts';
 import { requireConfirmation } from '../../runtime/confirmation.ts';
 import { withLock } from '../../runtime/lock.ts';
-import { guardDiscarded, requireState } from '../../runtime/mutation.ts';
+import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 
 const command = 'unprotect';
@@ -30,9 +30,6 @@ export async function unprotect(
     const { nodes, lab } = session.state;
     const names = selected.value ?? Object.values(nodes).map(({ name }) => name);
     const unprotected = names.filter((name) => lab?.applied[name]?.protect === true);
-    const instances = unprotected.flatMap((name) => nodes[name]?.uuid ?? []);
-    const allowed = await guardDiscarded(ports, session.state, instances);
-    if (!allowed.ok) return allowed;
     const at = ports.clock.now();
     const committed = await session.commit((current) =>
       unprotected.reduce((next, node) => removeProtection(next, node, at), current),
@@ -58,7 +55,7 @@ export async function unprotectDisk(
 ): Promise<Result<{ readonly unprotected: readonly NodeName[] }>> {
   const state = await requireState(ports, command);
   if (!state.ok) return state;
-  const found = await findPersistentDisk(ports, state.value, scope, path);
+  const found = findPersistentDisk(state.value, scope, path);
   if (!found.ok) return found;
   if (found.value === null) return ok({ unprotected: [] });
   const { node, diskUuid } = found.value;
@@ -70,7 +67,7 @@ export async function unprotectDisk(
   const confirmed = yes ? ok(undefined) : await requireConfirmation(ports, question);
   if (!confirmed.ok) return confirmed;
   return withLock(ports, { command, signal }, async (session) => {
-    const current = await findPersistentDisk(ports, session.state, scope, path);
+    const current = findPersistentDisk(session.state, scope, path);
     if (!current.ok) return current;
     const disk = current.value;
     if (disk?.diskUuid !== diskUuid)
@@ -83,12 +80,7 @@ export async function unprotectDisk(
 }
 
 /** Null if the disk is not persistent. */
-async function findPersistentDisk(
-  ports: EnginePorts,
-  state: LabState,
-  scope: StateRequest['scope'],
-  path: string,
-): Promise<Result<RetainedDisk | null>> {
+function findPersistentDisk(state: LabState, scope: StateRequest['scope'], path: string): Result<RetainedDisk | null> {
   const nodes = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
   const selected = selectNodes(scope, { nodes, skipped: [] });
   if (!selected.ok) return selected;
@@ -103,10 +95,7 @@ async function findPersistentDisk(
     const problem = `an earlier command has not finished. Run up in this lab with persistent: true for disk ${path} of ${node} first`;
     return fail(failure('usage_error', { problem }));
   }
-  const disk = persistentDisks(record).find((each) => each.path === path);
-  if (disk === undefined) return ok(null);
-  const allowed = await guardDiscarded(ports, state, [disk.diskUuid]);
-  return allowed.ok ? ok(disk) : allowed;
+  return ok(persistentDisks(record).find((each) => each.path === path) ?? null);
 }
 
 function removePersistence(state: LabState, { node, disk }: RetainedDisk, sha256: Sha256): LabState {

@@ -12,7 +12,6 @@ import {
   restoreActions,
   type RestoreGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
-import { allDataOf } from '../../../core/plan/discarded-data.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
@@ -22,7 +21,7 @@ import { withShares, updateNode } from '../../../core/state/nodes.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { mapResources, withOutputs } from '../../../core/state/resources.ts';
 import { snapshotTag } from '../../../core/state/saved-vm.ts';
-import { asSaved, revertNode } from '../../../core/state/snapshots.ts';
+import { revertNode } from '../../../core/state/snapshots.ts';
 import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
@@ -75,8 +74,6 @@ function restoreMutation(
       if (authorized.ok) return ok({ ...authorized.value, state });
       return fail(...authorized.failures.map((each) => withRestoreOfIntact(each, request)));
     },
-    discards: ({ state, grants }) =>
-      grants.flatMap(({ record, saved }) => [record, asSaved(state, record, saved)].flatMap(allDataOf)),
     prepare: (reviewed) => prepare(ports, reviewed),
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
     execute: (prepared, session) => execute(ports, session, request, prepared),

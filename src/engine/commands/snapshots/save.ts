@@ -54,7 +54,6 @@ export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): 
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
     lock: { command, signal: request.signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeSave(state, request, command),
-    discards: () => [],
     prepare: (authorized) => prepareSave(ports, request.diskOnly ? 'none' : 'all', authorized),
     prompt: null,
     execute: async (prepared, session) =>

@@ -8,7 +8,6 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
-import { allDataOf } from '../../../core/plan/discarded-data.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../../core/report/snapshots.ts';
@@ -76,7 +75,6 @@ function deletionMutation(
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeDelete(state, name),
-    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: async ({ snapshot, grants }) => {
       const evidence = await requireVms(ports, 'change', grants);
       if (!evidence.ok) return evidence;

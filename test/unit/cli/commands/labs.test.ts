@@ -40,62 +40,29 @@ async function storeLab(home: string, { hasVms = true, manifest = twoNodes } = {
 
 beforeEach(async () => {
   root = createTestDirectory();
-  await run('first', 'init');
+  await run('first', 'init --lab default');
   await run('web', 'init');
 });
 
-describe('PADDOCK_HOME and the name of another lab', () => {
-  const original = { PADDOCK_HOME: '../.paddock-labs/web' };
-  const both = { ...original, PADDOCK_LAB: 'trial' };
-  beforeEach(async () => {
-    await storeLab('.paddock-labs/web', { hasVms: false });
-    await run('web', 'init -f trial.yml --lab trial');
-  });
+describe('a lab directory and a name', () => {
+  const home = '../.paddock-labs/web';
 
   it.each([
-    ['purge --yes', both],
-    ['ansible all -m ping', both],
-    ['--lab trial ansible-playbook site.yml', original],
-    ['--lab trial purge --yes', original],
-    ['--lab trial provision --script absent.sh --sudo', original],
-    ['provision', both],
-  ])('refuses %s on the main lab, and first advises to unset the directory', async (line, env) => {
-    const { reason, message } = await json('web', line, env);
-    expect([reason, message.match(/(unset|omit) [\w-]+/u)?.[0]]).toEqual(['lab_ambiguous', 'unset PADDOCK_HOME']);
+    ['status', { PADDOCK_HOME: home, PADDOCK_LAB: 'default' }],
+    ['purge --yes --lab default', { PADDOCK_HOME: home }],
+    [`purge --yes --home ${home}`, { PADDOCK_LAB: 'absent' }],
+    [`stop --lab . --home ${home}`, {}],
+    ['exec meta.default -- true', { PADDOCK_HOME: home }],
+    ['init -f new.yml --lab default', { PADDOCK_HOME: home }],
+  ])('conflict in %s with %j', async (line, env) => {
+    await storeLab('.paddock-labs/web', { hasVms: false });
+    expect(await json('web', line, env)).toMatchObject({ reason: 'lab_ambiguous' });
     expect((await json('web', 'status')).nodes).toHaveLength(2);
   });
 
-  it.each([
-    ['status', both, true],
-    ['purge --dry-run', { ...original, PADDOCK_LAB: 'default' }, true],
-    ['purge --dry-run', { PADDOCK_HOME: '../.paddock-labs/trial', PADDOCK_LAB: 'web' }, true],
-    ['provision --script absent.sh', { PADDOCK_HOME: '../.paddock-labs/trial', PADDOCK_LAB: 'web' }, true],
-    ['purge --dry-run', { PADDOCK_HOME: '../scratch', PADDOCK_LAB: '.' }, true],
-    ['purge --dry-run', { ...original, PADDOCK_LAB: '.' }, false],
-    ['purge --dry-run', { ...original, PADDOCK_LAB: 'absent' }, false],
-    ['purge --dry-run --home ../.paddock-labs/web', both, false],
-  ])('%s with %j uses the directory (warning: %s)', async (line, env, warns) => {
-    const { exit, stdout, stderr } = await run('web', line, env);
-    expect(await run('web', line, { ...env, PADDOCK_LAB: undefined })).toMatchObject({ exit, stdout });
-    expect(stderr.includes('ignoring PADDOCK_LAB')).toBe(warns);
+  it.each(['web', '.'])('agree with PADDOCK_LAB=%s', async (name) => {
+    expect(await json('first', 'status', { PADDOCK_HOME: home, PADDOCK_LAB: name })).toMatchObject({ lab: 'web' });
   });
-});
-
-it('plans up, without a warning, for an empty default lab that up would take over', async () => {
-  mkdirSync(at('copy'));
-  cpSync(at('first/paddock.yml'), at('copy/paddock.yml'));
-  const { stdout, stderr } = await run('copy', 'plan');
-  expect(stdout).toMatch(/^next: paddock up$/mu);
-  expect(stderr).not.toContain('belongs to');
-  await storeLab('.paddock', { hasVms: false });
-  expect((await run('copy', 'plan')).stderr).toContain('belongs to');
-});
-
-it('warns that up without a manifest uses the default lab only if that lab has a state', async () => {
-  expect((await run('empty', 'up')).stderr).not.toContain('uses lab default');
-  // With `tcg`, the command does not probe KVM, which can take seconds.
-  await storeLab('.paddock', { hasVms: false, manifest: twoNodes.replace('vm_image', 'vm_accel: tcg, vm_image') });
-  expect((await run('empty', 'up')).stderr).toContain('uses lab default');
 });
 
 it('asks for the original manifest of a lab that has nodes, as after an import', async () => {
@@ -124,12 +91,10 @@ describe('lab selection', () => {
   it.each([
     ['first', 'status', {}, 'default'],
     ['web/a/b', 'status', {}, 'web'],
-    ['web-2', 'status', {}, 'default'],
     ['first', 'plan -f ../web/paddock.yml', {}, 'web'],
     ['web', 'plan -f ../first/paddock.yml', {}, 'default'],
     ['first', 'status', { PADDOCK_LAB: 'web' }, 'web'],
     ['web', 'status --lab default', { PADDOCK_LAB: 'web' }, 'default'],
-    ['web', 'status --lab web', { PADDOCK_HOME: '../.paddock' }, 'default'],
   ])('in %s, %s with %j selects %s', async (directory, line, env, lab) => {
     expect(await json(directory, line, env)).toMatchObject({ lab });
   });
@@ -153,7 +118,7 @@ describe('lab selection', () => {
   });
 
   it.each([
-    ['purge --yes --lab wbe', {}, 'lab_unknown'],
+    ['destroy --yes --lab wbe', {}, 'lab_unknown'],
     ['purge --yes --lab web', { PADDOCK_HOME: '../.paddock' }, 'lab_ambiguous'],
     ['purge --yes --lab wbe', { PADDOCK_HOME: '../.paddock' }, 'lab_ambiguous'],
     ['snapshot restore a --yes --lab web --home ../.paddock', {}, 'lab_ambiguous'],
@@ -174,7 +139,7 @@ describe('lab selection', () => {
   it('creates no lab for plan, or for up without a manifest', async () => {
     expect(await json('web', 'plan --lab new')).toMatchObject({ lab: 'new' });
     expect(await json('empty', 'up --lab new')).toMatchObject({ reason: 'manifest_not_found' });
-    expect(await json('web', 'list')).toMatchObject({ labs: [{ name: 'web', state: 'empty', selected: true }] });
+    expect((await json('web', 'list')).labs).toMatchObject([{ name: 'default' }, { name: 'web', selected: true }]);
   });
 
   it('keeps the first lab of a project until another is attached', async () => {
@@ -183,14 +148,6 @@ describe('lab selection', () => {
     expect(await json('web', 'status')).toMatchObject({ lab: 'web' });
     await run('web', 'attach test');
     expect(await json('web', 'status')).toMatchObject({ lab: 'test' });
-  });
-
-  it('refuses a moved project until it is attached', async () => {
-    renameSync(at('web'), at('moved'));
-    expect(await json('moved/src', 'purge --yes')).toMatchObject({ reason: 'project_moved' });
-    expect(await json('moved', 'list')).toMatchObject({ labs: [{ projectMissing: true }] });
-    await run('moved', 'attach web');
-    expect(await json('moved', 'status')).toMatchObject({ lab: 'web' });
   });
 
   it('refuses a damaged record, which attach can replace once it is deleted', async () => {
@@ -207,7 +164,7 @@ describe('lab selection', () => {
     await discard();
     expect(await json('web', 'status')).toMatchObject({ lab: 'web' });
     await run('web', 'forget web');
-    expect(await json('web', 'status')).toMatchObject({ lab: 'default' });
+    expect((await json('web', 'list')).labs).toMatchObject([{ name: 'default', selected: false }]);
   });
 });
 
@@ -220,12 +177,9 @@ describe('a moved project with several labs', () => {
     for (const name of ['exp', 'trial']) await run('first', `init -f ${name}.yml --lab ${name}`);
   });
 
-  it.each(['default', 'trial'])('keeps selecting %s after the suggested attach', async (lab) => {
+  it.each(['default', 'trial'])('keeps selecting %s', async (lab) => {
     await run('first', `attach ${lab}`);
     renameSync(at('first'), at('moved'));
-    const attach = `attach ${lab} ${at('moved')}`;
-    expect(await json('moved', 'status')).toMatchObject({ reason: 'project_moved', next: [`paddock ${attach}`] });
-    expect(await json('moved', attach)).toMatchObject({ switchedFrom: null });
     expect(await json('moved', 'status')).toMatchObject({ lab });
     expect(await projects()).toEqual({ default: at('moved'), exp: at('moved'), trial: at('moved'), web: at('web') });
   });
@@ -237,14 +191,13 @@ describe('a moved project with several labs', () => {
     expect(await json('moved', 'status')).toMatchObject({ lab: 'default' });
   });
 
-  it('reports a switch, and keeps the order of the other labs, also on another file system', async () => {
+  it('reports a switch, and takes the other labs along, also on another file system', async () => {
     await run('first', 'attach trial');
     cpSync(at('first'), at('moved'), { recursive: true });
     rmSync(at('first'), { recursive: true });
-    expect((await json('moved', 'up --lab exp')).next).toContain('paddock attach trial');
+    expect((await json('moved', 'up --lab exp')).next).toContain('paddock attach exp');
     expect(await json('moved', 'attach exp')).toMatchObject({ moved: ['trial', 'default'], switchedFrom: 'trial' });
-    await run('moved', 'forget exp');
-    expect(await json('moved', 'status')).toMatchObject({ lab: 'trial' });
+    expect(await json('moved', 'status')).toMatchObject({ lab: 'exp' });
   });
 
   it('leaves the lab of a new project at the old path', async () => {
@@ -261,58 +214,18 @@ describe('a moved project with several labs', () => {
 });
 
 describe('messages', () => {
-  it("suggest a separate lab first when a script uses another project's lab", async () => {
-    await storeLab('.paddock');
-    mkdirSync(at('clone'));
-    writeFileSync(at('clone/paddock.yml'), twoNodes.replace(/.*node-1.*\n/u, ''));
-    const { reason, message, next } = await json('clone', 'up');
-    expect([reason, next]).toEqual(['nodes_removed', ['paddock up --lab clone']]);
-    expect(message).toContain(at('first'));
-    expect((await run('clone', 'plan')).stdout.match(/^next: .*/gmu)).toEqual(['next: paddock up --lab clone']);
-  });
-
-  it.each([
-    ['provision', true],
-    ['provision --step init', true],
-    ['provision --script absent.sh', true],
-    ['snapshot delete absent', true],
-    ['network partition absent', true],
-    ['provision --lab default', false],
-    ['snapshot list', false],
-  ])("of %s in a copy of a project warn about the original's lab: %s", async (line, warns) => {
-    await storeLab('.paddock');
+  it('name the other labs in a project that has none', async () => {
     mkdirSync(at('copy'));
     writeFileSync(at('copy/paddock.yml'), twoNodes);
-    expect((await run('copy', line)).stderr.includes(`lab default belongs to ${at('first')}`)).toBe(warns);
-  });
-
-  it.each([
-    ['elsewhere', 'snapshot delete absent', true],
-    ['elsewhere', 'snapshot delete absent --lab default', false],
-    ['elsewhere', 'snapshot list', false],
-    ['first/src', 'snapshot delete absent', false],
-  ])('in %s, %s names the project of the default lab: %s', async (directory, line, warns) => {
-    await storeLab('.paddock');
-    expect((await run(directory, line)).stderr.includes(`uses lab default of ${at('first')}`)).toBe(warns);
+    const message = expect.stringMatching(/default, web.*--lab NAME/u);
+    expect(await json('copy', 'stop')).toMatchObject({ reason: 'no_deployment', message });
+    expect(await run('copy', 'purge --yes')).toMatchObject({ exit: 0, stderr: expect.stringContaining('--lab NAME') });
   });
 
   it.each(['node-1', '--delete-persistent'])('of destroy %s --dry-run repeat that and the lab', async (argument) => {
     await storeLab('.paddock', { hasVms: false });
     const { stdout, stderr } = await run('elsewhere', `destroy ${argument} --dry-run --lab default`);
     expect(stdout, stderr).toMatch(new RegExp(`paddock --lab default destroy --expect-plan \\w+ ${argument}\n`, 'u'));
-  });
-
-  it("suggest attach only when the default lab's project directory is gone", async () => {
-    await storeLab('.paddock');
-    mkdirSync(at('clone'));
-    writeFileSync(at('clone/paddock.yml'), twoNodes);
-    expect((await run('clone', 'plan')).stderr).not.toContain('paddock attach');
-    cpSync(at('first'), at('moved'), { recursive: true });
-    rmSync(at('first'), { recursive: true });
-    const attach = `attach default ${at('moved')}`;
-    expect((await run('moved', 'plan')).stderr).toContain(`paddock ${attach}`);
-    await run('moved', attach);
-    expect((await run('moved', 'plan')).stderr).not.toContain(at('first'));
   });
 
   it('keep the lab in suggestions and name it in prompts', async () => {

@@ -100,14 +100,6 @@ test('a lab boots if none of its nodes can load its memory', async () => {
   expect(it.host.steps.runs).toEqual(allRuns);
 });
 
-test('an unusable copy is replaced even if the command may not discard older data', async () => {
-  const it = await labWithTemplate(manifest);
-  it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);
-  const discardGuard = async () => fail(failure('lab_ambiguous', { name: 'other', home: '/h' }));
-  const report = valueOf(await cachedUp({ ...it.ports, discardGuard }, manifest));
-  expect(report).toMatchObject({ status: 'complete', cache: { reason: 'template_unusable' } });
-});
-
 test('no command can take the lock between the check of an unusable copy and its deletion', async () => {
   const it = await labWithTemplate(manifest);
   it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { projectManifest, settingsFor, sizesForHost } from '../../../src/core/manifest/presets.ts';
+import { sizesForHost } from '../../../src/core/manifest/presets.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { runInProcess } from '../../unit/cli/run-in-process.ts';
 
@@ -12,25 +12,19 @@ test.each([
   ['home/other', [], 'home/shop/api/paddock.yml', undefined],
   ['home', [], 'home/shop/api/paddock.yml', undefined],
   ['.', [], 'home/shop/api/paddock.yml', undefined],
-])('with a checkout at %s, init --share %j writes %s and shares %s', async (checkout, options, file, shared) => {
+])('with a checkout at %s, init dev %j writes %s and shares %s', async (checkout, options, file, shared) => {
   const root = temporaryDirectory('paddock-init-');
   const cwd = join(root, 'home/shop/api');
   for (const path of [cwd, join(root, checkout, '.git')]) mkdirSync(path, { recursive: true });
-  expect(await runInProcess(['init', '--share', ...options], join(root, 'home'), { cwd })).toMatchObject({ exit: 0 });
+  expect(await runInProcess(['init', 'dev', ...options], join(root, 'home'), { cwd })).toMatchObject({ exit: 0 });
   const { vars } = parse(readFileSync(join(root, file), 'utf8')).all;
   expect(vars).toMatchObject({ vm_image: 'u24', vm_disks: [] });
-  expect(vars.vm_shares).toEqual(shared && [{ host: shared, guest: '/src', readonly: false, workdir: true }]);
+  expect(vars.vm_shares?.map(({ host }) => host)).toEqual(shared && [shared]);
 });
 
-test.each([
-  ['tester', 'tester'],
-  ['null', 'null'],
-  ['root', undefined],
-  ['www-data', undefined],
-  ['First.Last', undefined],
-])('the host user %s becomes the login user %s', (user, expected) => {
-  const text = projectManifest({ ...settingsFor('u24'), user, sharedDirectory: null });
-  expect(parse(text).all.vars.node_admin_username).toBe(expected);
+test('init --share names the preset that replaces it', async () => {
+  const { exit, stderr } = await runInProcess(['init', '--share'], temporaryDirectory('paddock-init-'));
+  expect([exit, stderr]).toEqual([2, expect.stringContaining('paddock init dev')]);
 });
 
 test.each([

@@ -1,4 +1,4 @@
-// Builds the manifest of `init dev` and `init --share`, which `up` also offers to write.
+// Builds the manifest of `init dev`, which `up` also offers to write.
 import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { directories, findDependencyDirectories, findTrackedFiles, inspectShare } from '../api/compose.ts';
@@ -20,20 +20,17 @@ const unsharedNote =
   'note: the node shares no directory. That needs a local lab, and a Git checkout that does not hold your home directory';
 
 export async function manifestOfProject(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
-  const isDev = invocation.arguments[0] === 'dev';
-  if ((invocation.arguments.length > 0 && !isDev) || invocation.options['from'] !== undefined)
-    return usageError(
-      `${isDev ? 'the preset dev' : '--share'} writes its own manifest, so it takes no other preset and no --from`,
-    );
-  const shared = isDev ? await devCheckout(invocation) : sharedCheckout(invocation);
-  const extensions = isDev && shared !== null ? (await inspectShare(shared, [])).gitExtensions : [];
+  if (invocation.options['from'] !== undefined)
+    return usageError('the preset dev writes its own manifest, so it takes no --from');
+  const shared = await devCheckout(invocation);
+  const extensions = shared === null ? [] : (await inspectShare(shared, [])).gitExtensions;
   const needsNewGit = describeOldGit(downloadedImage, extensions);
   const chooseImage = () => projectImage(invocation, needsNewGit === null ? downloadedImage : imageWithNewGit);
   const settings = await readSettings(invocation, chooseImage, await fittingSizes(invocation));
   if (!settings.ok) return settings;
   const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
   const user = userName();
-  const found = isDev && shared !== null ? await findGuestDirs(shared) : [];
+  const found = shared === null ? [] : await findGuestDirs(shared);
   const guestDirs = found.slice(0, maxGuestDirs).sort(compareText);
   const notes = shared === null ? [unsharedNote] : [];
   if (shared !== null && shared !== findCheckout(invocation))
@@ -47,12 +44,12 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
     notes.push(`note: Git will fail in the node, because ${oldGit}. Set vm_image: ${imageWithNewGit}`);
   else if (needsNewGit !== null && settings.value.image === imageWithNewGit)
     notes.push(`note: the image is ${imageWithNewGit}, because ${needsNewGit}`);
-  if (isDev) notes.push(...userNotes(user));
+  notes.push(...userNotes(user));
   return ok({
-    text: projectManifest({ ...settings.value, user, sharedDirectory, ...(isDev && { dev: { guestDirs } }) }),
+    text: projectManifest({ ...settings.value, user, sharedDirectory, guestDirs }),
     origin: 'one node',
     exit: 0,
-    json: { template: isDev ? 'dev' : 'single' },
+    json: { template: 'dev' },
     lines: notes,
   });
 }
@@ -73,7 +70,8 @@ function userNotes(user: string): readonly string[] {
 
 /** The directory that `init dev` shares. The Git directory of a submodule is in its outermost superproject. */
 export async function devCheckout(invocation: Invocation): Promise<string | null> {
-  let checkout = sharedCheckout(invocation);
+  // A server cannot mount a directory of this machine.
+  let checkout = isForServer(invocation) ? null : findCheckout(invocation);
   while (checkout !== null) {
     const { git } = await inspectShare(checkout, []);
     const outer = git?.kind === 'submodule' ? findCheckout({ env: invocation.env, cwd: git.superproject }) : null;
@@ -81,11 +79,6 @@ export async function devCheckout(invocation: Invocation): Promise<string | null
     checkout = outer;
   }
   return checkout;
-}
-
-/** A server cannot mount a directory of this machine. */
-function sharedCheckout(invocation: Invocation): string | null {
-  return isForServer(invocation) ? null : findCheckout(invocation);
 }
 
 /** The selected lab does not decide this, because it may be that of another project. */
