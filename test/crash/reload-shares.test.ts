@@ -68,7 +68,7 @@ it('leaves the change pending if the VM does not stop', async () => {
   const cli = await editedLab(manifest([]), manifest(['/srv/a']));
   cli.host.failing.set('stop meta', [failure('vm_unreachable', { node: 'meta', detail: 'timeout' })]);
   expect((await cli.run('reload --shares')).answer.reason).toBe('vm_unreachable');
-  expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'recreate' }]);
+  expect((await cli.run('plan')).answer.nodes).toMatchObject([{ action: 'reload' }]);
 });
 
 it('works on a protected node, and applies a size change with the same restart', async () => {
