@@ -61,7 +61,7 @@ describe('a lab under KVM', () => {
   // A failure takes an hour to repeat, and the host's files are deleted with it.
   afterEach(async ({ task }) => {
     if (task.result?.state !== 'fail') return;
-    process.stdout.write(`${await shell(host, 'cat /proc/loadavg; tail -n 40 .paddock/nodes/*/*.log')}\n`);
+    process.stdout.write(`${await shell(host, 'cat /proc/loadavg; tail -n 40 .paddock-labs/*/nodes/*/*.log')}\n`);
   });
   afterAll(() => host?.close());
 

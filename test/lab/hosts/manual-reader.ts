@@ -1,5 +1,5 @@
 // Follows a page of the manual as a reader would: as an ordinary user, in a shell, with the default directories. Needs root.
-import { chownSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chownSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished } from 'vitest';
@@ -47,6 +47,8 @@ export async function openReader({
   onTestFinished(() => mirror.close());
   const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
   onTestFinished(() => lab.close());
+  // A manifest in the home directory would make it the project of every directory.
+  rmSync(lab.manifest);
   const cwd = join(lab.folder, project);
   const bin = join(lab.folder, '.local', 'bin');
   for (const directory of [cwd, bin]) mkdirSync(directory, { recursive: true });

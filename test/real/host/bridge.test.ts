@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
@@ -53,7 +53,8 @@ withRealQemu(() => {
     ip('route delete 10.10.0.0/16');
     expect(snapshot()).toBe(before);
 
-    expect(await sudo('network install --yes')).toMatchObject({ uid: lab.uid, home: join(lab.folder, '.paddock') });
+    const home = join(lab.folder, '.paddock-labs', basename(lab.folder).toLowerCase());
+    expect(await sudo('network install --yes')).toMatchObject({ uid: lab.uid, home });
     expect(await user('network install')).toMatchObject({ status: 'unchanged' });
     expect((await user('plan')).blocked).toEqual([]);
     expect(await sudo('--lab other network install --yes')).toMatchObject({ reason: 'bridge_taken' });

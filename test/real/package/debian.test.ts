@@ -86,9 +86,11 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   // The new relay needs the port of the old one.
   await paddock.check('reload meta');
   expect(await user.output(readForward)).toBe('SSH-2.0');
+  const nodeDirectory = join(host.home, '.paddock-labs/tester/nodes/meta');
+  expect(existsSync(nodeDirectory)).toBe(true);
   await paddock.check('purge --yes');
   await expect.poll(processes, { timeout: 10_000 }).toEqual([]);
-  expect(existsSync(join(host.home, '.paddock', 'nodes', 'meta'))).toBe(false);
+  expect(existsSync(nodeDirectory)).toBe(false);
 });
 
 type Host = Awaited<ReturnType<typeof openDebianRoot>>;

@@ -11,27 +11,29 @@ const manifest = (word) =>
     `vm_disks: [], vm_provision: [{ name: init, run: "echo ${word} >>db", rerun: always }]`,
   );
 
-test("a copy of a project runs only the original's steps in a remote lab", async () => {
+test("a copy of a project never runs its steps in the original's remote lab", async () => {
   const hosts = await openRemoteHosts();
   onTestFinished(() => hosts.close());
-  const { check, json } = remoteCli(() => hosts);
+  const { start, check, json } = remoteCli(() => hosts);
   hosts.write('paddock.yml', manifest('original'));
   await check('up --remote inner');
   const cwd = join(hosts.homes.client, 'copy');
   hosts.write(join(cwd, 'paddock.yml'), manifest('copy'));
-  for (const line of ['up --yes', 'fault disk meta / --errors'])
-    expect(await json(line, { cwd, exit: 4 })).toMatchObject({
-      reason: 'lab_of_other_project',
-      next: [expect.stringContaining('--remote inner')],
-    });
-  hosts.write(join(cwd, 'paddock.yml'), manifest('original'));
-  await check('provision', { cwd });
-  expect((await check('exec meta cat db')).stdout).toBe('original\noriginal\n');
+  // The client has no QEMU, so only a command that reaches the server could succeed.
+  for (const line of ['up --yes', 'provision', 'fault disk meta / --errors'])
+    expect((await start(line, { cwd }).finished).exit, line).not.toBe(0);
+  await check('purge --yes', { cwd });
+  await check('up --remote inner', { cwd });
+  expect(hosts.vms()).toHaveLength(2);
+  expect((await check('exec meta cat db', { cwd })).stdout).toBe('copy\n');
+  expect((await check('exec meta cat db')).stdout).toBe('original\n');
 
   await check('purge --yes');
-  hosts.write(join(cwd, 'paddock.yml'), manifest('copy'));
-  expect(await json('up', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+  expect((await check('exec meta cat db', { cwd })).stdout).toBe('copy\n');
+  await check('purge --yes', { cwd });
   expect(hosts.vms()).toEqual([]);
+  // A purged remote lab keeps its name and its server.
+  expect(await json('up --lab my-project', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_name_taken' });
   await check('up');
   expect((await check('exec meta cat db')).stdout).toBe('original\n');
 });

@@ -32,6 +32,7 @@ let hosts: RemoteHosts;
 const { start, check, json, shell, inTerminal } = remoteCli(() => hosts);
 const inGuest = async (node, script, ...options) =>
   (await check([...options, 'exec', node, '--', 'sh', '-c', script])).stdout;
+const labDirectory = () => join(hosts.homes.client, '.paddock-labs/my-project');
 const fetchPage = async () => (await shell('curl -sS --max-time 20 http://127.0.0.1:18080/page')).stdout;
 const interrupt = async (command) => {
   process.kill(-command.child.pid, 'SIGINT');
@@ -56,8 +57,9 @@ test('up through a jump host runs script, copy and playbook steps, and the proje
   expect(hosts.vms().map(({ name }) => name)).toEqual(['db', 'meta']);
   for (const node of ['meta', 'db'])
     expect(await inGuest(node, 'cat order')).toBe('script 11\ncopied\nfrom-the-inventory\n');
-  for (const command of ['status', 'plan']) expect((await check(command)).stdout).toMatch(/^lab: default on inner \(/u);
-  expect((await json('list')).labs).toMatchObject([{ name: 'default', server: 'inner', state: 'running' }]);
+  for (const command of ['status', 'plan'])
+    expect((await check(command)).stdout).toMatch(/^lab: my-project on inner \(/u);
+  expect((await json('list')).labs).toMatchObject([{ name: 'my-project', server: 'inner', state: 'running' }]);
   expect(await json('up', { env })).toMatchObject({ operationId: null });
   expect(await json('network status')).toMatchObject({ transport: 'switch' });
 });
@@ -141,7 +143,7 @@ test('ssh and console work on a terminal, and logs follows', async () => {
 test('ssh-config and the dynamic inventory reach the nodes, also without the shared connection', async () => {
   await check('ssh-config --install');
   hosts.cut();
-  expect((await shell('ssh db.default hostname && ssh 10.10.10.10 hostname')).stdout).toBe('db\nmeta\n');
+  expect((await shell('ssh db.my-project hostname && ssh 10.10.10.10 hostname')).stdout).toBe('db\nmeta\n');
   const played = await shell(
     'ansible databases -i paddock.yml -i "$(command -v paddock-inventory)" -m raw -a hostname',
   );
@@ -175,17 +177,22 @@ test('a snapshot rewinds the lab, and a clone runs beside it', async () => {
   await check('purge --yes --lab copy');
   await check('forget copy');
   expect(await json('clone other --snapshot absent', { exit: 2 })).toMatchObject({ reason: 'snapshot_not_found' });
-  expect((await json('list')).labs.map(({ name }) => name)).toEqual(['default']);
+  expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
 });
 
 test('a copy of the project cannot discard the lab', async () => {
   const cwd = join(hosts.homes.client, 'copy');
   hosts.write(join(cwd, 'paddock.yml'), manifest());
-  expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+  const vms = hosts.vms();
+  const expectUntouched = async () => {
+    for (const line of ['destroy --yes', 'purge --yes']) await check(line, { cwd });
+    expect(hosts.vms()).toEqual(vms);
+  };
+  await expectUntouched();
   const [{ project }] = (await json('list')).labs;
   renameSync(project, `${project}-renamed`);
   try {
-    expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+    await expectUntouched();
   } finally {
     renameSync(`${project}-renamed`, project);
   }
@@ -194,7 +201,7 @@ test('a copy of the project cannot discard the lab', async () => {
 test('stop --force keeps suspended memory in a dry run, and if --lab names another lab than --home', async () => {
   await check('suspend db');
   expect((await json('stop --force db --dry-run')).lines).toEqual([expect.stringContaining('suspended memory')]);
-  const labs = ['--lab', 'other', '--home', join(hosts.homes.client, '.paddock')];
+  const labs = ['--lab', 'other', '--home', labDirectory()];
   expect(await json(['stop', '--force', 'db', ...labs], { exit: 4 })).toMatchObject({ reason: 'lab_ambiguous' });
   await check('resume db');
   expect(await inGuest('db', 'cat /dev/shm/note || cat /tmp/note')).toBe('in-memory\n');
@@ -244,7 +251,7 @@ test('destroy asks on the client, names the server, and acts only when it is acc
   expect(await json('destroy', { exit: 2 })).toMatchObject({ reason: 'confirmation_required' });
   const answer = async (typed) => {
     const terminal = inTerminal('paddock destroy');
-    await terminal.shows(/lab: default on inner[\s\S]*Type \S+ to confirm/u);
+    await terminal.shows(/lab: my-project on inner[\s\S]*Type \S+ to confirm/u);
     terminal.type(`${typed ?? /Type (\S+) to/u.exec(terminal.screen())[1]}\n`);
     return terminal.ended;
   };
@@ -254,7 +261,7 @@ test('destroy asks on the client, names the server, and acts only when it is acc
 
 test('purge removes the keys and the Include line, and the project keeps its server', async () => {
   await check('purge --yes');
-  expect(readdirSync(join(hosts.homes.client, '.paddock'))).toEqual(['remote.json']);
+  expect(readdirSync(labDirectory())).toEqual(['remote.json']);
   expect(readFileSync(join(hosts.homes.client, '.ssh/config'), 'utf8')).not.toContain('Include');
   expect(existsSync(join(hosts.homes.server, '.paddock-remote/my-project'))).toBe(false);
   expect(await json('status')).toMatchObject({ server: 'inner', nodes: [] });

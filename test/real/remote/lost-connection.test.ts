@@ -78,9 +78,9 @@ test('with the server down, commands fail clearly and change nothing on either s
   await until('the worker to exit', () => hosts.workers().length === 0);
   await hosts.stopSshd();
   const before = [filesIn(hosts.homes.client), filesIn(hosts.homes.server), hosts.vms()];
-  for (const command of ['status', 'destroy --yes', 'purge --yes', 'up', 'clone copy', 'forget default'])
+  for (const command of ['status', 'destroy --yes', 'purge --yes', 'up', 'clone copy', 'forget my-project'])
     expect(await json(command, { exit: 1 }), command).toMatchObject({ reason: 'remote_unreachable', left: 'nothing' });
-  expect((await json('list')).labs).toMatchObject([{ name: 'default', server: 'server', state: 'unknown' }]);
+  expect((await json('list')).labs).toMatchObject([{ name: 'my-project', server: 'server', state: 'unknown' }]);
   expect(JSON.parse((await shell('paddock-inventory --list')).stdout).all.vars).toMatchObject({ ansible_ssh_port: 0 });
   expect([filesIn(hosts.homes.client), filesIn(hosts.homes.server), hosts.vms()]).toEqual(before);
   await hosts.startSshd();

@@ -10,7 +10,7 @@ import { oneNode } from '../../lab/two-nodes.ts';
 let hosts: RemoteHosts;
 const { check, json } = remoteCli(() => hosts);
 const client = (name) => ({ cwd: join(hosts.homes.client, name, 'p'), env: { HOME: join(hosts.homes.client, name) } });
-const recordPath = (name) => join(hosts.homes.client, name, '.paddock/remote.json');
+const recordPath = (name) => join(hosts.homes.client, name, '.paddock-labs/p/remote.json');
 const readRecord = (name) => JSON.parse(readFileSync(recordPath(name), 'utf8'));
 const replaced = { reason: 'remote_lab_replaced', left: 'nothing' };
 
@@ -41,14 +41,14 @@ test("an old record does not reach another client's new lab until it is attached
     'up --no-wait --remote server',
   ])
     await check(line, client('b'));
-  const sshConfig = () => readFileSync(join(hosts.homes.client, 'a/.paddock/keys/ssh_config'), 'utf8');
+  const sshConfig = () => readFileSync(join(hosts.homes.client, 'a/.paddock-labs/p/keys/ssh_config'), 'utf8');
   const before = [readRecord('a'), sshConfig(), hosts.vms()];
-  for (const line of ['purge --yes', 'purge --yes --lab default', 'up', 'status', 'clone copy', 'inventory'])
+  for (const line of ['purge --yes', 'purge --yes --lab p', 'up', 'status', 'clone copy', 'inventory'])
     expect(await json(line, { ...client('a'), exit: 4 }), line).toMatchObject(replaced);
   expect(await json('exec meta true', { ...client('a'), exit: 255 })).toMatchObject(replaced);
   expect([readRecord('a'), sshConfig(), hosts.vms()]).toEqual(before);
 
-  for (const line of ['attach default --remote server', 'stop --force', 'purge --yes']) await check(line, client('a'));
+  for (const line of ['attach p --remote server', 'stop --force', 'purge --yes']) await check(line, client('a'));
   expect(hosts.vms()).toEqual([]);
 });
 
@@ -57,6 +57,6 @@ test('a client creates its lab again after another client has purged it, and for
   for (const line of ['up --no-wait', 'status']) await check(line, client('b'));
   expect(readRecord('b').labId).not.toBe(old.labId);
   hosts.write(recordPath('a'), JSON.stringify(old));
-  await check('forget default', client('a'));
+  await check('forget p', client('a'));
   expect(hosts.vms()).toHaveLength(1);
 });

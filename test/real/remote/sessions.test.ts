@@ -34,7 +34,7 @@ test("the agent is forwarded only while the client's manifest agrees with the se
 
 test("the installed SSH configuration leaves out the user's own host, also after an update", async () => {
   const hostNames = async () =>
-    (await shell('for h in meta meta.default; do ssh -TG $h | grep ^hostname; done')).stdout;
+    (await shell('for h in meta meta.my-project; do ssh -TG $h | grep ^hostname; done')).stdout;
   await shell("printf '\\nHost meta\\n  HostName server.example\\n' >>~/.ssh/config");
   for (const command of ['ssh-config --install', 'up']) {
     await check(command);

@@ -50,7 +50,7 @@ test('steps send no secret file, and block skipped hosts', async () => {
   expect(await json('plan --no-cache --remote server')).not.toHaveProperty('cache');
   expect((await json('up --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
   expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat refused')).toBe('key\nlink\nkey\nlink\nTrue\n');
-  await shell('test ! -e facts && grep -rq color ~/.paddock/facts');
+  await shell('test ! -e facts && grep -rq color ~/.paddock-labs/my-project/facts');
 });
 
 test('a command and a step with arguments run on the client, with the same protection', async () => {
@@ -100,7 +100,7 @@ test('a rehearsal skips and reports local tasks, and installs only qualified nam
   expect((await check('ansible-playbook site.yml')).stderr).toContain('site.yml:1: Announce');
   const { fragment } = await json('ssh-config --install --config ssh-config');
   await check('up');
-  await shell(`test ! -e announced && grep -qx 'Host meta.default' '${fragment}'`);
+  await shell(`test ! -e announced && grep -qx 'Host meta.my-project' '${fragment}'`);
 });
 
 test('export warns about the project', async () => {

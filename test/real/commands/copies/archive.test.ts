@@ -209,6 +209,11 @@ test('a snapshot of a UEFI node is imported into a project, also with variables 
   const otherProject = join(lab.folder, 'other');
   mkdirSync(otherProject);
   copyFileSync(lab.manifest, join(otherProject, 'paddock.yml'));
-  const refused = await lab.run(['import', exported, '--lab', 'copy', '--json'], { ...named, cwd: otherProject });
-  expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'lab_name_taken' });
+  const importElsewhere = (name: string, exit: number) =>
+    lab.json(['import', exported, '--lab', name, '--no-start'], { ...named, cwd: otherProject, exit });
+  await lab.check('init -f reserved.yml --lab reserved', named);
+  expect(await importElsewhere('reserved', 4)).toMatchObject({ reason: 'lab_name_taken' });
+  // The purge has released this name.
+  await importElsewhere('copy', 0);
+  expect(await lab.json('status', { ...named, cwd: otherProject })).toMatchObject({ lab: 'copy' });
 });

@@ -82,7 +82,7 @@ withRealQemu(() => {
     lab = openLab({ manifest, cache, homeName: '.paddock' }).with({ env, timeoutMs: 300_000 });
     writeFileSync(join(lab.folder, 'script.sh'), '#!/bin/sh\ntrue\n');
     writeFileSync(join(lab.folder, 'play.yml'), '[{ hosts: all, gather_facts: false, tasks: [raw: hostname] }]');
-    const up = await lab.run(['up']);
+    const up = await lab.run('up --lab default');
     expect(up.exit, up.stderr).toBe(0);
     for (const each of [meta, second]) await writeSentinels(lab, each);
     expect((await lab.run(['stop', 'node-1'])).exit).toBe(0);

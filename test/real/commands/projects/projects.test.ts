@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { buildRelease } from '../../../lab/releases/build-release.ts';
-import { inTerminal } from '../../../lab/in-terminal.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { oneNode, twoNodes } from '../../../lab/two-nodes.ts';
@@ -19,6 +18,7 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
   cpSync(release.images, join(cache, 'images'), { recursive: true });
   const lab = openLab({ manifest: '', cache });
   onTestFinished(() => lab.close());
+  rmSync(lab.manifest);
   const env = { ...lab.env, PADDOCK_HOME: undefined };
   const manifest = (project: string) => join(lab.folder, project, 'paddock.yml');
   const run = (directory: string, args: string[], exit = 0) =>
@@ -37,11 +37,7 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
   await run('old/src', ['--home', join(lab.folder, '.paddock'), 'plan', '--exit-code'], 10);
   writeFileSync(manifest('old'), oneNode);
 
-  const terminal = inTerminal({ ...lab, env }, 'cd web && paddock up');
-  onTestFinished(terminal.close);
-  await terminal.shows(/\[Y\/n\]/u);
-  terminal.type('\n');
-  expect(await terminal.ended, terminal.screen()).toBe(0);
+  await run('web', ['up']);
   expect(JSON.parse(await run('web', ['list', '--json']))).toMatchObject({
     labs: [
       { name: 'default', project: join(lab.folder, 'old'), state: 'running', selected: false },
@@ -70,7 +66,8 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
     await run(project, ['destroy', '--yes']);
     rmSync(manifest(project));
     await run(project, ['purge', '--yes']);
-    await run(project, ['purge', '--yes']);
+    // Without its manifest and its lab, the directory is no project.
+    expect(JSON.parse(await run(project, ['purge', '--yes', '--json'], 2)).reason).toBe('lab_not_selected');
     expect(lab.vms()).toHaveLength(1);
     expect(await shell(survivor, 'cat /marker')).toBe(`${survivor}\n`);
   };

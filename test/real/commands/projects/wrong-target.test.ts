@@ -32,19 +32,13 @@ withRealQemu(() => {
     await lab.check('clone trial');
     const both = lab.with({ env: { PADDOCK_LAB: 'trial' } });
     const refusal = { reason: 'lab_ambiguous' };
-    expect((await both.runJson('purge --yes')).json).toMatchObject(refusal);
+    for (const line of ['purge --yes', 'provision', 'status'])
+      expect(await both.json(line, { exit: 4 }), line).toMatchObject(refusal);
     const inventory = await both.run('--list', { script: join(checkout, 'dist', 'paddock-inventory.cjs') });
     expect(inventory.stderr).toContain('unset PADDOCK_HOME');
     expect(inventory.stdout).not.toContain('web.shop.test');
 
-    const reasons = [];
-    const opened = await paddock.openLab({ cwd: lab.folder, env: both.env });
-    await expect(opened.purge({ yes: true })).rejects.toMatchObject(refusal);
-    await expect(opened.ansiblePlaybook(['site.yml'])).rejects.toMatchObject(refusal);
-    await expect(opened.provision()).rejects.toMatchObject(refusal);
-    await opened.status({ onEvent: ({ reason }) => reasons.push(reason) });
-    await opened.dispose();
-    expect(reasons).toContain('lab_option_ignored');
+    await expect(paddock.openLab({ cwd: lab.folder, env: both.env })).rejects.toMatchObject(refusal);
     expect(lab.vms()).toHaveLength(2);
   });
 });

@@ -86,7 +86,7 @@ withRealQemu(() => {
 
     test('after the share was pointed at another checkout', async () => {
       writeManifest('worktree');
-      await from('worktree').check('--lab default reload --shares -f paddock.yml');
+      await from('worktree').check('--lab shop reload --shares -f paddock.yml');
       await expectRefusalAndRepair('shop');
     });
 
@@ -102,7 +102,7 @@ withRealQemu(() => {
     writeManifest('shop.old', { host: 'app', hasPeer: true });
     await from('shop.old').check('reload --shares dev');
     const warned = { stdout: '/home/dba\n', stderr: expect.stringMatching(/^warning: .*home directory.*\n$/u) };
-    for (const command of ['exec -- pwd', 'ssh -- pwd', `--home ${path('.paddock')} exec -- pwd`])
+    for (const command of ['exec -- pwd', 'ssh -- pwd', `--home ${path('.paddock-labs/shop')} exec -- pwd`])
       expect(await from('shop.old').check(command)).toMatchObject(warned);
     expect(await from('shop.old/app').check('exec -- pwd')).toMatchObject({ stdout: '/src\n', stderr: '' });
     const manifest = readFileSync(path('shop.old/paddock.yml'));
@@ -122,16 +122,17 @@ withRealQemu(() => {
     expect(await project.output('exec tr -- hostname')).toBe('tr\n');
   });
 
-  test('a project that takes over the empty default lab does not inherit its SSH names', async () => {
+  test('a project that takes the name of a purged lab does not inherit its SSH names', async () => {
     await from('shop.old').check('ssh-config --install');
     await from('shop.old').check('destroy --yes');
     await from('shop.old').check('up dev');
     expect(readFileSync(path('.ssh/config'), 'utf8')).toContain('Include');
-    await from('shop.old').check('destroy --yes');
-    mkdirSync(path('blog'));
+    await from('shop.old').check('purge --yes');
+    mkdirSync(path('other/shop'), { recursive: true });
     const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
-    writeFileSync(path('blog/paddock.yml'), JSON.stringify({ all: { vars, hosts: { '10.10.10.10': {} } } }));
-    await from('blog').check('up --no-wait');
+    writeFileSync(path('other/shop/paddock.yml'), JSON.stringify({ all: { vars, hosts: { '10.10.10.10': {} } } }));
+    await from('other/shop').check('up --no-wait');
+    expect(await from('other/shop').json('status')).toMatchObject({ lab: 'shop' });
     expect(existsSync(path('.ssh/config'))).toBe(false);
   });
 });

@@ -2,6 +2,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import { inTerminal, pasteNext } from '../../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
@@ -56,18 +57,15 @@ withRealQemu(() => {
     expect(await from('shop/api').json('status')).toMatchObject({ lab: 'shop' });
   });
 
-  test('a project without a lab runs a command in the default lab only if it names that lab or a node', async () => {
-    await from('shop').check('purge --yes');
-    for (const line of ['forget shop', 'up --lab default']) await from('shop').check(line);
-    for (const line of ['exec -- hostname', 'ssh -- hostname'])
-      expect(await from('blog').run(line)).toMatchObject({ exit: 255, stdout: '' });
-    const warned = { stdout: 'dev\n', stderr: expect.stringContaining('lab default belongs to') };
-    expect(await from('blog').check('exec dev hostname')).toMatchObject(warned);
-    expect(await from('blog').check('exec --lab default -- hostname')).toMatchObject({ stdout: 'dev\n', stderr: '' });
-    expect(await lab.output('exec -- hostname')).toBe('dev\n');
-    const terminal = inTerminal(lab, 'cd blog && paddock ssh');
-    await terminal.shows(/lab default belongs to/u);
-    await expectShell(terminal);
+  test('another project reaches the node only if it names the lab', async () => {
+    for (const other of [from('blog'), lab]) {
+      for (const line of ['exec -- hostname', 'ssh -- hostname', 'exec dev hostname'])
+        expect(await other.run(line), line).toMatchObject({ exit: 255, stdout: '' });
+      for (const line of ['exec --lab shop -- hostname', 'ssh dev.shop -- hostname'])
+        expect(await other.check(line), line).toMatchObject({ stdout: 'dev\n', stderr: '' });
+    }
+    expect(await lab.json('exec -- hostname', { exit: 255 })).toMatchObject({ reason: 'lab_not_selected' });
+    expect(await inTerminal(lab, 'cd blog && paddock ssh').ended).toBe(255);
   });
 
   test('a copy of the checkout never reaches its node', async () => {
@@ -78,7 +76,7 @@ withRealQemu(() => {
   });
 
   test('a second checkout changes nothing if the user declines, and otherwise gets its own lab', async () => {
-    expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(4);
+    expect(await (await answer('cd blog && paddock up', 'n\n')).ended).toBe(2);
     expect(readdirSync(join(lab.folder, 'blog'))).toEqual(['.git']);
     expect(await (await answer('cd blog && paddock up', 'y\n')).ended).toBe(0);
     expect(await from('blog').output('--lab blog exec -- ls')).toBe('paddock.yml\n');
@@ -86,7 +84,6 @@ withRealQemu(() => {
 
   test('a moved project runs no command until its share has followed', async () => {
     renameSync(join(lab.folder, 'blog'), join(lab.folder, 'moved'));
-    await from('moved').check('attach blog');
     const { next } = await from('moved').json('exec -- pwd', { exit: 255 });
     await pasteNext(lab, `next: cd moved && ${next[0]}`);
     expect(await from('moved').output('exec -- pwd')).toBe(`${lab.folder}/moved\n`);
@@ -106,14 +103,13 @@ withRealQemu(() => {
     expect(await lab.output('--lab bare exec -- hostname')).toBe('dev\n');
   });
 
-  test('init --share writes a plain share, and ssh offers to create its lab', async () => {
-    await from('wiki/api').check('init --share');
-    const [offered, written] = ['shop', 'wiki'].map((name) =>
-      readFileSync(join(lab.folder, name, 'paddock.yml'), 'utf8'),
-    );
-    expect([offered, written].map((text) => text.includes('same_path: true'))).toEqual([true, false]);
+  test('ssh offers to create the lab of a manifest', async () => {
+    await from('wiki/api').check('init dev');
+    const file = join(lab.folder, 'wiki/paddock.yml');
+    const manifest = parseDocument(readFileSync(file, 'utf8'));
     // The virtiofs of older hosts cannot be suspended.
-    writeFileSync(join(lab.folder, 'wiki/paddock.yml'), written.replace(/ *vm_shares.*\n/u, ''));
+    expect(manifest.deleteIn(['all', 'vars', 'vm_shares'])).toBe(true);
+    writeFileSync(file, String(manifest));
     await expectShell(await answer('cd wiki/api && paddock ssh', '\n'));
   });
 
