@@ -98,7 +98,7 @@ const furtherCases = [
   'contract/backends/qemu/console/fake',
   'contract/backends/qemu/qmp/fake',
   'contract/engine/destroy-unresponsive',
-  // sequence/random, sequence/ownership and unit/engine/commands/checkpoints
+  // sequence/random, sequence/selection and unit/engine/commands/checkpoints
   'contract/engine/cached-shares',
   'sequence/added-disks',
   'sequence/checkpoints',
