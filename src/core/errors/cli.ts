@@ -38,11 +38,6 @@ export const cliTexts = {
       `${f.command} was not confirmed${f.typed === null ? '' : `: expected ${f.expected}, got ${JSON.stringify(f.typed)}`}; nothing was changed`,
     explanation: 'The confirmation prompt was canceled or did not get the expected answer.',
   }),
-  command_not_available: defineError<{ command: string }>({
-    class: 'usage',
-    message: (f) => `${f.command} is not available`,
-    explanation: 'Reserved for a command that cannot be used. No command causes this error.',
-  }),
   interrupted: defineError<{ command: string; leaves?: 'machines' | 'copied' }>({
     class: 'cancelled',
     left: 'known',

@@ -176,11 +176,6 @@ export const planTexts = {
       'The plan no longer matches the hash given to --expect-plan. Review it again, with --dry-run for destroy and purge, and use the new hash.',
     commands: ['plan'],
   }),
-  not_supported_yet: defineError<{ nodes: readonly NodeName[]; variable: string }>({
-    class: 'usage',
-    message: (f) => `${f.nodes.join(', ')}: ${f.variable} is not supported`,
-    explanation: 'Reserved for a valid setting that cannot be applied. No setting causes this error.',
-  }),
 };
 
 function describeRemovedNodes(f: NodesRemovedFields): string {

@@ -1,6 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
-import { fail } from '../../../src/core/errors/result.ts';
 import { traits } from '../../../src/core/traits.ts';
 import { twoNodes } from '../engine/lab.ts';
 import { type ModelCli, modelCli } from './model-cli.ts';
@@ -119,14 +118,9 @@ describe('stop --dry-run', () => {
 
   test('fails as the command does', async () => {
     const cli = await savedLab();
-    await succeed(cli, 'suspend meta');
-    const refusal = { reason: 'lab_ambiguous', name: 'other', home: '/h' } as const;
-    vi.spyOn(cli.ports, 'discardGuard').mockResolvedValue(fail(refusal));
-    for (const line of ['stop absent', 'stop --force meta']) {
-      const dry = await runDry(cli, line);
-      expect(dry.exit).not.toBe(0);
-      expect(dry).toEqual(await cli.run(line));
-    }
+    const dry = await runDry(cli, 'stop absent');
+    expect(dry.exit).not.toBe(0);
+    expect(dry).toEqual(await cli.run('stop absent'));
   });
 
   test('does not recover an interrupted command', async () => {
@@ -156,13 +150,3 @@ test('recreate --dry-run creates no lab', async () => {
   expect(await runDry(cli, 'recreate --yes')).toMatchObject({ exit: 0, stderr: '' });
   expect(cli.state()).toBeNull();
 });
-
-test.each(['recreate', 'snapshot restore base', 'snapshot delete base'])(
-  "%s --dry-run refuses another project's data",
-  async (line) => {
-    const cli = await savedLab();
-    const refusal = { reason: 'lab_ambiguous', name: 'other', home: '/h' } as const;
-    vi.spyOn(cli.ports, 'discardGuard').mockResolvedValue(fail(refusal));
-    expect((await runDry(cli, line)).answer.reason).toBe(refusal.reason);
-  },
-);

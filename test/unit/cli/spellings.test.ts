@@ -85,7 +85,7 @@ test.each(['heal', 'partition a', 'delay a 1ms'])(
     };
     const { next } = await run('status --lab nope');
     expect(await run(`network ${args} --lab nope`)).toMatchObject({ exit: 4, reason: 'no_deployment', next });
-    expect(await run(`network ${args}`)).toMatchObject({ exit: 4, next: ['paddock up'] });
+    expect(await run(`network ${args}`)).toMatchObject({ exit: 2, reason: 'lab_not_selected' });
   },
 );
 

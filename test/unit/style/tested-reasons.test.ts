@@ -5,11 +5,8 @@ import { expect, test } from 'vitest';
 import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { checkout } from '../../lab/checkout.ts';
 
-/** Released codes that no command raises any more. */
-const neverRaised = ['command_not_available', 'not_supported_yet'];
-
 /** These paths list codes without provoking them. */
-const listsOfCodes = /^(compat\/golden|unit\/style)\/|^library\/generated-types\.ts$/u;
+const listsOfCodes = /^(compat\/(golden|baseline)|unit\/style)\/|^library\/generated-types\.ts$/u;
 
 function filesOf(directory: string) {
   return readdirSync(join(checkout, directory), { recursive: true, encoding: 'utf8' })
@@ -38,16 +35,11 @@ test('a comment, a title and an injected failure expect no code', () => {
   expect(expectedWords({ path: 'a.ts', text })).toEqual(['row', 'result']);
 });
 
-test('a test expects every reason code that can be raised', () => {
+test('a test expects every reason code', () => {
   const untested = new Set(Object.keys(failureTexts));
   for (const file of filesOf('test').filter(({ path }) => !path.startsWith('fakes/'))) {
     if (!file.text.match(/\w+/gu)?.some((word) => untested.has(word))) continue;
     for (const word of expectedWords(file)) untested.delete(word);
   }
-  expect([...untested].sort()).toEqual(neverRaised);
-});
-
-test('nothing raises the codes that no test expects', () => {
-  const sources = filesOf('src');
-  expect(neverRaised.filter((reason) => sources.some(({ text }) => text.includes(`'${reason}'`)))).toEqual([]);
+  expect([...untested].sort()).toEqual([]);
 });

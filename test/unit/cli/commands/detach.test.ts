@@ -25,7 +25,7 @@ beforeEach(async () => {
   root = createTestDirectory();
   vi.spyOn(ServerConnection.prototype, 'ask').mockResolvedValue(ok(true));
   vi.spyOn(ServerConnection.prototype, 'askOpen').mockResolvedValue(ok(null));
-  await run('a/shop', 'init');
+  await run('a/shop', 'init --lab default');
   await run('b/shop', 'init');
   record('default', 'shop');
   record('shop', 'shop-2');

@@ -158,7 +158,7 @@ describe('an edit', () => {
   test('changes the plan hash, but no spec hash or outcome', async () => {
     const it = await provisioned();
     const plans = ['four', 'five'].map((command) => planOf(it, withSteps([...steps, `name: d, run: ${command}`])));
-    const nodes = (plan) => plan.nodes.map(({ released, desired }) => [released.outcome, desired.specHash]);
+    const nodes = (plan) => plan.nodes.map(({ outcome, desired }) => [outcome, desired.specHash]);
     expect(plans[0].planHash).not.toBe(plans[1].planHash);
     expect(nodes(plans[0])).toEqual(nodes(planOf(it, withSteps([]))));
     expect(plans[0].nodes[0]).toMatchObject({ action: 'update', next: ['up', 'meta'] });
