@@ -50,7 +50,7 @@ export interface SelectedLab {
   readonly remote?: RemoteRecord & { readonly isRecorded: boolean };
 }
 
-/** The project that a directory selected when the library opened it. `name` is its lab, for as long as that exists. */
+/** The project that a directory selected when the library opened it. `name` is its lab, unless another has the name. */
 export interface OpenedLab {
   readonly project: string;
   readonly name: string | null;

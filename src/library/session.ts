@@ -1,7 +1,7 @@
 // An open lab: its selection, the order of its calls, and its disposal.
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import type { SelectedLab } from '../api/environment.ts';
+import type { OpenedLab, SelectedLab } from '../api/environment.ts';
 import type { OperationCall, WorkerRequest } from '../api/worker-protocol.ts';
 import { checkOptions } from './arguments.ts';
 import { attempt, localError } from './error.ts';
@@ -40,16 +40,21 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   try {
     const request = { ...location, call: null, file };
     const lab = (await callWorker(request, { env, signal })) as SelectedLab;
-    const { home, name, project, identity = null, newProject, selectedBy } = lab;
-    // Another project may take the name of a new or purged lab, so a lab that a directory has selected is not named.
-    const opened = { project: project ?? newProject ?? cwd, name: project === null ? null : name, identity };
+    const { home, selectedBy } = lab;
     const selected =
-      selectedBy === 'directory' ? { ...location, opened } : { ...location, ...(selectedBy === 'home' && { home }) };
+      selectedBy === 'directory'
+        ? { ...location, opened: openedLab(lab, cwd) }
+        : { ...location, ...(selectedBy === 'home' && { home }) };
     return new Session(home, { ...settings, location: selected }, directory);
   } catch (error) {
     if (directory !== null) await removeDirectory(directory);
     throw error;
   }
+}
+
+/** Another project may take the name of a new or purged lab, so a lab that a directory has selected is not named. */
+function openedLab({ name, project, identity = null, newProject }: SelectedLab, cwd: string): OpenedLab {
+  return { project: project ?? newProject ?? cwd, name: project === null ? null : name, identity };
 }
 
 async function readSettings(options: OpenOptions): Promise<Settings> {
@@ -102,7 +107,7 @@ function withoutLabName(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 export class Session {
   readonly home: string;
-  readonly #settings: Settings;
+  #settings: Settings;
   readonly #directory: TemporaryDirectory | null;
   readonly #unfinished = new Map<AbortController, Promise<unknown>>();
   readonly #pool = new WorkerPool();
@@ -120,7 +125,7 @@ export class Session {
     const stop = new AbortController();
     // Unlike a listener for each call, this causes no leak warning when many calls share a signal.
     const signal = call.signal === undefined ? stop.signal : AbortSignal.any([stop.signal, call.signal]);
-    const run = (): Promise<unknown> => this.#run(call, signal);
+    const run = (): Promise<unknown> => this.#run(call, signal).finally(() => this.#keepNewLab(call, signal));
     const result = call.concurrent === true ? run() : enqueue(this.home, signal, run);
     this.#unfinished.set(stop, result);
     // Node collects a timeout signal to which only `AbortSignal.any` refers, and the timeout then never fires.
@@ -163,6 +168,16 @@ export class Session {
     const request = { ...location, call: { operation: 'purge', request: { yes: true } } } as const;
     await callWorker(request, { env, signal: new AbortController().signal });
     await removeDirectory(this.#directory);
+  }
+
+  /** A lab that did not exist when the session was opened has its name only after `up` or `recreate`. Best effort. */
+  async #keepNewLab({ operation }: Call, signal: AbortSignal): Promise<void> {
+    const { location, env } = this.#settings;
+    if (location.opened?.name !== null || (operation !== 'up' && operation !== 'recreate')) return;
+    const lab = await callWorker({ ...location, call: null }, { env, signal }).catch(() => null);
+    if (lab === null) return;
+    const opened = openedLab(lab as SelectedLab, location.opened.project);
+    this.#settings = { ...this.#settings, location: { ...location, opened } };
   }
 
   #run(call: Call, signal: AbortSignal): Promise<unknown> {

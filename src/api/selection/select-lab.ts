@@ -52,8 +52,9 @@ export async function selectLab(query: LabQuery): Promise<Result<{ lab: Selected
 
 /** A project without a main lab gets an unused name, which `up` registers. */
 async function labOfProject(labs: Labs, project: string, { opened, inherits }: LabQuery): Promise<KnownLab> {
-  const kept = labs.all.find(({ name, identity }) => name === opened?.name && identity === opened.identity);
-  const own = kept ?? labs.mainOf(project);
+  // A session keeps its lab's name after a purge, unless another lab has taken it.
+  const kept = opened?.name ? labs.named(opened.name) : undefined;
+  const own = kept && (!labs.all.includes(kept) || kept.identity === opened?.identity) ? kept : labs.mainOf(project);
   if (own !== undefined) return own;
   for (const lab of inherits === true ? labs.abandonedAt(project).filter((each) => !each.isSecondary) : [])
     if ((await labRegistry.contents(lab.home)) === 'nothing' || (await isSameRepository(lab, project))) return lab;

@@ -80,6 +80,10 @@ test('a session whose lab was purged does not reach the project that takes its n
   for (const project of ['one/blog', 'two/blog']) createProject(project);
   const openedEarly = await open('one/blog');
   await openedEarly.up();
+  await from('one/blog').check('clone trial');
+  await from('one/blog').check('attach trial');
+  expect(await openedEarly.status()).toMatchObject({ lab: 'blog' });
+  for (const line of ['attach blog', 'purge --yes --lab trial']) await from('one/blog').check(line);
   const openedLate = await open('one/blog');
   expect(await openedLate.status()).toMatchObject({ lab: 'blog' });
   await openedLate.purge({ yes: true });
