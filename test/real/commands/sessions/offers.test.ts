@@ -65,7 +65,7 @@ withRealQemu(() => {
         expect(await other.check(line), line).toMatchObject({ stdout: 'dev\n', stderr: '' });
     }
     expect(await lab.json('exec -- hostname', { exit: 255 })).toMatchObject({ reason: 'lab_not_selected' });
-    expect(await inTerminal(lab, 'cd blog && paddock ssh').ended).toBe(255);
+    expect(await (await answer('cd blog && paddock ssh', 'n\n')).ended).toBe(255);
   });
 
   test('a copy of the checkout never reaches its node', async () => {
