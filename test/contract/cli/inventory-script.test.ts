@@ -29,7 +29,7 @@ afterAll(() => close().finally(network?.close));
 
 // The paths of the lab's keys contain a template, which Ansible must not evaluate.
 const user = { HOME: join(lab.folder, "it's {{ a }}"), PADDOCK_HOME: undefined };
-const home = join(user.HOME, '.paddock');
+const home = join(user.HOME, '.paddock-labs/original');
 const original = project('original');
 
 function project(name, text = manifest, file = 'paddock.yml') {
@@ -123,14 +123,13 @@ describe('with a lab', () => {
     cpSync(original, copy, { recursive: true });
     const nested = project('original/worktree');
     const renamed = project('renamed', manifest, 'hosts.yml');
-    for (const cwd of [copy, join(copy, 'plays'), nested, join(nested, 'plays'), renamed]) {
-      const stderr = expect.stringContaining(`belongs to ${original}`);
-      expect(await list(cwd), cwd).toMatchObject({ reachable: [], blocksOthers: true, stderr });
-    }
+    for (const cwd of [copy, join(copy, 'plays'), nested, join(nested, 'plays')])
+      expect(await list(cwd), cwd).toMatchObject({ hosts: nodes, reachable: [] });
+    expect(await list(renamed)).toMatchObject({ reachable: [], blocksOthers: true });
     expect((await list(copy, { PADDOCK_INVENTORY_MANIFEST: 'paddock.yml' })).reachable).toEqual([]);
     await expectUnreachable(copy, nodes);
     await expectUnreachable(renamed, nodes);
-    expect((await list(copy, { PADDOCK_LAB: 'default' })).reachable).toEqual(['10.10.10.10']);
+    expect((await list(copy, { PADDOCK_LAB: 'original' })).reachable).toEqual(['10.10.10.10']);
   });
 
   test('a broken manifest blocks every host, even in a group with its own ssh arguments', async () => {
@@ -177,7 +176,7 @@ describe('with a lab', () => {
 
   test('an Ansible command in another project does not reach the lab', async () => {
     const refused = await run(project('stranger'), [program, 'ansible', 'all', '-m', 'debug']);
-    expect(refused).toMatchObject({ exit: 255, stdout: '', stderr: expect.stringContaining('belongs to') });
+    expect(refused).toMatchObject({ exit: 255, stdout: '', stderr: expect.stringContaining('--lab NAME') });
   });
 
   fullTest('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
@@ -191,6 +190,6 @@ describe('with a lab', () => {
 
     const moved = join(lab.folder, 'moved');
     renameSync(directory, moved);
-    expect(await list(moved)).toMatchObject({ reachable: [], stderr: expect.stringContaining('attach') });
+    expect(await list(moved)).toMatchObject({ reachable: ['web'], blocksOthers: true });
   });
 });

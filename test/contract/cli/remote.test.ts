@@ -50,7 +50,7 @@ releaseTest('concurrent first commands install one build, despite a login shell 
 
 releaseTest('plan names the server, suggests a command that reaches it, and records nothing', async () => {
   const { stdout } = await check('plan --remote server');
-  expect(stdout).toMatch(/^lab: default on server\n/u);
+  expect(stdout).toMatch(/^lab: my-project on server\n/u);
   expect(stdout).toContain('paddock --remote server up');
   expect(readdirSync(hosts.homes.client).sort()).toEqual(['.ssh', 'my "project"']);
   expect(existsSync(join(hosts.homes.server, '.paddock-remote'))).toBe(false);
@@ -162,11 +162,11 @@ test('after a first up that reaches no server, no command falls back to this mac
     reason: 'remote_unreachable',
     left: 'nothing',
   });
-  expect((await json('up', { exit: 1 })).message).toContain('paddock forget default');
-  expect(readdirSync(join(hosts.homes.client, '.paddock'))).toEqual(['remote.json']);
-  expect((await json('list')).labs).toMatchObject([{ name: 'default', server: typo, state: 'empty' }]);
+  expect((await json('up', { exit: 1 })).message).toContain('paddock forget my-project');
+  expect(readdirSync(join(hosts.homes.client, '.paddock-labs/my-project'))).toEqual(['remote.json']);
+  expect((await json('list')).labs).toMatchObject([{ name: 'my-project', server: typo, state: 'empty' }]);
   await check('validate');
-  await check('forget default');
+  await check('forget my-project');
   expect(await json('status')).not.toHaveProperty('server');
 });
 
@@ -192,17 +192,16 @@ releaseTest('a further lab of the project gets its server, unless --remote is no
 test('two projects of the same name never share a lab on the server', async () => {
   const [first, second] = ['a', 'b'].map((parent) => ({ cwd: join(hosts.homes.client, parent, 'shop') }));
   const recordOf = (home) => JSON.parse(readFileSync(join(hosts.homes.client, home, 'remote.json'), 'utf8'));
-  await check('forget default');
   for (const project of [first, second]) {
     hosts.write(join(project.cwd, '.keep'), '');
     expect((await json('init --remote server', project)).next).toEqual(['paddock plan', 'paddock up']);
   }
-  expect([recordOf('.paddock').name, recordOf('.paddock-labs/shop').name]).toEqual(['shop', 'shop-2']);
+  expect([recordOf('.paddock-labs/shop').name, recordOf('.paddock-labs/shop-2').name]).toEqual(['shop', 'shop-2']);
   hosts.onServer('mkdir -p .paddock-remote/shop/nodes/meta-12345678');
-  await check('attach default --remote server', first);
-  await check('forget shop');
-  expect((await json('attach shop --remote inner', { ...second, exit: 2 })).message).toContain('lab default');
-  expect((await check('forget default --detach')).stdout).toContain('paddock attach shop --remote server');
+  await check('attach shop --remote server', first);
+  await check('forget shop-2');
+  expect((await json('attach shop --remote inner --as other', { ...second, exit: 2 })).message).toContain('lab shop;');
+  expect((await check('forget shop --detach')).stdout).toContain('paddock attach shop --remote server');
   expect(hosts.onServer('ls .paddock-remote/shop')).toBe('nodes\n');
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
   expect((await check('list --remote server')).stdout).toContain('only the labs that this machine knows');
