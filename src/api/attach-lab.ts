@@ -57,7 +57,7 @@ export async function forgetLab(
   location: Environment,
   name: string,
   { detach = false } = {},
-): Promise<Result<RemoteRecord | null>> {
+): Promise<Result<{ readonly isKnown: boolean; readonly remote: RemoteRecord | null }>> {
   const labs = await readLabs(location.env);
   const lab = labs.ok ? labs.value.select(name, { allowNew: true }) : labs;
   if (!lab.ok) return lab;
@@ -65,5 +65,6 @@ export async function forgetLab(
   if (!released.ok) return released;
   if ((await labRegistry.contents(lab.value.home)) !== 'nothing') return fail(failure('lab_not_empty', { name }));
   const removed = await releaseLab(location.env, name);
-  return removed.ok ? released : removed;
+  const isKnown = labs.ok && labs.value.all.includes(lab.value);
+  return removed.ok ? ok({ isKnown, remote: released.value }) : removed;
 }

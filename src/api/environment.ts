@@ -42,7 +42,7 @@ export interface SelectedLab {
   readonly identity?: string | null;
   /** With `nothing`, the caller is outside every project, and `home` never holds a lab. */
   readonly selectedBy: 'home' | 'name' | 'directory' | 'nothing';
-  /** Set if the lab is not registered yet, and `up` gives it to this project. */
+  /** Set if the lab was not registered when the command started. `up` gives it to this project. */
   readonly newProject?: string;
   /** The absolute path of the specified or discovered manifest. Null if there is no such project file. */
   readonly manifest: string | null;

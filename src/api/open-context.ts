@@ -50,14 +50,17 @@ export async function finishCall(command: CallName, context: OperationContext): 
       warning: warning('ssh_config_not_updated', { causes: [cause] }),
     }),
   );
-  return command === 'purge' ? [...events, ...(await releaseName(context))] : events;
+  // A first `up` that has created nothing must not make its directory a project.
+  const { newProject, project, selectedBy } = context.selected ?? {};
+  const isUnused = selectedBy === 'directory' && newProject !== undefined && newProject === project;
+  return command === 'purge' || isUnused ? [...events, ...(await releaseName(context, isUnused))] : events;
 }
 
 /** A remote lab keeps its name, because the record of its server keeps the project's next `up` on that server. */
-async function releaseName({ selected, env }: OperationContext): Promise<readonly Event[]> {
+async function releaseName({ selected, env }: OperationContext, isNew: boolean): Promise<readonly Event[]> {
   const { name = null, home = '' } = selected ?? {};
   if (name === null || (await labRegistry.contents(home)) !== 'nothing') return [];
-  const released = await releaseLab(env, name, { ifSafe: true });
+  const released = await releaseLab(env, name, { ifSafe: !isNew });
   if (released.ok && released.value) return [];
   const cause = released.ok
     ? "its directory would otherwise select another project's lab"

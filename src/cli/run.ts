@@ -212,7 +212,9 @@ async function withAdvice(outcome: CommandOutcome, { command, invocation }: Call
   if (problem !== null && outcome.failures.every(({ reason }) => reason !== 'usage_error'))
     return { ...outcome, failures: [...outcome.failures, failure('usage_error', { problem })] };
   const failures = await withLabAdvice(outcome.failures, command.name, invocation);
-  if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
+  // The advice is then about no lab.
+  const converts = invocation.selected?.selectedBy === 'directory' && failures.some((each) => each.convertFrom);
+  if (!converts && !failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }
 
@@ -268,7 +270,9 @@ function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): stri
   const { name, remote } = lab;
   if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
   const mayDiscard = traits[command].discards || command === 'stop';
-  const describesLab = command === 'status' || command === 'plan' || (isDryRun && mayDiscard);
+  // The directory may have selected a lab that the user did not expect.
+  const isImplied = lab.selectedBy === 'directory' && lab.project !== null && command !== 'stop';
+  const describesLab = command === 'status' || command === 'plan' || (mayDiscard && (isDryRun || isImplied));
   return describesLab && (name !== null || remote !== undefined) ? describeLab(lab) : null;
 }
 

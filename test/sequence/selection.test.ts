@@ -146,6 +146,7 @@ describe('with the lab shop', () => {
     async (...lines) => {
       for (const line of [...lines, 'purge --yes']) await check('shop', line);
       await expectNoAccess('shop');
+      expect((await check('shop', 'status')).stderr).toContain('paddock attach trial');
       await check('shop', 'up');
       expect([labs(), await labOf('shop')]).toEqual([['shop', 'trial'], 'shop']);
     },
@@ -218,6 +219,37 @@ describe('with the lab shop', () => {
     await check('shop', (await projects.run('shop', 'purge', { PADDOCK_HOME: scratch })).next[0]);
     expect([projects.data(), existsSync(join(scratch, 'nodes'))]).toEqual([before, false]);
   });
+});
+
+test.each([['x/shop'], ['shop.old']])(
+  'a lab by name never starts with a project that has taken the path of %s',
+  async (to) => {
+    await projects.repository('shop', working);
+    for (const line of ['up', 'stop']) await check('shop', line);
+    await projects.move('shop', to);
+    await projects.repository('shop', working);
+    for (const line of ['start', 'restart', 'up', 'reload'])
+      expect(await projects.run('.', `${line} --lab shop`), line).toMatchObject({ left: 'nothing' });
+    expect((await check('.', 'status --lab shop')).nodes).toMatchObject([{ observed: 'stopped' }]);
+    for (const line of ['reload --shares', 'start']) await check(to, line);
+  },
+);
+
+test('a job that names its lab keeps it in a new directory at the same path, but not through recreate', async () => {
+  const env = { PADDOCK_LAB: 'job' };
+  await projects.write('build/paddock.yml', plain);
+  await check('build', 'up', env);
+  projects.remove('build');
+  await projects.write('build/paddock.yml', plain);
+  await check('build', 'recreate --yes', env);
+  await expectNoAccess('build');
+  await check('build', 'up', env);
+  expect(await labOf('build')).toBe('job');
+});
+
+test('a first up that fails leaves no lab', async () => {
+  await projects.write('broken/paddock.yml', 'all: [');
+  expect([(await projects.run('broken', 'up')).exit, await names()]).toEqual([2, []]);
 });
 
 describe('a lab named default without a record', () => {

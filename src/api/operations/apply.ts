@@ -19,6 +19,7 @@ import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { withImageUrls } from '../hosted-images.ts';
 import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
 import { requireUntrackedGuestDirs } from '../guest-dirs.ts';
+import { requireProjectShares } from '../moved-shares.ts';
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './lifecycle.ts';
 import type { NodesRequest } from './nodes.ts';
@@ -200,14 +201,17 @@ function isCached({ command, request, manifest: { desired }, prefetch: { state }
 async function plannedRequest(
   ports: LabPorts,
   { command, request, manifest, prefetch }: Application,
-  { signal, env }: OperationContext,
+  context: OperationContext,
 ): Promise<Result<PlannedRequest>> {
+  const { signal, env } = context;
   const { desired, source, userData, groups } = manifest;
   const state = prefetch.state.ok ? prefetch.state.value : null;
   const scope = expandGroups(request.nodes ?? null, groups, state);
   if (!scope.ok) return scope;
   const untracked = requireUntrackedGuestDirs(desired, scope.value);
   if (!untracked.ok) return untracked;
+  const shared = desired === null ? await requireProjectShares(context, scope.value) : ok(undefined);
+  if (!shared.ok) return shared;
   if (desired === null)
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
   for (const text of foldNotices(desired?.notices ?? [])) ports.events.emit({ kind: 'note', text });

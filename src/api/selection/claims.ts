@@ -6,22 +6,19 @@ import type { Env, SelectedLab } from '../environment.ts';
 import { findCheckout, findProject } from './project.ts';
 import { isInPlace, isSameRepository, Labs, readLabs } from './records.ts';
 
-/** Records a new lab, or the takeover of a replaced checkout's labs. Null if another command has taken the name first. */
-export async function registerLab(
-  labs: Labs,
-  { newProject, ...lab }: SelectedLab,
-): Promise<Result<SelectedLab | null>> {
-  const project = newProject ?? lab.project;
+/** Records a new lab, or gives the labs of a replaced checkout to the new one. Null if another command has taken the name first. */
+export async function registerLab(labs: Labs, lab: SelectedLab): Promise<Result<SelectedLab | null>> {
+  const project = lab.newProject ?? lab.project;
   if (lab.name === null || project === null) return ok(lab);
   const registered = { ...lab, project, identity: directories.identity(project) };
-  if (newProject !== undefined) {
+  if (lab.newProject !== undefined) {
     const main = labs.mainOf(project);
     const isMain = main === undefined || (await labRegistry.contents(main.home)) === 'nothing';
     const added = await labRegistry.add(labs.env, labs.newRecord(lab.name, project, { isMain }));
     return added.ok ? ok(added.value ? registered : null) : added;
   }
-  if (lab.selectedBy !== 'directory' || isInPlace(lab)) return ok(lab);
-  const inherited = labs.at(project).filter(({ identity }) => identity === lab.identity);
+  const inherited = labs.abandonedAt(project).filter(({ identity }) => identity === lab.identity);
+  if (inherited.length === 0) return ok(lab);
   const written = await labs.write(inherited.map((each) => ({ ...each, project, identity: registered.identity })));
   return written.ok ? ok(registered) : written;
 }

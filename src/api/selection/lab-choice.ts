@@ -1,6 +1,6 @@
 // Chooses the lab for a call. Every command and library call starts here.
 import { existsSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import { readImageOverride } from '../../core/manifest/image-override.ts';
@@ -51,7 +51,7 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
     return fail(failure('lab_not_selected', { cwd, labs: labs.all, words, needsManifest: readsManifest(command) }));
   const located = await locateLab(lab, { server: server.value, env, ignoresLab: need === 'unused' });
   const creates = mayWrite && (command === 'up' || command === 'recreate');
-  const chosen = creates && located.ok ? await claim(labs, located.value, request.file) : located;
+  const chosen = creates && located.ok ? await claim(labs, located.value, query) : located;
   if (!chosen.ok) return chosen;
   // Another command has registered the name since the selection.
   if (chosen.value === null) return chooseLab(request);
@@ -60,11 +60,14 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   return ok({ lab: chosen.value, labOption: await labOption(chosen.value, query) });
 }
 
-async function claim(labs: Labs, lab: SelectedLab, file: string | null): Promise<Result<SelectedLab | null>> {
+async function claim(labs: Labs, lab: SelectedLab, { file, inherits }: LabQuery): Promise<Result<SelectedLab | null>> {
   // Without a manifest, the command can only use the nodes that the lab has.
   if (lab.manifest === null ? file === null && lab.project === null : !existsSync(lab.manifest)) return ok(lab);
   const allowed = file === null ? await requireClaimable(labs, lab) : ok(undefined);
-  const registered = allowed.ok ? await registerLab(labs, lab) : allowed;
+  if (!allowed.ok) return allowed;
+  // A named lab goes to a new directory at its path only if the command uses that directory's manifest.
+  const takesOver = inherits && (lab.selectedBy === 'directory' || dirname(lab.manifest ?? '') === lab.project);
+  const registered = takesOver || lab.project === null ? await registerLab(labs, lab) : ok(lab);
   return registered.ok && registered.value !== null ? rememberServer(registered.value) : registered;
 }
 

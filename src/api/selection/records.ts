@@ -43,8 +43,9 @@ export function isInPlace({ project, identity = null }: Pick<SelectedLab, 'proje
 }
 
 /** Generated manifests are all alike, so only the repository shows that two checkouts are of the same project. */
-export async function isSameRepository({ repository = [] }: RegisteredLab, directory: string): Promise<boolean> {
-  return (await directories.repositoryMarks(directory)).some((mark) => repository.includes(mark));
+export async function isSameRepository(lab: RegisteredLab, directory: string): Promise<boolean> {
+  const marks = lab.project && isInPlace(lab) ? await directories.repositoryMarks(lab.project) : lab.repository;
+  return (await directories.repositoryMarks(directory)).some((mark) => marks?.includes(mark));
 }
 
 export class Labs {

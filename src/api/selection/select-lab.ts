@@ -7,7 +7,7 @@ import { composeState, directories, labRegistry } from '../compose-state.ts';
 import { labAt, type LabLocation, type OpenedLab, type SelectedLab } from '../environment.ts';
 import { unusedLabName } from './lab-name.ts';
 import { firstManifest, projectOfCall } from './project.ts';
-import { isSameRepository, type KnownLab, Labs, projectFromHistory, readLabs } from './records.ts';
+import { isInPlace, isSameRepository, type KnownLab, Labs, projectFromHistory, readLabs } from './records.ts';
 
 export interface LabQuery extends Pick<LabLocation, 'env' | 'cwd' | 'home'> {
   /** The lab's name, `.` for the project's lab, or null to use PADDOCK_LAB or the project's lab. */
@@ -44,7 +44,9 @@ export async function selectLab(query: LabQuery): Promise<Result<{ lab: Selected
   const lab = named.value ?? (directory === null ? null : await labOfProject(labs, directory, query));
   if (lab === null) return ok({ labs, lab: { ...labAt(labs.named(noLabName).home), selectedBy: 'nothing' } });
   const { name, home, project, identity } = lab;
-  const manifest = file === null ? await firstManifest([cwd, directory]) : own;
+  // Another project may have taken the path of a named lab's project.
+  const isReplaced = named.value !== null && project !== null && !isInPlace(lab);
+  const manifest = file === null ? await firstManifest([cwd, isReplaced ? null : directory]) : own;
   const selectedBy = named.value === null ? 'directory' : 'name';
   const claim = project === null && directory !== null && { newProject: directory };
   return ok({ labs, lab: { name, home, project, identity, selectedBy, manifest, ...claim } });

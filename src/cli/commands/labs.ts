@@ -77,9 +77,10 @@ const forgetCommand: Command = {
     const { forgetLab } = await import('../../api/attach-lab.ts');
     const forgotten = await forgetLab(invocation.environment, name, { detach: flag(invocation, 'detach') });
     if (!forgotten.ok) return forgotten;
-    const lines = [`removed lab ${name} from the list`];
-    if (forgotten.value !== null) {
-      const attach = plainCommand(await attachCommandFor(invocation.env, forgotten.value, name));
+    const { isKnown, remote } = forgotten.value;
+    const lines = [isKnown ? `removed lab ${name} from the list` : `no lab is named ${name}, so the name is free`];
+    if (remote !== null) {
+      const attach = plainCommand(await attachCommandFor(invocation.env, remote, name));
       lines.push(`It stays on its server. To use it again, run: ${attach}`);
     }
     return success({ json: { lab: name }, text: lines.join('\n') });

@@ -67,12 +67,14 @@ export const cliTexts = {
     protocol: 'tcp' | 'udp';
     /** The node forwards this port for the other protocol. */
     hasOtherProtocol: boolean;
+    /** The command named no node. */
+    isDefault?: boolean;
   }>({
     class: 'conflict',
     message: (f, run) =>
       f.hasOtherProtocol
         ? `node ${f.node} forwards guest port ${f.guestPort} only as ${f.guestPort}/${f.protocol === 'udp' ? 'tcp' : 'udp'}`
-        : `node ${f.node} does not forward guest port ${f.guestPort}. Add "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports and run ${run(['up'])}`,
+        : `node ${f.node} does not forward guest port ${f.guestPort}. ${f.isDefault ? 'Name another node before the port, or add' : 'Add'} "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports and run ${run(['up'])}`,
     next: (f) => [['port', f.node]],
     explanation: 'The node has no forward to that guest port and protocol. Add the port to vm_ports and run up.',
   }),

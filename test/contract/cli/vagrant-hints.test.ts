@@ -26,7 +26,7 @@ async function run(line: string) {
 
 beforeEach(() => {
   root = temporaryDirectory('paddock-hints-');
-  mkdirSync(join(root, 'project'));
+  mkdirSync(join(root, 'project/.git'), { recursive: true });
 });
 
 test.each(['up', 'plan', 'validate', 'provision', 'ssh', 'stop', 'inventory', 'snapshot save a'])(

@@ -45,17 +45,17 @@ describe('openLab', () => {
     expect(await lab.plan()).toEqual(await fromCli());
   });
 
-  test("refuses another project's lab, and a name that PADDOCK_HOME overrides", async () => {
+  test("selects the project's own lab, and refuses a name beside PADDOCK_HOME", async () => {
     const { cwd, env } = sandbox();
     for (const name of ['a', 'b']) mkdirSync(join(cwd, name));
     await execa(process.execPath, [program, 'init'], { cwd: join(cwd, 'a'), env });
     writeFileSync(join(cwd, 'b', 'paddock.yml'), oneNode);
     const other = { cwd: join(cwd, 'b'), env, file: 'paddock.yml' };
-    await expect(paddock.openLab(other)).rejects.toMatchObject(usageError);
-    expect(await (await paddock.openLab({ ...other, lab: 'b' })).plan()).toMatchObject({ lab: 'b' });
+    await expect(paddock.openLab({ cwd, env })).rejects.toMatchObject({ reason: 'lab_not_selected' });
+    expect(await (await paddock.openLab(other)).plan()).toMatchObject({ lab: 'b' });
     await expect(
       paddock.openLab({ cwd, lab: 'b', env: { ...env, PADDOCK_HOME: join(cwd, 'home') } }),
-    ).rejects.toMatchObject(usageError);
+    ).rejects.toMatchObject({ reason: 'lab_ambiguous' });
   });
 
   test.each([
@@ -71,7 +71,7 @@ describe('openLab', () => {
 });
 
 test('a mistaken argument never selects the whole lab or approves a deletion', async () => {
-  const lab = await paddock.openLab(sandbox());
+  const lab = await paddock.openLab({ ...sandbox(), manifest: oneNode });
   for (const options of [{ nodes: [] }, { nodes: 'db' }, { node: 'db' }, ['db'], 'db', null, { yes: 'false' }])
     await expect(lab.destroy(options)).rejects.toMatchObject(usageError);
   await expect(lab.purge({ nodes: ['db'], yes: true })).rejects.toMatchObject(usageError);

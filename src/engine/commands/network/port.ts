@@ -73,7 +73,8 @@ export async function findPort(
   const forward = forwards.find((each) => each.guestPort === guestPort && each.protocol === protocol);
   if (forward === undefined) {
     const hasOtherProtocol = forwards.some((each) => each.guestPort === guestPort);
-    return fail(failure('port_not_forwarded', { node: about.node, guestPort, protocol, hasOtherProtocol }));
+    const fields = { node: about.node, isDefault: node === null, guestPort, protocol, hasOtherProtocol };
+    return fail(failure('port_not_forwarded', fields));
   }
   const { hostPort } = forward;
   return hostPort === null ? fail(read.value.stopped) : ok({ ...about, ...forward, hostPort });

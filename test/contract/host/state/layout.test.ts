@@ -14,15 +14,19 @@ function layout(options: Partial<LayoutOptions> = {}) {
 }
 
 describe('the layout', () => {
-  it('defaults to the home directory of the user', () => {
-    expect(layout()).toMatchObject({ home: '/home/ann/.paddock', cache: '/home/ann/.cache/paddock' });
+  it('has no lab by default, and a cache in the home directory of the user', () => {
+    expect(layout()).toMatchObject({ home: '/home/ann/.paddock-labs/.none', cache: '/home/ann/.cache/paddock' });
   });
 
   it.each([
     ['--home before PADDOCK_HOME', { home: '/a', env: { PADDOCK_HOME: '/b' } }, '/a'],
     ['PADDOCK_HOME', { env: { PADDOCK_HOME: '/b', HOME: '/home/ann' } }, '/b'],
-    ['the default for an empty variable', { env: { PADDOCK_HOME: '', HOME: '/home/ann' } }, '/home/ann/.paddock'],
-    ['the default for an empty HOME', { env: { HOME: '' } }, `${userInfo().homedir}/.paddock`],
+    [
+      'the default for an empty variable',
+      { env: { PADDOCK_HOME: '', HOME: '/home/ann' } },
+      '/home/ann/.paddock-labs/.none',
+    ],
+    ['the default for an empty HOME', { env: { HOME: '' } }, `${userInfo().homedir}/.paddock-labs/.none`],
     ['a lab path relative to the working directory', { home: 'lab' }, '/work/lab'],
     ['spaces, commas, quotes and other letters', { home: '/a b,c\'d"é' }, '/a b,c\'d"é'],
   ])('uses %s', (_, options, home) => {
@@ -38,7 +42,7 @@ describe('the layout', () => {
   });
 
   it('needs the working directory only for a relative lab path', () => {
-    expect(layout({ cwd: null }).home).toBe('/home/ann/.paddock');
+    expect(layout({ cwd: null }).home).toBe('/home/ann/.paddock-labs/.none');
     expect(createLayout({ env: { HOME: '/h' }, home: 'lab', cwd: null, uid: 0 })).toMatchObject({
       ok: false,
       failures: [{ reason: 'file_error' }],
@@ -47,7 +51,7 @@ describe('the layout', () => {
 
   it('makes recorded paths absolute', () => {
     const paths = layout();
-    expect(paths.absolute('disks/x.qcow2')).toBe('/home/ann/.paddock/disks/x.qcow2');
+    expect(paths.absolute('disks/x.qcow2')).toBe('/home/ann/.paddock-labs/.none/disks/x.qcow2');
   });
 
   it('keeps socket paths short for any lab path', () => {
