@@ -114,7 +114,7 @@ test.each(firstRows(2, ['up', 'snapshot restore s1', 'resume', 'reload --shares'
     onTestFinished(() => world.remove());
     await createLab(world, 1);
     await world.paddock(null, 'suspend');
-    const { uuid } = (await world.readState('default')).nodes.db;
+    const { uuid } = (await world.readState('project')).nodes.db;
     world.move('project');
     const isReached = await followAdvice({ world, pick: ([first]) => first, reasons }, request).catch(String);
     expect(isReached, world.log.join('\n')).toBe(true);

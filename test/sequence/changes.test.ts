@@ -11,7 +11,7 @@ const rig = await openRig();
 afterAll(rig.close);
 let world;
 
-const pathOf = (name = '') => join(world.labDirectory('default'), 'paddock-changes', name);
+const pathOf = (name = '') => join(world.labDirectory('project'), 'paddock-changes', name);
 const edit = (node, text) => world.host.surveys.set(node, { files: { '/etc/a': text } });
 const statuses = async (line) =>
   changesReportSchema.parse(await world.paddock(null, line)).nodes.map(({ status }) => status);
@@ -30,9 +30,9 @@ afterEach(() => world.remove());
 
 test('records are private, stay out of the state and of copies, and last until a purge', async () => {
   await world.paddock(null, 'snapshot save s');
-  const state = await world.readState('default');
+  const state = await world.readState('project');
   expect(await statuses('changes --save one')).toEqual([]);
-  expect(await world.readState('default')).toEqual(state);
+  expect(await world.readState('project')).toEqual(state);
   expect([pathOf(), pathOf('one@a')].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
   for (const line of ['snapshot restore s --yes', 'recreate a --yes', 'clone copy', 'destroy b --yes'])
     await world.paddock(null, line);

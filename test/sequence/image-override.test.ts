@@ -98,7 +98,7 @@ fullTest('a recreate, a clone and an import remember the override', async () => 
   await run('clone second');
   await run('export lab.paddock');
   await run('import lab.paddock --lab third');
-  for (const lab of ['default', 'second', 'third'])
+  for (const lab of ['project', 'second', 'third'])
     expect((await attempt(`up --lab ${lab}`)).next[0]).toContain('up --image local-other');
 });
 

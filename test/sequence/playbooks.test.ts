@@ -115,44 +115,44 @@ describe('created passwords', () => {
   test('go to a clone, and an export warns about them', async () => {
     writeManifest([]);
     await run('up');
-    writeProject(directoryOf('default'), { 'project/creds/db': 'secret\n', 'project/creds/0a.ansible_lockfile': '' });
+    writeProject(directoryOf('project'), { 'project/creds/db': 'secret\n', 'project/creds/0a.ansible_lockfile': '' });
     await run('clone copy');
     expect(readdirSync(join(directoryOf('copy'), 'project/creds'))).toEqual(['db']);
     expect([stored('copy'), statSync(fileOf('copy')).mode & 0o777]).toEqual(['secret\n', 0o600]);
-    expect((await world.run(['export', 'lab.tar.gz'])).stderr).toContain(directoryOf('default'));
+    expect((await world.run(['export', 'lab.tar.gz'])).stderr).toContain(directoryOf('project'));
   });
 
   releaseTest('outlive the cache in a clone, and reach an import as the warning says', async () => {
     await run('up');
-    const password = await said('default');
+    const password = await said('project');
     clearCache(/^password/u);
     await run('clone copy');
     expect([await said('copy', 'read.yml'), await said('copy')]).toEqual([password, password]);
     await run('export lab.tar.gz');
     await run('--lab other import lab.tar.gz');
-    cpSync(directoryOf('default'), directoryOf('other'), { recursive: true });
+    cpSync(directoryOf('project'), directoryOf('other'), { recursive: true });
     expect(await said('other')).toBe(password);
   });
 
   releaseTest('replace those of an emptied lab, but not of a lab with nodes', async () => {
     writeManifest([]);
-    for (const lab of ['default', 'copy']) {
+    for (const lab of ['project', 'copy']) {
       await world.paddock(lab, 'up');
-      if (lab === 'default') expect((await world.run(['export', 'lab.tar.gz'])).stderr).not.toContain('password');
+      if (lab === 'project') expect((await world.run(['export', 'lab.tar.gz'])).stderr).not.toContain('password');
       writeProject(directoryOf(lab), { 'project/creds/db': lab });
     }
-    await expect(run('--lab default clone copy')).rejects.toThrow();
+    await expect(run('--lab project clone copy')).rejects.toThrow();
     expect(stored('copy')).toBe('copy');
     await run('--lab copy destroy --yes');
-    await run('--lab default clone copy');
-    expect(stored('copy')).toBe('default');
+    await run('--lab project clone copy');
+    expect(stored('copy')).toBe('project');
   });
 
   releaseTest('fail a clone that cannot read them, which leaves nothing', async () => {
     writeManifest([]);
     await run('up');
-    writeProject(directoryOf('default'), { 'project/creds/web': 'secret' });
-    symlinkSync('web', fileOf('default'));
+    writeProject(directoryOf('project'), { 'project/creds/web': 'secret' });
+    symlinkSync('web', fileOf('project'));
     await expect(run('clone copy')).rejects.toMatchObject({ reason: 'foreign_file' });
     expect(existsSync(world.labDirectory('copy'))).toBe(false);
   });
@@ -163,25 +163,25 @@ describe('created passwords', () => {
     expect(existsSync(world.labDirectory('hit'))).toBe(false);
     expect((await run('--lab hit up --cache')).cache.result).toBe('hit');
     clearCache(/^password/u);
-    const password = await said('default');
+    const password = await said('project');
     expect([await said('hit', 'read.yml'), await said('hit')]).toEqual([password, password]);
     // The template's passwords are gone too.
     expect((await run('--lab fresh up --cache')).cache.result).toBe('prefix');
-    expect(stored('fresh')).not.toBe(stored('default'));
+    expect(stored('fresh')).not.toBe(stored('project'));
   });
 
   releaseTest('rule out a template that has other values', async () => {
     await run('up --cache');
     expect((await run('recreate --cache --yes')).cache.result).toBe('hit');
-    writeProject(directoryOf('default'), { 'project/creds/db': 'own\n' });
+    writeProject(directoryOf('project'), { 'project/creds/db': 'own\n' });
     expect((await run('plan --cache')).rebuild).toMatchObject({ result: 'prefix', reason: 'secret_changed' });
     expect((await run('recreate --cache --yes')).cache.result).toBe('prefix');
-    expect(stored('default')).toBe('own\n');
+    expect(stored('project')).toBe('own\n');
   });
 
   releaseTest('need no usable seed in the cache', async () => {
     writeProject(world.paths.cache, { 'password-seed/directory': '' });
     await run('up');
-    expect(await said('default')).toBe(stored('default').trim());
+    expect(await said('project')).toBe(stored('project').trim());
   });
 });

@@ -65,7 +65,7 @@ test('steps and commands report, also after a failure, and a cache hit keeps the
   expect(JSON.stringify(await run('--lab again logs a --source provision'))).toContain('site.yml:4');
   write({ fail: '' });
   for (const line of ['provision --step site', 'ansible-playbook site.yml'])
-    results.push(await run(`--lab default ${line}`, { fails: true }));
+    results.push(await run(`--lab project ${line}`, { fails: true }));
   for (const result of results) {
     expect(result.provisioning?.steps.at(-1).playbook ?? result).toMatchObject(report);
     expect(result.shown).toMatch(/vault\.yml[^]*site\.yml:4: Announce[^]*- "Announce"/u);
@@ -77,7 +77,7 @@ test('a clone keeps local_tasks, although the default manifest lacks it', async 
   await run('up');
   expect((await run('up -f safe.yml')).shown).not.toContain('step site');
   await run('clone copy');
-  for (const lab of ['default', 'copy']) {
+  for (const lab of ['project', 'copy']) {
     expect((await run(`--lab ${lab} ansible-playbook site.yml`)).stdout).toBe(decisions(true));
     expect((await run(`--lab ${lab} provision --step site`, { fails: true })).reason).toBe('usage_error');
   }
@@ -94,19 +94,19 @@ test('a rehearsal and its copies install only qualified names', async () => {
       .join(' ');
   write({ 'paddock.yml': manifest() });
   await run('up');
-  const fragment = await install('default');
+  const fragment = await install('project');
   write({ 'paddock.yml': manifest(rehearsal) });
   for (const line of ['up', 'clone copy', 'export lab.tar.gz', '--lab other import lab.tar.gz']) await run(line);
   const copies = [await install('copy'), await install('other')];
   await run('--lab copy stop', { cwd: world.paths.home });
-  expect([fragment, ...copies].map(names)).toEqual(['a.default', 'a.copy', 'a.other']);
+  expect([fragment, ...copies].map(names)).toEqual(['a.project', 'a.copy', 'a.other']);
   const spy = vi.spyOn(hostsFile, 'readHostsFile').mockResolvedValue({ ok: true, value: '' });
   onTestFinished(() => spy.mockRestore());
   const { plan } = await run('--lab copy hosts install --dry-run');
   expect(plan.filter((line) => line.includes('10.10.10.10'))).toEqual([expect.stringMatching(/10\s+a\.copy$/u)]);
   write({ 'paddock.yml': manifest() });
   await run('up');
-  expect(names(fragment)).toBe('a a.example.com 10.10.10.10 a.default');
+  expect(names(fragment)).toBe('a a.example.com 10.10.10.10 a.project');
 });
 
 test.each(

@@ -52,7 +52,7 @@ test('every dry run marks the persistent disks, and no others', async () => {
   await expectMarks('recreate');
   for (const line of ['reload', 'stop', 'snapshot save with']) await world.paddock(null, line);
   for (const { file } of (await world.paddock(null, 'disk list')).disks)
-    execFileSync('qemu-img', ['snapshot', '-c', 's', resolve(world.labDirectory('default'), file)]);
+    execFileSync('qemu-img', ['snapshot', '-c', 's', resolve(world.labDirectory('project'), file)]);
   for (const line of ['recreate', 'recreate --delete-persistent', 'destroy', 'destroy --delete-persistent', 'purge'])
     await expectMarks(line);
   const { disks } = (await world.paddock(null, 'purge --dry-run')).nodes[0];

@@ -79,6 +79,8 @@ class Trial {
     const { workspace } = this;
     const named = this.namedLabs(selection, line);
     const registered = workspace.registeredLabs();
+    // `init` changes the projects, so the rights of the command are those before it.
+    const rights = new Map(registered.map((name) => [name, this.rightTo(name, selection)]));
     openStore.mockClear();
     const result = await workspace.run(selection, line);
     const homes = openStore.mock.calls.map(([{ layout }]) => workspace.relative(layout.home));
@@ -92,7 +94,8 @@ class Trial {
     const reported = line.command === 'list' ? [] : read.filter((name) => registered.includes(name));
     const released = registered.filter((name) => !workspace.registeredLabs().includes(name));
     for (const name of new Set([...reported, ...changed, ...entered, ...provisioned, ...released]))
-      if (name in before) this.checkUse(name, { selection, line, named, isChanged: changed.includes(name) });
+      if (name in before)
+        this.checkUse(name, { right: rights.get(name), line, named, isChanged: changed.includes(name) });
     this.checkSelection(selection, line, { ...result, named });
     await this.follow(selection, line, { ...result, named, registered });
     if (line.command === 'purge' && result.exit === 0)
@@ -103,16 +106,22 @@ class Trial {
     return result;
   }
 
+  /** An `heir` is a new checkout of the lab's repository at a path that the lab's project has had. */
+  rightTo(name: string, selection: Selection): 'owner' | 'heir' | 'none' {
+    const [owner, starts] = [this.owners.get(name), this.startsOf(selection)];
+    if (starts.some((start) => this.contains(owner?.path ?? null, start))) return 'owner';
+    const path = owner?.paths.find((each) => starts.some((start) => this.contains(each, start)));
+    return path && owner.repository !== null && this.workspace.repositoryOf(path) === owner.repository
+      ? 'heir'
+      : 'none';
+  }
+
   /** No command reads or changes a lab from outside its project, unless the lab was named. */
-  checkUse(name: string, { selection, line, named, isChanged }): void {
-    const owner = this.owners.get(name);
+  checkUse(name: string, { right, line, named, isChanged }): void {
     if (named.includes(name)) return void met.add('a named lab');
-    const starts = this.startsOf(selection);
-    if (starts.some((start) => this.contains(owner?.path ?? null, start))) return void met.add('an own lab');
-    // Only `up` gives a lab to a new checkout of the same repository at the same path, and `plan` previews that.
-    const heir = owner?.paths.find((path) => starts.some((start) => this.contains(path, start)));
-    const inherits = heir && owner.repository !== null && this.workspace.repositoryOf(heir) === owner.repository;
-    const isAllowed = inherits && (line.command === 'up' || (line.command === 'plan' && !isChanged));
+    if (right === 'owner') return void met.add('an own lab');
+    // Only `up` gives a lab to a new checkout, and `plan` previews that.
+    const isAllowed = right === 'heir' && (line.command === 'up' || (line.command === 'plan' && !isChanged));
     this.check(isAllowed, `the command has ${isChanged ? 'changed' : 'read'} lab ${name} from outside its project`);
   }
 

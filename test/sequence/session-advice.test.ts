@@ -40,7 +40,7 @@ test('a command without -- gets the corrected line', async () => {
     ['exec ls', 'usage_error', 'paddock exec --json -- ls'],
     ['exec python3 -v', 'usage_error', 'paddock exec --json -- python3 -v'],
     ['exec make test -j2', 'unknown_node', 'paddock exec --json -- make test -j2'],
-    ['exec --lab default bash -c true', 'usage_error', 'paddock exec --json --lab default -- bash -c true'],
+    ['exec --lab project bash -c true', 'usage_error', 'paddock exec --json --lab project -- bash -c true'],
     ['exec all', 'usage_error', undefined],
     ['exec -x ls', 'usage_error', undefined],
     ['exec missing -- true', 'unknown_node', undefined],

@@ -10,6 +10,8 @@ import { type LabQuery, selectLab } from './select-lab.ts';
 interface OwnerQuery extends Pick<LabQuery, 'lab' | 'file'> {
   /** A user name or uid. Null selects the owner of an explicit lab directory, or else the user who ran sudo. */
   readonly user: string | null;
+  /** The command line, for an error. */
+  readonly words: readonly string[];
 }
 
 export interface OwnedLab {
@@ -19,13 +21,18 @@ export interface OwnedLab {
 }
 
 /** The lab need not exist: the host is set up before the first `up`, and may be cleaned after `purge`. */
-export async function openAsOwner(environment: Environment, { user, ...query }: OwnerQuery): Promise<Result<OwnedLab>> {
+export async function openAsOwner(
+  environment: Environment,
+  { user, words, ...query }: OwnerQuery,
+): Promise<Result<OwnedLab>> {
   const owner = await becomeOwner(environment, user);
   if (!owner.ok) return owner;
   const { env, shell } = owner.value;
   const selected = await selectLab({ ...query, env, cwd: environment.cwd, home: environment.home, allowNew: true });
   if (!selected.ok) return selected;
-  const { lab } = selected.value;
+  const { lab, labs } = selected.value;
+  if (lab.selectedBy === 'nothing')
+    return fail(failure('lab_not_selected', { cwd: environment.cwd, labs: labs.all, words, needsManifest: false }));
   const ports = await compose({ ...environment, env, selected: lab });
   return ports.ok ? ok({ lab, ports: ports.value, shell }) : ports;
 }

@@ -284,5 +284,6 @@ async function openLab(invocation: Invocation, command: string): Promise<Result<
     lab: invocation.global.lab ?? null,
     file: textOption(invocation, 'file'),
     user: textOption(invocation, 'user'),
+    words: command.split(' '),
   });
 }

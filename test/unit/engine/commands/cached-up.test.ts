@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { failure, ok } from '../../../../src/core/errors/result.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
 import { modelBudgetFile, modelTemplateRoot } from '../../../fakes/model-templates.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
