@@ -56,7 +56,8 @@ export async function selectLab(query: LabQuery): Promise<Result<{ lab: Selected
 async function labOfProject(labs: Labs, project: string, { opened, inherits }: LabQuery): Promise<KnownLab> {
   // A session keeps its lab's name after a purge, unless another lab has taken it.
   const kept = opened?.name ? labs.named(opened.name) : undefined;
-  const own = kept && (!labs.all.includes(kept) || kept.identity === opened?.identity) ? kept : labs.mainOf(project);
+  const isOwn = kept?.identity ? kept.identity === opened?.identity : kept?.project === project;
+  const own = kept && (isOwn || !labs.all.includes(kept)) ? kept : labs.mainOf(project);
   if (own !== undefined) return own;
   for (const lab of inherits === true ? labs.abandonedAt(project).filter((each) => !each.isSecondary) : [])
     if ((await labRegistry.contents(lab.home)) === 'nothing' || (await isSameRepository(lab, project))) return lab;

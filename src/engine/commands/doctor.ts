@@ -1,6 +1,7 @@
 // `doctor` checks whether this host can run labs.
 import { displaySize } from '../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { noLabName } from '../../core/state/paths.ts';
 import type { DoctorReport, HostFinding } from '../../core/report/reports.ts';
 import { neededTools, type ToolPurpose, toolPurposes } from '../../core/spec/host-tools.ts';
 import { canEnforceReadOnly } from '../../core/shares/access.ts';
@@ -149,7 +150,7 @@ function checkSocketPaths(ports: DoctorPorts): Result<string> {
 async function checkState({ store, layout }: DoctorPorts): Promise<Result<string>> {
   const read = await store.read();
   if (!read.ok) return read;
-  if (read.value === null) return ok(`${layout.home}, no lab yet`);
+  if (read.value === null) return ok(`${layout.home.replace(`/${noLabName}`, '')}, no lab yet`);
   const nodes = Object.values(read.value.nodes).filter(({ phase }) => phase !== 'destroyed');
   return ok(`${layout.home}, nodes: ${nodes.length}`);
 }
