@@ -18,6 +18,7 @@ import type { PlanSource } from '../core/plan/model.ts';
 import { type SharedDirectory, withSharePaths } from '../core/shares/paths.ts';
 import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
+import type { Operation } from '../core/state/model.ts';
 import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
@@ -251,11 +252,17 @@ async function readManifestNodes(
 /** Finds the most recent operation that read a manifest. */
 export async function lastManifest(
   store: StateStore,
-): Promise<{ path: string; sha256: string; image?: string; savedCopy: string | null } | null> {
+): Promise<{
+  path: string;
+  sha256: string;
+  image?: string;
+  savedCopy: string | null;
+  operation: Pick<Operation, 'id' | 'startedAt'>;
+} | null> {
   const { findOperations } = await import('../engine/commands/state/history.ts');
   const history = await findOperations({ store });
   for (const { operation, inputs } of history.ok ? history.value.operations : []) {
-    if (operation.manifest !== null) return { ...operation.manifest, savedCopy: inputs };
+    if (operation.manifest !== null) return { ...operation.manifest, savedCopy: inputs, operation };
   }
   return null;
 }

@@ -38,6 +38,7 @@ const flags = {
   cache: '--cache',
   shares: '--shares',
   deletePersistent: '--delete-persistent',
+  ignoreManifest: '--ignore-manifest',
   diskOnly: '--disk-only',
   keepClock: '--keep-clock',
   setClock: '--set-clock',

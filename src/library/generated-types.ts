@@ -469,6 +469,7 @@ export type ReasonCode =
   | 'port_not_forwarded'
   | 'port_taken'
   | 'port_unusable'
+  | 'protection_not_checked'
   | 'proxy_port_unavailable'
   | 'proxy_unreachable'
   | 'qemu_exited'

@@ -165,7 +165,10 @@ export class Session {
     const { location, env } = this.#settings;
     if (this.#directory === null) return;
     // The purge has no listeners, because a listener that throws would interrupt it.
-    const request = { ...location, call: { operation: 'purge', request: { yes: true } } } as const;
+    const request = {
+      ...location,
+      call: { operation: 'purge', request: { yes: true, ignoreManifest: true } },
+    } as const;
     await callWorker(request, { env, signal: new AbortController().signal });
     await removeDirectory(this.#directory);
   }
@@ -190,6 +193,11 @@ export class Session {
       const withManifest = { operation, request: { ...request, file, ignoresProtection: temporary } };
       return callWorker({ ...lab, call: withManifest, file }, { ...options, input: manifest });
     }
+    if (operation === 'destroy' || operation === 'purge')
+      return callWorker(
+        { ...lab, call: { operation, request: { ...request, ignoresProtection: temporary } } },
+        options,
+      );
     if (call.concurrent !== true || operation === 'clone' || input.length > maxInlineInputLength)
       return callWorker({ ...lab, call: { operation, request } }, { ...options, input });
     const inline = operation === 'exec' ? { ...request, inputBase64: Buffer.from(input).toString('base64') } : request;

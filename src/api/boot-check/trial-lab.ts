@@ -134,7 +134,9 @@ export class TrialLab {
   async remove(): Promise<Result<void>> {
     for (const lab of labNames.toReversed()) {
       const context = this.#open(lab, new AbortController().signal);
-      const purged = await this.change(destroyOperation('purge')({ yes: true, force: true }, context));
+      const purged = await this.change(
+        destroyOperation('purge')({ yes: true, force: true, ignoreManifest: true }, context),
+      );
       if (purged.ok) continue;
       const problem = `the temporary lab remains; delete it with ${plainCommand(['purge', '--home', this.home(lab)])}`;
       return fail(...purged.failures, { ...failure('boot_check_failed', { problem }), left: 'known' });

@@ -22,7 +22,7 @@ import { requireUntrackedGuestDirs } from '../guest-dirs.ts';
 import { requireProjectShares } from '../moved-shares.ts';
 import type { CheckedPlan } from '../plan.ts';
 import type { ChangeResult, ChangeRequest, WaitRequest } from './lifecycle.ts';
-import type { NodesRequest } from './nodes.ts';
+import { type NodesRequest, selectNodes } from './nodes.ts';
 import { keepingRehearsal } from '../ansible/rehearsal.ts';
 
 export interface ManifestRequest extends ProtectionRequest {
@@ -141,6 +141,12 @@ function withManifest<T>(
       const { file = null, ignoresProtection } = request;
       const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
       if (!manifest.ok) return manifest;
+      if (command === 'recreate' && manifest.value.desired === null) {
+        const { requireNothingPending } = await import('../pending-protection.ts');
+        const scope = await selectNodes(request, context);
+        const checked = await requireNothingPending(ports, { scope: scope.ok ? scope.value : null, cwd: context.cwd });
+        if (!checked.ok) return checked;
+      }
       const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);
       return await run(withUrls, { command, request, manifest: manifest.value, prefetch });
     } finally {

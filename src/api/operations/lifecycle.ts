@@ -1,4 +1,5 @@
 // Operations that change a lab without applying a manifest.
+import { commandLine, withoutApproval } from '../../core/command-line.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
@@ -6,6 +7,7 @@ import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
+import type { ProtectionRequest } from '../manifest.ts';
 import { requireProjectShares } from '../moved-shares.ts';
 import { type NodesRequest, selectNode, selectNodes } from './nodes.ts';
 
@@ -33,7 +35,9 @@ interface WakeRequest extends ChangeRequest, WaitRequest {
   readonly keepClock?: boolean | undefined;
 }
 
-interface DestroyRequest extends PowerRequest, ApprovalRequest {
+interface DestroyRequest extends PowerRequest, ApprovalRequest, ProtectionRequest {
+  /** Only the protection and the persistence in the lab's state count. */
+  readonly ignoreManifest?: boolean | undefined;
   readonly deletePersistent?: boolean | undefined;
   readonly expectPlan?: string | null | undefined;
 }
@@ -98,7 +102,8 @@ export function destroyOperation(command: 'destroy' | 'purge') {
   return (request: DestroyRequest, context: OperationContext): Promise<Result<ChangeResult>> =>
     changeNodes(request, context, async (ports, scope) => {
       const destruction = await import('../../engine/commands/nodes/destroy.ts');
-      return destruction[command](ports, await destroyRequest(ports, { ...request, command }, scope, context));
+      const change = await destroyRequest(ports, { ...request, command }, scope, context);
+      return change.ok ? destruction[command](ports, change.value) : change;
     });
 }
 
@@ -108,8 +113,10 @@ export function previewDestruction(
 ): ReturnType<typeof previewInEngine> {
   return withScope(request, context, async (ports, scope) => {
     const destruction = await import('../../engine/commands/nodes/destroy.ts');
-    const change = { command: request.command, request: await destroyRequest(ports, request, scope, context) };
-    return destruction.previewDestruction(ports, change);
+    const change = await destroyRequest(ports, request, scope, context);
+    return change.ok
+      ? destruction.previewDestruction(ports, { command: request.command, request: change.value })
+      : change;
   });
 }
 
@@ -121,7 +128,10 @@ export function unprotect(
     const engine = await import('../../engine/commands/nodes/unprotect.ts');
     const { disk: path = null, yes = false } = request;
     if (path !== null) return engine.unprotectDisk(ports, { scope, path, yes, signal: context.signal });
-    return engine.unprotect(ports, { scope, signal: context.signal });
+    const { readPendingProtection } = await import('../pending-protection.ts');
+    const pending = await readPendingProtection(ports, { scope, cwd: context.cwd });
+    const protectedNodes = pending.ok ? pending.value.protectedNodes : [];
+    return engine.unprotect(ports, { scope, protectedNodes, signal: context.signal });
   });
 }
 
@@ -288,11 +298,15 @@ async function destroyRequest(
   request: DestroyRequest & { readonly command: 'destroy' | 'purge' },
   scope: Scope,
   context: OperationContext,
-): Promise<StateRequest> {
-  const change = stateRequest(request, scope, context);
-  if (request.command === 'purge' || change.deletePersistent) return change;
-  const { readManifestNodes } = await import('../pending-persistence.ts');
-  return { ...change, manifestNodes: await readManifestNodes(ports, { scope, cwd: context.cwd }) };
+): Promise<Result<StateRequest>> {
+  const { command, ignoreManifest = false, ignoresProtection = false } = request;
+  const change = { ...stateRequest(request, scope, context), ignoreManifest };
+  if (ignoreManifest) return ok(change);
+  const { readPendingProtection } = await import('../pending-protection.ts');
+  const pending = await readPendingProtection(ports, { scope, cwd: context.cwd });
+  if (pending.ok) return ok({ ...change, ...pending.value, ...(ignoresProtection && { protectedNodes: [] }) });
+  const override = commandLine(command, { ...withoutApproval(change), ignoreManifest: true });
+  return fail(failure('protection_not_checked', { command, override }), ...pending.failures);
 }
 
 function stateRequest(

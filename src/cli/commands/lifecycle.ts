@@ -80,6 +80,11 @@ export const resumeCommand: Command = {
   run: (invocation) => runLifecycle(invocation, 'resume'),
 };
 
+const ignoreManifestOption = {
+  flags: '--ignore-manifest',
+  description: 'Disregard vm_protect and persistent settings that up has not applied',
+};
+
 export const destroyCommand: Command = {
   name: 'destroy',
   summary: 'Delete nodes, keeping their persistent disks',
@@ -90,6 +95,7 @@ export const destroyCommand: Command = {
     yesOption,
     { flags: '--delete-persistent', description: 'Also delete persistent disks (whole lab only)' },
     { flags: '--purge', description: 'Same as paddock purge' },
+    ignoreManifestOption,
     dryRunOption,
     expectPlanOption,
     stepParallelOption,
@@ -110,7 +116,7 @@ export const purgeCommand: Command = {
   summary: 'Delete the lab, including all disks, keys and state',
   details: 'Releases the name of a local lab, and keeps the image cache. Asks for confirmation.',
   arguments: [],
-  options: [yesOption, dryRunOption, expectPlanOption, stepParallelOption],
+  options: [yesOption, ignoreManifestOption, dryRunOption, expectPlanOption, stepParallelOption],
   examples: ['paddock purge', 'paddock purge --dry-run'],
   showsProgress: true,
   run: (invocation) => runLifecycle(invocation, 'purge'),
@@ -154,6 +160,7 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     keepClock: flag(invocation, 'keepClock'),
     setClock: flag(invocation, 'setClock'),
     deletePersistent: flag(invocation, 'deletePersistent'),
+    ignoreManifest: flag(invocation, 'ignoreManifest'),
   };
   if (command === 'stop' && flag(invocation, 'dryRun'))
     return dryRunOutcome(command, await operations['stop preview'](request, invocation));

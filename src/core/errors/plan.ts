@@ -167,6 +167,13 @@ export const planTexts = {
     explanation:
       'The command would delete data of a protected node. To allow it, set vm_protect: false and run up, or run unprotect.',
   }),
+  protection_not_checked: defineError<{ command: string; override: NextCommand }>({
+    class: 'conflict',
+    message: (f, run) =>
+      `${f.command} cannot check the manifest for vm_protect and persistent disks. Fix the manifest. To rely on the settings of the last up instead, run ${run(f.override)}`,
+    explanation:
+      'The manifest is invalid, and may protect data that the command would delete. Fix the manifest, or pass --ignore-manifest.',
+  }),
   plan_changed: defineError<PlanChangedFields>({
     class: 'conflict',
     message: (f) =>
@@ -244,7 +251,7 @@ function describeJointRecreate({ outdatedNodes }: RefusedDrift): string {
     : `${outdatedNodes.join(', ')} are recreated together`;
 }
 
-/** `recreate` reads the manifest. Other commands see only the protection that `up` has saved in the state. */
+/** `recreate` reads the manifest. Other commands also need the protection in the state removed. */
 function unprotectAdvice({ command, nodes }: NodeProtectedFields, run: CommandFormatter): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'

@@ -1,4 +1,4 @@
-// Decides what the commands that start, stop, suspend and delete nodes may do. These commands read no manifest.
+// Decides what the commands that start, stop, suspend and delete nodes may do. These commands apply no manifest.
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { unfinishedRestores } from '../state/disks.ts';
@@ -18,6 +18,8 @@ interface AuthorizeStateRequest {
   readonly force: boolean;
   /** Valid only for the whole lab. `purge` implies it. */
   readonly deletePersistent: boolean;
+  /** Protected in addition to the nodes that the state protects. */
+  readonly protectedNodes?: readonly string[];
 }
 
 interface StateDecision {
@@ -110,12 +112,12 @@ function phaseFailures(decisions: readonly StateDecision[]): readonly Failure[] 
 
 function destroyProtectionFailures(
   decisions: readonly StateDecision[],
-  { command, state }: AuthorizeStateRequest,
+  { command, state, protectedNodes = [] }: AuthorizeStateRequest,
 ): readonly Failure[] {
   const nodes = decisions
     .filter(({ authority }) => 'grant' in authority && authority.grant === 'destroy')
     .map(({ record }) => record.name)
-    .filter((name) => state?.lab?.applied[name]?.protect === true);
+    .filter((name) => state?.lab?.applied[name]?.protect === true || protectedNodes.includes(name));
   return nodes.length > 0 ? [failure('node_protected', { nodes, command })] : [];
 }
 

@@ -127,8 +127,6 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'A cloned disk received only the first part of its source, so its files may be corrupt. Clone the snapshot again, and move any new data to that clone.',
   steps_pending_after_import:
     'The next up will run provisioning steps on the imported data. To skip a step, run paddock provision --step NAME --mark-done NODE.',
-  persistence_not_checked:
-    'The manifest cannot be read, so only the disks that were persistent at the last up are kept. If you have marked another disk as persistent since then, fix the manifest first.',
   file_system_not_grown:
     'The disk has grown, but its file system has not. Fix the cause and run paddock up NODE, unless the message tells you to grow it yourself.',
   disk_not_reformatted:

@@ -2,7 +2,7 @@
 import { displaySize } from '../base/text.ts';
 import type { CommandFormatter } from '../errors/classes.ts';
 import { describeTruncatedDisk, type DiskCutOffFields } from '../errors/engine.ts';
-import { type Caused, describeCauses, type OnNode } from './fields.ts';
+import { type OnNode } from './fields.ts';
 
 interface OnDiskFile extends OnNode {
   /** `root disk` or `disk PATH`. */
@@ -36,8 +36,6 @@ export const diskWarningTexts = {
     `disk ${f.path} received only the first ${displaySize(f.copiedBytes)} of its source's ${displaySize(f.sizeBytes)}, so its files may be corrupt. Clone the snapshot again, and move any new data to that clone`,
   steps_pending_after_import: (f: OnNode & { steps: readonly string[] }, run: CommandFormatter) =>
     `the next up runs these steps on the imported data: ${f.steps.join(', ')}. To skip a step, run ${run(['provision', '--step', f.steps[0] ?? 'NAME', '--mark-done', f.node])}`,
-  persistence_not_checked: (f: Caused, run: CommandFormatter) =>
-    `the manifest cannot be read, so only the disks that were persistent at the last up are kept: ${describeCauses(f, run)}`,
   file_system_not_grown: (f: { variable: string; problem: string }) => `${f.variable}: ${f.problem}`,
   disk_not_reformatted: (f: { path: string; problem: string }) =>
     `disks: ${f.path}: it was not reformatted: ${f.problem}`,

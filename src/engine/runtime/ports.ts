@@ -103,7 +103,7 @@ export interface PlannedRequest extends RunOptions {
   readonly yes: boolean;
 }
 
-/** A request for a command that reads no manifest: `start`, `stop`, `restart`, `destroy` or `purge`. */
+/** A request for a command that applies no manifest: `start`, `stop`, `restart`, `destroy` or `purge`. */
 export interface StateRequest extends RunOptions {
   readonly scope: readonly string[] | null;
   readonly force: boolean;
@@ -112,6 +112,10 @@ export interface StateRequest extends RunOptions {
   readonly expectPlan: string | null;
   /** `destroy` only: the nodes of the manifest. A disk that they mark as persistent is kept, even before `up` records that. */
   readonly manifestNodes?: readonly NodeDisks[];
+  /** The nodes that the manifest protects, even before `up` records that. */
+  readonly protectedNodes?: readonly string[];
+  /** The manifest was not read. A suggested command must repeat the option. */
+  readonly ignoreManifest?: boolean;
   /** `resume` only. With `running`, the command does not log in to the guests. */
   readonly wait?: 'ready' | 'running';
   /** `resume` only: leaves the clocks of the resumed guests alone from now on. */

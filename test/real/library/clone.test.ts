@@ -43,6 +43,8 @@ test('a temporary lab ignores vm_protect', async () => {
   await lab.up({ nodes });
   expect((await lab.plan({ nodes })).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
   expect(cli.vms()).toHaveLength(1);
+  await lab.destroy({ yes: true });
+  await lab.up({ nodes });
   await lab.dispose();
   expect([existsSync(lab.home), cli.vms()]).toEqual([false, []]);
 });

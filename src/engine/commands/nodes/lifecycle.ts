@@ -151,8 +151,8 @@ export function reviewLifecycleCommand(
   { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
   state: LabState | null,
 ): Result<readonly Authorized<Grant>[]> {
-  const { scope, force, deletePersistent, expectPlan } = request;
-  const grants = authorizeState({ command, state, scope, force, deletePersistent });
+  const { scope, force, deletePersistent, expectPlan, protectedNodes = [] } = request;
+  const grants = authorizeState({ command, state, scope, force, deletePersistent, protectedNodes });
   if (!grants.ok || expectPlan === null) return grants;
   const current = destructionFingerprint(ports, { command, request }, planDestruction(state, grants.value));
   const unchanged = requireUnchanged(expectPlan, current);

@@ -20,7 +20,7 @@ const command = 'unprotect';
 /** Returns the selected nodes that were protected. */
 export async function unprotect(
   ports: EnginePorts,
-  { scope, signal }: Pick<StateRequest, 'scope' | 'signal'>,
+  { scope, signal, protectedNodes = [] }: Pick<StateRequest, 'scope' | 'signal' | 'protectedNodes'>,
 ): Promise<Result<{ readonly unprotected: readonly NodeName[] }>> {
   const state = await requireState(ports, command);
   if (!state.ok) return state;
@@ -29,7 +29,7 @@ export async function unprotect(
   return withLock(ports, { command, signal }, async (session) => {
     const { nodes, lab } = session.state;
     const names = selected.value ?? Object.values(nodes).map(({ name }) => name);
-    const unprotected = names.filter((name) => lab?.applied[name]?.protect === true);
+    const unprotected = names.filter((name) => lab?.applied[name]?.protect === true || protectedNodes.includes(name));
     const at = ports.clock.now();
     const committed = await session.commit((current) =>
       unprotected.reduce((next, node) => removeProtection(next, node, at), current),
@@ -43,6 +43,7 @@ function removeProtection(state: LabState, node: NodeName, at: Instant): LabStat
   const applied = lab?.applied[node];
   if (lab === null || applied === undefined) return state;
   const changed = { ...state, lab: { ...lab, applied: { ...lab.applied, [node]: { ...applied, protect: false } } } };
+  // The event also tells `destroy` and `purge` to disregard the manifest's `vm_protect`.
   const kind = 'node.unprotected';
   const key = `${state.version}/${node}/${kind}`;
   return recordEvent(changed, { key, at, kind, node, operationId: null, text: 'protection removed' });

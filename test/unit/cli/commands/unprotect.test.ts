@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { modelCli } from '../model-cli.ts';
 
 const manifest = `all:
@@ -35,4 +35,59 @@ test('an unknown node changes nothing, and up protects the nodes again', async (
   await cli.run('unprotect');
   await cli.run('up');
   expect((await cli.run('purge --yes')).answer).toMatchObject({ reason: 'node_protected', nodes: ['meta', 'db'] });
+});
+
+async function labWithEdit(text: string) {
+  const cli = modelCli();
+  cli.manifests.set('paddock.yml', manifest.replace('true', 'false'));
+  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  cli.manifests.set('paddock.yml', text);
+  return cli;
+}
+
+const deletions = ['destroy', 'destroy db', 'destroy --delete-persistent', 'purge'];
+
+test.each(deletions)('%s honors a vm_protect that up has not applied, until unprotect', async (line) => {
+  const cli = await labWithEdit(manifest);
+  const before = cli.state();
+  for (const refused of [`${line} --yes`, `${line} --dry-run`, 'recreate --yes'])
+    expect((await cli.run(refused)).answer.reason, refused).toBe('node_protected');
+  expect(cli.state()).toEqual(before);
+  expect((await cli.run('unprotect')).answer).toEqual({ unprotected: ['meta', 'db'] });
+  expect(await cli.run('stop')).toMatchObject({ exit: 0 });
+  expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 0 });
+});
+
+test('unprotect does not cover the next node of that name', async () => {
+  const cli = await protectedLab();
+  for (const line of ['unprotect db', 'destroy db --yes']) expect(await cli.run(line)).toMatchObject({ exit: 0 });
+  cli.manifests.set('paddock.yml', manifest.replace('true', 'false'));
+  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  cli.manifests.set('paddock.yml', manifest);
+  expect((await cli.run('destroy db --yes')).answer.reason).toBe('node_protected');
+});
+
+test.each(deletions)('%s refuses an invalid manifest, and names a command that works', async (line) => {
+  const cli = await labWithEdit('all: [');
+  const before = cli.state();
+  const { exit, answer } = await cli.run(`${line} --yes`);
+  expect([exit, answer.reason, answer.failures?.length]).toEqual([4, 'protection_not_checked', 2]);
+  expect(cli.state()).toEqual(before);
+  const [, advice] = /run paddock (.*)$/u.exec(answer.failures?.[0]?.message ?? '') ?? [];
+  expect(advice?.split(' ').toSorted()).toEqual([...line.split(' '), '--ignore-manifest'].toSorted());
+  vi.spyOn(cli.ports.approver, 'confirm').mockResolvedValueOnce({ kind: 'no_terminal' });
+  const [confirmed = ''] = (await cli.run(advice ?? '')).answer.next ?? [];
+  expect(await cli.run(confirmed.replace('paddock ', ''))).toMatchObject({ exit: 0 });
+  expect(cli.host.vms.size).toBe(line.endsWith('db') ? 1 : 0);
+});
+
+test('--ignore-manifest keeps the applied protection', async () => {
+  const cli = await protectedLab();
+  expect((await cli.run('purge --yes --ignore-manifest')).answer.reason).toBe('node_protected');
+});
+
+test.each(deletions)('%s needs no manifest', async (line) => {
+  const cli = await labWithEdit(manifest);
+  cli.manifests.clear();
+  expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 0 });
 });

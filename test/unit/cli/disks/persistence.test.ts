@@ -179,18 +179,26 @@ describe('an ephemeral disk that the manifest changes to persistent: true', () =
     expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([file]);
   });
 
-  test.each([
-    ['missing', null, []],
-    ['invalid', 'all: [', ['persistence_not_checked']],
-  ])('does not block destroy if the manifest is %s', async (_, text, reasons) => {
+  test('stops a recreate that omits the -f of the last up', async () => {
+    const cli = modelCli();
+    cli.manifests.set('ci.yml', manifest(plain));
+    for (const line of ['up -f ci.yml', 'recreate --yes', 'up -f ci.yml']) expect((await cli.run(line)).exit).toBe(0);
+    const file = attached(cli);
+    cli.manifests.set('ci.yml', manifest(plain).replace('n1,', 'n1, vm_protect: true,'));
+    expect((await cli.run('recreate --yes')).answer.reason).toBe('node_protected');
+    cli.manifests.set('ci.yml', manifest(persistent));
+    expect((await cli.run('recreate --yes')).answer.reason).toBe('usage_error');
+    expect((await cli.run('recreate --yes -f ci.yml')).exit).toBe(0);
+    expect([attached(cli), fileExists(cli, file)]).toEqual([file, true]);
+  });
+
+  test('is kept if the manifest is invalid', async () => {
     const cli = await labOf(plain);
     const file = attached(cli);
-    if (text === null) cli.manifests.clear();
-    else cli.manifests.set('paddock.yml', text);
-    const emit = vi.spyOn(cli.ports.events, 'emit');
-    expect(await cli.run('destroy --yes')).toMatchObject({ exit: 0 });
-    expect(emit.mock.calls.flatMap(([event]) => event.warning?.reason ?? [])).toEqual(reasons);
-    expect(fileExists(cli, file)).toBe(false);
+    cli.manifests.set('paddock.yml', `${manifest(persistent)}[`);
+    for (const line of ['destroy --yes', 'recreate --yes', 'purge --yes'])
+      expect((await cli.run(line)).exit).not.toBe(0);
+    expect([attached(cli), fileExists(cli, file)]).toEqual([file, true]);
   });
 
   test('survives a recreate for another change unless the manifest describes a different disk', async () => {
