@@ -1,7 +1,7 @@
 // Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
 import { shellQuote } from '../core/base/text.ts';
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
-import { rehearsalName } from '../core/guest/ssh.ts';
+import { qualifiedName } from '../core/guest/ssh.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import {
   checkBridge,
@@ -176,7 +176,7 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
   const hosts =
     rehearsal.value === null
       ? [...nodes, ...extra.value]
-      : nodes.map(({ name, address }) => ({ name: rehearsalName(name, ports.layout.name), address, aliases: [] }));
+      : nodes.map(({ name, address }) => ({ name: qualifiedName(name, ports.layout.name), address, aliases: [] }));
   const change = await planHostsBlock(
     ports,
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
@@ -204,7 +204,7 @@ async function planHostsBlock(
   const names = entries
     .flatMap((entry) => entry.names)
     .filter((name) => serverNames.includes(name) && !conflicts.some((conflict) => conflict.name === name));
-  if (names.length > 0) warnings.push(warning('server_names_redirected', { names, undo: ['hosts', 'uninstall'] }));
+  if (names.length > 0) warnings.push(warning('server_names_redirected', { names }));
   return ok({
     plan: [...removed.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)],
     script: text === current.value ? null : rewriteScript(hostsFile, { from: current.value, to: text }),

@@ -250,9 +250,7 @@ async function readManifestNodes(
 }
 
 /** Finds the most recent operation that read a manifest. */
-export async function lastManifest(
-  store: StateStore,
-): Promise<{
+export async function lastManifest(store: StateStore): Promise<{
   path: string;
   sha256: string;
   image?: string;

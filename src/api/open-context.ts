@@ -9,7 +9,6 @@ import { type OperationContext, type RemoteCalls } from './context.ts';
 import type { Environment } from './environment.ts';
 import { userSshConfig } from './operations/connections.ts';
 import { releaseLab } from './selection/claims.ts';
-import { findRehearsal } from './ansible/rehearsal.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */
 export function openContext(choice: Result<unknown>, environment: Environment): OperationContext {
@@ -77,9 +76,7 @@ async function finishLocally(command: string, context: OperationContext): Promis
   const ports = context.sshConfigPorts();
   if (!ports.ok) return [];
   const { refreshSshConfig } = await import('../engine/commands/guests/access.ts');
-  return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path }, () =>
-    findRehearsal({}, context),
-  );
+  return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path });
 }
 
 export function describeException(error: unknown): { readonly problem: string; readonly stack: string } {

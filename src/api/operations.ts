@@ -22,7 +22,7 @@ import * as network from './operations/network.ts';
 import * as nodes from './operations/nodes.ts';
 import * as port from './operations/port.ts';
 import { provision } from './operations/provision.ts';
-import { findRehearsal, readMarker } from './ansible/rehearsal.ts';
+import { readMarker } from './ansible/rehearsal.ts';
 
 const table = {
   validate: apply.validate,
@@ -116,8 +116,6 @@ const table = {
   // The parts of a remote command that run on the server.
   'find guest': access.findGuest,
   overview: access.overview,
-  'server names': connections.listServerNames,
-  'find rehearsal': findRehearsal,
   'rehearsal marker': readMarker,
   'ssh hosts': connections.listSshHosts,
   'ansible hosts': connections.listAnsibleHosts,

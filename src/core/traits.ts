@@ -154,8 +154,6 @@ export const traits = {
   'ssh-config': { ...query, runsOn: 'both' },
   'ssh-config install': { ...clientChange, runsOn: 'both' },
   'ssh-config remove': clientChange,
-  'server names': { ...query, manifest: 'definitions' },
-  'find rehearsal': query,
   'rehearsal marker': query,
   'ssh hosts': query,
   inventory: { ...query, manifest: 'definitions', runsOn: 'both' },

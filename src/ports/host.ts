@@ -5,7 +5,6 @@ import type { NextCommand } from '../core/errors/classes.ts';
 import type { PortUnusableFields } from '../core/errors/host.ts';
 import type { PortHolder } from '../core/errors/hints.ts';
 import type { Result } from '../core/errors/result.ts';
-import type { InstalledFragment } from '../core/guest/ssh-user-names.ts';
 import type { Event } from '../core/events.ts';
 import type { UserData } from '../core/guest/cloud-init.ts';
 import type { ImageSelector } from '../core/image/selector.ts';
@@ -236,17 +235,9 @@ export interface SshConfigFiles {
   readonly fragment: string;
   /** Reads the fragment. Null if it does not exist. */
   current(): Promise<Result<string | null>>;
-  /**
-   * Turns a generated configuration into the text to write. It lacks the names for which the user sets `HostName`, in
-   * the files that the lab was installed in, and in the default file if that includes the fragment.
-   */
-  withoutUserNames(
-    text: string,
-    files: { readonly defaultConfig: string; readonly installingIn?: string },
-  ): Promise<InstalledFragment>;
   /** Writes the fragment atomically, with private permissions. */
   write(text: string): Promise<Result<void>>;
-  /** Adds the `Include` before the first `Host` or `Match`, unless it is there. A named lab follows the other labs. */
+  /** Adds the `Include` before the first `Host` or `Match`, unless it is there. */
   include(config: string): Promise<Result<'included' | 'was_there'>>;
   /**
    * Updates the `Include` after the lab directory was moved, but not after it was copied. Call it before `write`, which
@@ -258,16 +249,6 @@ export interface SshConfigFiles {
    * `Include` inside a `Host` block. The fragment stays, because another configuration may include it.
    */
   exclude(config: string): Promise<Result<'excluded' | 'was_not_there'>>;
-  /** Lists the other included labs that use any of this lab's host names. */
-  conflicts(config: string): Promise<readonly SshNameConflict[]>;
-}
-
-export interface SshNameConflict {
-  /** The other lab's directory. */
-  readonly home: string;
-  readonly names: readonly string[];
-  /** True if the other lab's entries come first. */
-  readonly takesPrecedence: boolean;
 }
 
 /** Why a port cannot be bound. `no such address` means that the address is not local. */

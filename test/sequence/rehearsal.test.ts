@@ -106,7 +106,7 @@ test('a rehearsal and its copies install only qualified names', async () => {
   expect(plan.filter((line) => line.includes('10.10.10.10'))).toEqual([expect.stringMatching(/10\s+a\.copy$/u)]);
   write({ 'paddock.yml': manifest() });
   await run('up');
-  expect(names(fragment)).toBe('a a.example.com 10.10.10.10 a.project');
+  expect(names(fragment)).toBe('a.project');
 });
 
 test.each(

@@ -7,14 +7,12 @@ import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import { checkSshPath, absoluteSshFiles, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { LabHost, LabSshConfig, SshConfigPorts } from '../../engine/commands/guests/access.ts';
-import type { SshNameConflict } from '../../ports/host.ts';
+import type { LabHost, LabSshConfig, SshConfigPorts, SshConfigUse } from '../../engine/commands/guests/access.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationContext } from '../context.ts';
-import { lastManifestPath, loadManifest, readExtraHosts, readServerNames } from '../manifest.ts';
+import { lastManifestPath, loadManifest, readExtraHosts } from '../manifest.ts';
 import type { ManifestRequest } from './apply.ts';
 import type { EmptyRequest } from './nodes.ts';
-import { findRehearsal } from '../ansible/rehearsal.ts';
 
 export type { LabSshConfig };
 
@@ -24,13 +22,9 @@ interface ConfigRequest {
 }
 
 interface Installation extends Pick<LabSshConfig, 'hosts'> {
-  readonly lab: string | null;
-  /** The names of `hosts` that were not installed, because the user's configuration defines them. */
-  readonly leftOut: readonly string[];
   readonly fragment: string;
   /** If this failed, the fragment exists and the user can include it manually. */
   readonly included: Awaited<ReturnType<SshConfigPorts['sshConfig']['include']>>;
-  readonly conflicts: readonly SshNameConflict[];
 }
 
 interface Inventory {
@@ -46,20 +40,15 @@ interface UserSshConfig {
 }
 
 export function readSshConfig(_request: EmptyRequest, context: OperationContext): Promise<Result<LabSshConfig>> {
-  return renderConfig(context, false);
+  return renderConfig(context, 'print');
 }
 
-async function readConfigToInstall(context: OperationContext): Promise<Result<LabSshConfig>> {
-  const rehearsal = await findRehearsal({}, context);
-  return rehearsal.ok ? renderConfig(context, rehearsal.value !== null) : rehearsal;
-}
-
-async function renderConfig(context: OperationContext, isRehearsal: boolean): Promise<Result<LabSshConfig>> {
+async function renderConfig(context: OperationContext, use: SshConfigUse): Promise<Result<LabSshConfig>> {
   const lab = await readLab(context, 'ssh-config');
   if (!lab.ok) return lab;
   const { layout, state } = lab.value;
   const { renderLabSshConfig } = await import('../../engine/commands/guests/access.ts');
-  return renderLabSshConfig(layout, state, isRehearsal);
+  return renderLabSshConfig(layout, state, use);
 }
 
 export async function listSshHosts(
@@ -75,28 +64,18 @@ export async function listSshHosts(
 export async function installSshConfig(
   { config }: ConfigRequest,
   context: OperationContext,
-  read = readConfigToInstall,
+  read = () => renderConfig(context, 'install'),
 ): Promise<Result<Installation>> {
   const ports = context.sshConfigPorts();
   if (!ports.ok) return ports;
-  const lab = await read(context);
+  const lab = await read();
   if (!lab.ok) return lab;
-  const { sshConfig, layout } = ports.value;
+  const { sshConfig } = ports.value;
   await sshConfig.updateIncludeAfterMove(config);
-  const files = { defaultConfig: userSshConfig(context.env).path, installingIn: config };
-  const { text, leftOut } = await sshConfig.withoutUserNames(lab.value.text, files);
-  const written = await sshConfig.write(text);
+  const written = await sshConfig.write(lab.value.text);
   if (!written.ok) return written;
   const included = await sshConfig.include(config);
-  const conflicts = included.ok ? await sshConfig.conflicts(config) : [];
-  return ok({
-    lab: layout.name ?? null,
-    hosts: lab.value.hosts,
-    leftOut,
-    fragment: sshConfig.fragment,
-    included,
-    conflicts,
-  });
+  return ok({ hosts: lab.value.hosts, fragment: sshConfig.fragment, included });
 }
 
 export async function removeSshConfig(
@@ -122,14 +101,6 @@ export async function listHosts(
   if (!extra.ok) return extra;
   const { labHosts } = await import('../../engine/commands/guests/access.ts');
   return ok([...labHosts(lab.value.state), ...extra.value]);
-}
-
-export async function listServerNames(
-  { file = null }: ManifestRequest,
-  context: OperationContext,
-): Promise<Result<readonly string[]>> {
-  const ports = context.readOnlyPorts();
-  return ports.ok ? readServerNames(ports.value, { file, cwd: context.cwd }) : ports;
 }
 
 export async function readInventory(request: ManifestRequest, context: OperationContext): Promise<Result<Inventory>> {

@@ -1,14 +1,14 @@
 // Lets this machine's OpenSSH and Ansible reach the guests of a remote lab through the server.
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { absoluteSshFiles, checkSshPath, rehearsalName, renderSshConfig } from '../../core/guest/ssh.ts';
+import { absoluteSshFiles, checkSshPath, qualifiedName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
-import type { GuestAccess } from '../../engine/commands/guests/access.ts';
+import type { GuestAccess, SshConfigUse } from '../../engine/commands/guests/access.ts';
 import { nodesWithAgent } from '../agent.ts';
 import { composeState } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../operations/ansible.ts';
-import { type LabSshConfig, userSshConfig } from '../operations/connections.ts';
+import type { LabSshConfig } from '../operations/connections.ts';
 import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
 import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
@@ -59,15 +59,10 @@ export async function withRemoteGuests<T>(
   return run({ ...context, guestAccess });
 }
 
-export async function readConfigToInstall(lab: RemoteLab, context: OperationContext): Promise<Result<LabSshConfig>> {
-  const rehearsal = await callServer(lab, 'find rehearsal', {}, context);
-  return rehearsal.ok ? readSshConfig(lab, context, rehearsal.value !== null) : rehearsal;
-}
-
 export async function readSshConfig(
   lab: RemoteLab,
   context: OperationContext,
-  isRehearsal = false,
+  use: SshConfigUse,
 ): Promise<Result<LabSshConfig>> {
   const state = composeState(lab.environment);
   if (!state.ok) return state;
@@ -83,7 +78,7 @@ export async function readSshConfig(
     const [node = ''] = host.names;
     const qualified = layout.name === undefined ? [] : [`${node}.${layout.name}`];
     // A block for the server's own name would make its proxy command call itself.
-    const names = (isRehearsal ? [rehearsalName(node, layout.name)] : [...host.names, ...qualified]).filter(
+    const names = (use === 'install' ? [qualifiedName(node, layout.name)] : [...host.names, ...qualified]).filter(
       (name) => /^[\w.-]+$/u.test(name) && name !== hostOf(lab.record.server),
     );
     const forwardAgent = host.forwardAgent === true && withAgent.includes(node);
@@ -100,10 +95,9 @@ export async function refreshSshConfig(lab: RemoteLab, context: OperationContext
   const installed = await ports.value.sshConfig.current();
   if (!installed.ok) return installed.failures;
   if (installed.value === null) return [];
-  const config = await readConfigToInstall(lab, context);
+  const config = await readSshConfig(lab, context, 'install');
   if (!config.ok && !config.failures.some(({ reason }) => reason === 'no_deployment')) return config.failures;
-  const files = { defaultConfig: userSshConfig(context.env).path };
-  const { text } = await ports.value.sshConfig.withoutUserNames(config.ok ? config.value.text : '', files);
+  const text = config.ok ? config.value.text : '';
   const written = text === installed.value ? ok(undefined) : await ports.value.sshConfig.write(text);
   return written.ok ? [] : written.failures;
 }

@@ -11,14 +11,7 @@ import { removeKeys, retireConnection } from './adapters.ts';
 import { callServer } from './call.ts';
 import { connectTo } from './connection.ts';
 import { clone, importLab, up } from './creation.ts';
-import {
-  readConfigToInstall,
-  readInventory,
-  readSshConfig,
-  refreshSshConfig,
-  runAnsibleHere,
-  withRemoteGuests,
-} from './guests.ts';
+import { readInventory, readSshConfig, refreshSshConfig, runAnsibleHere, withRemoteGuests } from './guests.ts';
 import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { serveTunnel } from './tunnel.ts';
 
@@ -39,9 +32,9 @@ const clientOperations: { readonly [Name in OperationName]?: ClientOperation<Nam
   tunnel: serveTunnel,
   inventory: readInventory,
   'run ansible': runAnsibleHere,
-  'ssh-config': (lab, _request, context) => readSshConfig(lab, context),
+  'ssh-config': (lab, _request, context) => readSshConfig(lab, context, 'print'),
   'ssh-config install': (lab, request, context) =>
-    installSshConfig(request, context, () => readConfigToInstall(lab, context)),
+    installSshConfig(request, context, () => readSshConfig(lab, context, 'install')),
   // A new login also sees the groups that the user has joined since the last one.
   async doctor(lab, request, context) {
     await retireConnection(lab.connection.access);

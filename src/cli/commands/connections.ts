@@ -6,11 +6,8 @@ import { shellQuote } from '../../core/base/text.ts';
 import { exitCodes } from '../../core/errors/classes.ts';
 import { ok } from '../../core/errors/result.ts';
 import { hostsLines, includeLine } from '../../core/guest/ssh.ts';
-import { warning } from '../../core/warnings/catalog.ts';
-import type { SshNameConflict } from '../../ports/host.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success, type Output } from '../../ui/outcomes.ts';
-import { warningMessages } from '../../ui/warnings.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import { fileOption, imageOption, nodeArgument, resolvePath, textOption } from '../options.ts';
 
@@ -26,7 +23,7 @@ export const sshConfigCommand: Command = {
   summary: 'Print or install an OpenSSH configuration for the lab',
   arguments: [],
   options: [
-    { flags: '--install', description: 'Include the lab in ~/.ssh/config and keep it up to date' },
+    { flags: '--install', description: 'Add NODE.LAB names to ~/.ssh/config and keep them up to date' },
     { flags: '--remove', description: 'Remove the Include line' },
     { flags: '--config <path>', description: 'File to edit (default: ~/.ssh/config)' },
   ],
@@ -85,11 +82,9 @@ export const hostsCommand: Command = {
 
 async function installConfig(invocation: Invocation): Promise<CommandResult> {
   const target = configTarget(invocation);
-  const servers = await operations['server names']({}, invocation);
-  if (!servers.ok) return servers;
   const installed = await operations['ssh-config install']({ config: target.path }, invocation);
   if (!installed.ok) return installed;
-  const { lab, hosts, leftOut, fragment, included, conflicts } = installed.value;
+  const { hosts, fragment, included } = installed.value;
   const paths = { config: target.path, fragment };
   if (!included.ok) {
     // Print the Include line so that the user or a script can add it manually.
@@ -97,37 +92,20 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
     const report = { json: { ...paths, line }, text: line, status: 'error' as const };
     return { kind: 'failed', failures: included.failures, report };
   }
-  const kept = hosts.flatMap((host) => host.names).filter((name) => !leftOut.includes(name));
-  const names = kept.filter((name) => servers.value.includes(name));
-  const undo = [
-    'ssh-config',
-    '--remove',
-    ...(textOption(invocation, 'config') === null ? [] : ['--config', target.path]),
-  ];
-  const redirected = names.length === 0 ? [] : [warning('server_names_redirected', { names, undo })];
-  const warnings = warningMessages(redirected, invocation.commandOptions);
-  const example = kept.find((name) => lab !== null && name === `${hosts[0]?.names[0] ?? ''}.${lab}`) ?? kept[0];
+  const names = hosts.flatMap((host) => host.names);
+  const [example] = names;
   return success({
-    json: { ...paths, outcome: included.value, installed: kept, leftOut, conflicts, warnings },
+    // Released keys stay in the output, even if they are always empty.
+    json: { ...paths, outcome: included.value, installed: names, leftOut: [], conflicts: [], warnings: [] },
     text: [
       included.value === 'included'
         ? `${target.path} now includes the lab; Paddock keeps the entries up to date`
         : `${target.path} already includes the lab`,
-      ...(kept.length === 0 ? [] : [`installed: ${kept.join(', ')}`]),
-      ...(leftOut.length === 0
-        ? []
-        : [`left out, because your SSH configuration sets their HostName: ${leftOut.join(', ')}`]),
-      ...conflicts.map(conflictWarning),
-      ...warnings.map((text) => `warning: ${text}`),
+      ...(names.length === 0 ? [] : [`installed: ${names.join(', ')}`]),
       ...target.notes,
       ...(example === undefined ? [] : [`next: ${shellQuote([...target.ssh, example])}`]),
     ].join('\n'),
   });
-}
-
-function conflictWarning({ home, names, takesPrecedence }: SshNameConflict): string {
-  const winner = takesPrecedence ? 'that lab' : 'this lab';
-  return `warning: the lab in ${home} also uses ${names.join(', ')}; ${winner} takes precedence for these names`;
 }
 
 async function removeConfig(invocation: Invocation): Promise<CommandResult> {

@@ -339,13 +339,13 @@ export function renderSshConfig(
   return ok([heading, ...hosts.map((host) => hostBlock(host, quoted))].join('\n'));
 }
 
-/** The only name that a rehearsal installs for a node, because any other could be that of a real server. */
-export function rehearsalName(node: string, lab = 'paddock'): string {
+/** The name to install for a node. Its other names and its address could be those of a real server. */
+export function qualifiedName(node: string, lab = 'paddock'): string {
   return `${node}.${lab}`;
 }
 
-export function withRehearsalNames(hosts: readonly SshConfigHost[], lab: string | undefined): readonly SshConfigHost[] {
-  return hosts.map((host) => ({ ...host, names: host.names.slice(0, 1).map((node) => rehearsalName(node, lab)) }));
+export function withQualifiedNames(hosts: readonly SshConfigHost[], lab: string | undefined): readonly SshConfigHost[] {
+  return hosts.map((host) => ({ ...host, names: host.names.slice(0, 1).map((node) => qualifiedName(node, lab)) }));
 }
 
 /** Fails if OpenSSH would expand or unquote a character of the path. */
@@ -411,27 +411,6 @@ export function withInclude(text: string, fragment: string, missing: CreatedForI
   const newline = /^[^\n]*\r\n/.test(text) ? '\r\n' : '\n';
   const created = firstCreated(text.split('\n').map(parseMarkerComment)) ?? missing;
   return `${markerComments[created]}${newline}${includeLine(fragment)}${newline}${text}`;
-}
-
-/** Like `withInclude`, but adds the line after the Include of `previous`, whose names therefore keep their meaning. */
-export function withIncludeAfter(text: string, fragment: string, previous: string): string {
-  const lines = text.split(/(?<=\n)/);
-  const end = lines.findIndex((line) => isIncludeOf(line, previous)) + 1;
-  const head = lines.slice(0, end).join('');
-  const added = withInclude(text, fragment, 'nothing').slice(0, -text.length);
-  return `${head}${head.endsWith('\n') ? '' : '\n'}${added}${lines.slice(end).join('')}`;
-}
-
-/** Lists the lab configurations that are included for all hosts, in the order in which OpenSSH reads them. */
-export function includedFragments(text: string): readonly string[] {
-  return globalSection(text.split('\n'))
-    .flatMap((line) => /^\s*include\s+("?)(.*?)\1\s*$/i.exec(line)?.[2] ?? [])
-    .filter((path) => path.endsWith(`/${labPaths.sshConfig}`));
-}
-
-/** Lists the host names in a generated configuration. */
-export function configuredNames(fragmentText: string): readonly string[] {
-  return fragmentText.split('\n').flatMap((line) => (line.startsWith('Host ') ? line.split(' ').slice(1) : []));
 }
 
 /** True if the fragment is included for all hosts, whether by Paddock or by the user. */

@@ -67,7 +67,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   addresses_not_bridged:
     "The host has no route to the nodes' addresses. Run paddock network connect, or use the forwards in vm_ports.",
   server_names_redirected:
-    'A node with vm_address stands for a real server, whose name leads to the lab while the entries are installed. Before a real deployment, run paddock ssh-config --remove or paddock hosts uninstall.',
+    'A node with vm_address stands for a real server, whose name leads to the lab while the entries are installed. Before a real deployment, run paddock hosts uninstall.',
   host_name_taken:
     'The hosts file already maps this name to another address, so Paddock left it out. Remove that entry, or use another name.',
 

@@ -67,8 +67,8 @@ export const labWarningTexts = {
   tun_unusable: describeCauses,
   addresses_not_bridged: () =>
     'the host can reach these addresses directly only after network connect, or with vm_network: bridge',
-  server_names_redirected: (f: { names: readonly string[]; undo: NextCommand }, run: CommandFormatter) =>
-    `the lab takes over the names of real servers (${f.names.join(', ')}), so a deployment from this computer would reach the lab instead. Before you deploy, run ${run(f.undo)}`,
+  server_names_redirected: (f: { names: readonly string[] }, run: CommandFormatter) =>
+    `the lab takes over the names of real servers (${f.names.join(', ')}), so a deployment from this computer would reach the lab instead. Before you deploy, run ${run(['hosts', 'uninstall'])}`,
   host_name_taken: (f: { name: string; address: string; file: string }) =>
     `skipping ${f.name}, because ${f.file} already maps it to ${f.address}`,
 };

@@ -6,25 +6,20 @@ import { lstat, mkdir, open, rename, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
-  configuredNames,
   hasInclude,
-  includedFragments,
   labDirectoryOfSshConfig,
   includeLine,
-  rehearsalName,
   type CreatedForInclude,
   withInclude,
-  withIncludeAfter,
   withMovedInclude,
   withoutInclude,
 } from '../../core/guest/ssh.ts';
-import { recordedConfigs, type SshDirective, withoutUserNames } from '../../core/guest/ssh-user-names.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import type { SshConfigFiles, SshNameConflict } from '../../ports/host.ts';
+import type { SshConfigFiles } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic, renameWithoutReplacing } from '../files/atomic-write.ts';
 import { errorCode, readPrivateFile, safeReadFlags, syncDirectory } from '../files/fs.ts';
-import { maxConfigBytes, readFollowingSymlinks, readUserConfig } from './user-config.ts';
+import { maxConfigBytes, readFollowingSymlinks } from './user-config.ts';
 
 /** The user's config as it was read. If it is absent, `missing` says whether its directory is absent too. */
 type UserFile =
@@ -47,33 +42,18 @@ interface EditedConfig {
 /** Returns null if the text needs no change. */
 type Edit = (text: string, missing: CreatedForInclude) => EditedConfig | null;
 
-export function createSshConfigFiles(layout: Pick<Layout, 'absolute' | 'name'>): SshConfigFiles {
+export function createSshConfigFiles(layout: Pick<Layout, 'absolute'>): SshConfigFiles {
   const fragment = layout.absolute(labPaths.sshConfig);
   const current = () => readPrivateFile(fragment, { maxBytes: maxConfigBytes });
   return {
     fragment,
     current,
-    conflicts: (config) => findConflicts(config, fragment),
-    async withoutUserNames(text, { defaultConfig, installingIn }) {
-      const installed = await current();
-      const recorded = recordedConfigs((installed.ok ? installed.value : null) ?? '');
-      const configs = [...new Set([...recorded, ...(installingIn === undefined ? [] : [installingIn])])];
-      const ownPaths = [fragment, findPreviousPath(installed, fragment)];
-      const hostNames: SshDirective[] = [];
-      for (const config of new Set([...configs, defaultConfig])) {
-        const user = await readUserConfig(config, dirname(defaultConfig));
-        if (configs.includes(config) || ownPaths.some((path) => path !== null && user.includes(path)))
-          hostNames.push(...user.hostNames);
-      }
-      return withoutUserNames(text, { hostNames, configs, labSuffix: rehearsalName('', layout.name) });
-    },
     async write(text) {
       const created = await ensureDirectory(dirname(fragment));
       return created.ok ? writeFileAtomic(fragment, text, { existing: 'replace' }) : created;
     },
     async include(config) {
-      // A lab without a name has no NODE.LAB entries, so it would be unreachable behind another lab.
-      const changed = await addInclude(config, fragment, layout.name === undefined ? 'first' : 'last');
+      const changed = await addInclude(config, fragment);
       return changed.ok ? ok(changed.value ? 'included' : 'was_there') : changed;
     },
     async updateIncludeAfterMove(config) {
@@ -99,25 +79,11 @@ function findPreviousPath(content: Result<string | null>, fragment: string): str
   return previous === fragment || existsSync(previous) ? null : previous;
 }
 
-async function findConflicts(config: string, fragment: string): Promise<readonly SshNameConflict[]> {
-  const included = includedFragments(Buffer.from(await readFollowingSymlinks(config), 'latin1').toString('utf8'));
-  const own = configuredNames(await readFollowingSymlinks(fragment));
-  const conflicts: SshNameConflict[] = [];
-  for (const [index, other] of included.entries()) {
-    const names = configuredNames(await readFollowingSymlinks(other)).filter((name) => own.includes(name));
-    if (other !== fragment && names.length > 0)
-      conflicts.push({ home: dirname(dirname(other)), names, takesPrecedence: index < included.indexOf(fragment) });
-  }
-  return conflicts;
-}
-
-function addInclude(config: string, fragment: string, position: 'first' | 'last'): Promise<Result<boolean>> {
+function addInclude(config: string, fragment: string): Promise<Result<boolean>> {
   const path = toLatin1(fragment);
-  return editConfig(config, fragment, 'add', (text, missing) => {
-    if (hasInclude(text, path)) return null;
-    const previous = position === 'last' ? includedFragments(text).at(-1) : undefined;
-    return { text: previous === undefined ? withInclude(text, path, missing) : withIncludeAfter(text, path, previous) };
-  });
+  return editConfig(config, fragment, 'add', (text, missing) =>
+    hasInclude(text, path) ? null : { text: withInclude(text, path, missing) },
+  );
 }
 
 function moveInclude(config: string, previous: string, fragment: string): Promise<Result<boolean>> {

@@ -143,7 +143,7 @@ test('ssh and console work on a terminal, and logs follows', async () => {
 test('ssh-config and the dynamic inventory reach the nodes, also without the shared connection', async () => {
   await check('ssh-config --install');
   hosts.cut();
-  expect((await shell('ssh db.my-project hostname && ssh 10.10.10.10 hostname')).stdout).toBe('db\nmeta\n');
+  expect((await shell('ssh db.my-project hostname && ssh meta.my-project hostname')).stdout).toBe('db\nmeta\n');
   const played = await shell(
     'ansible databases -i paddock.yml -i "$(command -v paddock-inventory)" -m raw -a hostname',
   );

@@ -2,7 +2,7 @@
 // Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import { renderSshConfig, withRehearsalNames, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
+import { renderSshConfig, withQualifiedNames, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
 import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -217,7 +217,6 @@ export interface SshConfigPorts {
 export async function refreshSshConfig(
   ports: SshConfigPorts,
   finished: { readonly command: string; readonly config: string | null },
-  findRehearsal: () => Promise<Result<string | null>>,
 ): Promise<readonly Failure[]> {
   const installed = await ports.sshConfig.current();
   // Most labs have no installed configuration, so avoid reading the state again.
@@ -227,13 +226,9 @@ export async function refreshSshConfig(
   if (finished.command === 'purge' && state.value === null) return removeInclude(ports, finished.config);
   if (!installed.ok) return installed.failures;
   if (installed.value === null) return [];
-  const rehearsal = await findRehearsal();
-  const config = rehearsal.ok ? renderLabSshConfig(ports.layout, state.value, rehearsal.value !== null) : rehearsal;
+  const config = renderLabSshConfig(ports.layout, state.value, 'install');
   if (!config.ok) return config.failures;
-  const { text } =
-    finished.config === null
-      ? config.value
-      : await ports.sshConfig.withoutUserNames(config.value.text, { defaultConfig: finished.config });
+  const { text } = config.value;
   if (text === installed.value) return [];
   // If the lab directory has moved, the Include line in the user's configuration must point to the new location.
   const includeUpdated =
@@ -253,10 +248,13 @@ export interface LabSshConfig {
   readonly hosts: readonly SshConfigHost[];
 }
 
+/** An installed configuration applies to every `ssh` of the user, so it has only NODE.LAB names. */
+export type SshConfigUse = 'print' | 'install';
+
 /** Renders the ssh_config text for the lab's nodes. */
-export function renderLabSshConfig(layout: Layout, state: LabState | null, isRehearsal: boolean): Result<LabSshConfig> {
+export function renderLabSshConfig(layout: Layout, state: LabState | null, use: SshConfigUse): Result<LabSshConfig> {
   const all = sshConfigHosts(state, layout.name);
-  const hosts = isRehearsal ? withRehearsalNames(all, layout.name) : all;
+  const hosts = use === 'install' ? withQualifiedNames(all, layout.name) : all;
   const text = renderSshConfig(hosts, { home: layout.home, ...absoluteSshFiles(layout) });
   return text.ok ? ok({ text: text.value, hosts }) : text;
 }

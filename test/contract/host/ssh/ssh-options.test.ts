@@ -29,7 +29,7 @@ test('commands and generated files use only options that every build of OpenSSH 
     expect(text).not.toMatch(notInEveryBuild);
   }
   // With -G, ssh only parses its options.
-  for (const args of [ssh, ['-T', '-F', fragment, 'db']])
+  for (const args of [ssh, ['-T', '-F', fragment, 'db.paddock']])
     expect(spawnSync('ssh', ['-G', ...args], { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' });
 });
 

@@ -51,7 +51,7 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
   }
   const ssh = (host: string) =>
     execFileSync('ssh', ['-F', join(lab.folder, '.ssh', 'config'), host, 'cat /marker'], { encoding: 'utf8' });
-  expect(['meta', 'meta.default', 'meta.web'].map(ssh)).toEqual(['old\n', 'old\n', 'web\n']);
+  expect(['meta.default', 'meta.web'].map(ssh)).toEqual(['old\n', 'web\n']);
   expect(await run('old', ['ssh', 'meta.web', 'cat', '/marker'])).toBe('web\n');
 
   // Distinct addresses would reach each other on a shared network.

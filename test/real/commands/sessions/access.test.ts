@@ -82,18 +82,16 @@ withRealQemu(() => {
   });
 
   describe('plain ssh', () => {
-    it("reaches a node by name, alias and address despite the user's Host * settings", async () => {
-      for (const name of ['node-1', 'pg.lab', '10.10.10.11']) {
-        expect(await ssh(name, 'hostname; id -un')).toMatchObject({ exit: 0, stdout: 'node-1\ndba\n' });
-      }
+    it("reaches a node despite the user's Host * settings", async () => {
+      expect(await ssh('node-1.paddock', 'hostname; id -un')).toMatchObject({ exit: 0, stdout: 'node-1\ndba\n' });
     });
 
     it('copies with scp and forwards with -L', async () => {
       writeFileSync(join(lab.folder, 'note'), 'by scp');
-      expect((await host(lab, ['scp', '-F', config(), 'note', 'meta:note'])).exit).toBe(0);
-      expect((await ssh('meta', 'cat note')).stdout).toBe('by scp');
+      expect((await host(lab, ['scp', '-F', config(), 'note', 'meta.paddock:note'])).exit).toBe(0);
+      expect((await ssh('meta.paddock', 'cat note')).stdout).toBe('by scp');
       const port = await freePort();
-      const forward = spawn('ssh', ['-F', config(), '-N', '-L', `${port}:127.0.0.1:22`, 'meta']);
+      const forward = spawn('ssh', ['-F', config(), '-N', '-L', `${port}:127.0.0.1:22`, 'meta.paddock']);
       try {
         await eventually(async () => (await readSshBanner(port, 5_000)).startsWith('SSH-2.0-'));
       } finally {
@@ -108,7 +106,7 @@ withRealQemu(() => {
       expect(readFileSync(fragment, 'utf8')).toBe(before);
       const started = await lab.run(['start', 'node-1']);
       expect(started.exit, started.stderr).toBe(0);
-      expect((await ssh('pg.lab', 'hostname')).stdout).toBe('node-1\n');
+      expect((await ssh('node-1.paddock', 'hostname')).stdout).toBe('node-1\n');
     });
   });
 
@@ -274,8 +272,8 @@ withRealQemu(() => {
 
   it('removes a destroyed node from the SSH configuration', async () => {
     const userOf = async (name: string) => /^user (.*)/mu.exec((await ssh('-G', name)).stdout)?.[1];
-    const users = () => Promise.all(['meta', 'node-1', 'pg.lab', '10.10.10.11'].map(userOf));
-    expect(await users()).toEqual(['dba', 'dba', 'dba', 'dba']);
+    const users = () => Promise.all(['meta.paddock', 'node-1.paddock', 'pg.lab', '10.10.10.11'].map(userOf));
+    expect(await users()).toEqual(['dba', 'dba', 'nobody', 'nobody']);
     await lab.check('destroy node-1 --yes');
     expect(await users()).toEqual(['dba', 'nobody', 'nobody', 'nobody']);
   });
@@ -285,9 +283,11 @@ withRealQemu(() => {
     const change = `rm ${key}; dropbearkey -t ed25519 -f ${key} >/dev/null 2>&1; kill $(cat /run/dropbear.pid)`;
     await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', change]);
     await eventually(async () =>
-      /REMOTE HOST IDENTIFICATION HAS CHANGED|Host key verification failed/.test((await ssh('meta', 'true')).stderr),
+      /REMOTE HOST IDENTIFICATION HAS CHANGED|Host key verification failed/.test(
+        (await ssh('meta.paddock', 'true')).stderr,
+      ),
     );
-    expect((await ssh('meta', 'true')).exit).toBe(255);
+    expect((await ssh('meta.paddock', 'true')).exit).toBe(255);
     const own = await lab.run(['exec', 'meta', '--', 'true']);
     expect(own.exit).toBe(255);
     expect(own.stderr).toContain('Host key verification failed');

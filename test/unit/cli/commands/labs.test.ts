@@ -238,16 +238,13 @@ describe('messages', () => {
   });
 });
 
-it('reports the SSH names that labs share, and which lab answers to them', async () => {
+it('installs separate SSH names for labs with the same nodes', async () => {
   for (const home of ['.paddock', '.paddock-labs/web', 'custom']) await storeLab(home);
-  const names = ['meta', '10.10.10.10', 'node-1', '10.10.10.11'];
-  expect(await json('first', 'ssh-config --install')).toMatchObject({ conflicts: [] });
-  expect(await json('web', 'ssh-config --install')).toMatchObject({
-    conflicts: [{ home: at('.paddock'), names, takesPrecedence: true }],
-  });
-  expect(await json('.', 'ssh-config --install --home custom')).toMatchObject({
-    conflicts: [{ takesPrecedence: false }, { takesPrecedence: false }],
-  });
+  const install = async (directory, options = '') =>
+    (await json(directory, `ssh-config --install${options}`)).installed;
+  expect(await install('first')).toEqual(['meta.default', 'node-1.default']);
+  expect(await install('web')).toEqual(['meta.web', 'node-1.web']);
+  expect(await install('.', ' --home custom')).toEqual(['meta.paddock', 'node-1.paddock']);
 });
 
 it("hides a lab directory from Git, but not the user's files in it", async () => {

@@ -4,7 +4,6 @@ import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts
 import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/guests/access.ts';
 import { bringUp, type Lab, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
-const noRehearsal = async () => ({ ok: true, value: null });
 let testLab: Lab;
 let fragment: string | null;
 let excluded: string[];
@@ -24,7 +23,6 @@ function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPor
     sshConfig: {
       fragment: '/home/u/.paddock/keys/ssh_config',
       current: () => Promise.resolve(ok(fragment)),
-      withoutUserNames: (text) => Promise.resolve({ text, leftOut: [] }),
       write: (text) => {
         fragment = text;
         return Promise.resolve(ok(undefined));
@@ -46,33 +44,33 @@ function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPor
 const hostsOf = (text: string | null) => [...(text ?? '').matchAll(/^Host (.*)$/gm)].map((match) => match[1]);
 
 describe('refreshSshConfig', () => {
-  it('lists the existing nodes with aliases and addresses', async () => {
+  it('lists the existing nodes without aliases and addresses', async () => {
     await bringUp(testLab, twoNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [pg.lab],'));
-    expect(await refreshSshConfig(ports(), { command: 'up', config: null }, noRehearsal)).toEqual([]);
-    expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10', 'node-1 pg.lab 10.10.10.11']);
+    expect(await refreshSshConfig(ports(), { command: 'up', config: null })).toEqual([]);
+    expect(hostsOf(fragment)).toEqual(['meta.paddock', 'node-1.paddock']);
     valueOf(await destroy(testLab.ports, stateRequest({ scope: ['node-1'] })));
-    await refreshSshConfig(ports(), { command: 'destroy', config: '/c' }, noRehearsal);
-    expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10']);
+    await refreshSshConfig(ports(), { command: 'destroy', config: '/c' });
+    expect(hostsOf(fragment)).toEqual(['meta.paddock']);
     expect([excluded, followed]).toEqual([[], ['/c']]);
   });
 
   it('writes nothing if the configuration is not installed or is up to date', async () => {
     await bringUp(testLab, oneNode);
     fragment = null;
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
     expect(fragment).toBeNull();
     fragment = '';
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
     const write = () => Promise.reject(new Error('written again'));
-    expect(await refreshSshConfig(ports({ write }), { command: 'stop', config: '/c' }, noRehearsal)).toEqual([]);
+    expect(await refreshSshConfig(ports({ write }), { command: 'stop', config: '/c' })).toEqual([]);
   });
 
   it('removes the lab only after a completed purge', async () => {
-    await refreshSshConfig(ports(), { command: 'up', config: '/c' }, noRehearsal);
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
     expect(excluded).toEqual([]);
     await bringUp(testLab, oneNode);
     valueOf(await purge(testLab.ports, stateRequest()));
-    await refreshSshConfig(ports(), { command: 'purge', config: '/c' }, noRehearsal);
+    await refreshSshConfig(ports(), { command: 'purge', config: '/c' });
     expect(excluded).toEqual(['/c']);
   });
 
@@ -80,6 +78,6 @@ describe('refreshSshConfig', () => {
     await bringUp(testLab, oneNode);
     const fault = failure('file_error', { path: '/f', doing: 'write it', code: 'EIO' });
     const write = () => Promise.resolve(fail(fault));
-    expect(await refreshSshConfig(ports({ write }), { command: 'up', config: '/c' }, noRehearsal)).toEqual([fault]);
+    expect(await refreshSshConfig(ports({ write }), { command: 'up', config: '/c' })).toEqual([fault]);
   });
 });
