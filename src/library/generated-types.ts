@@ -351,6 +351,7 @@ export type ReasonCode =
   | 'exec_failed'
   | 'expansion_too_large'
   | 'export_exists'
+  | 'export_omits_disks'
   | 'fault_active'
   | 'faults_need_switch'
   | 'fenced'

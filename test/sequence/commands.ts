@@ -251,7 +251,8 @@ export const commandKinds: Record<string, CommandKind> = {
       refuseVmFaults(context);
       const file = `../output/${nextNumber(context.model)}.tar.gz`;
       context.model.archive = { file, nodes };
-      return (world) => world.paddock(command.lab, `export ${file} ${option('snapshot', command.snapshot)}`);
+      const options = `${option('snapshot', command.snapshot)} ${option('omit-retained', Object.keys(context.lab.retained).length > 0)}`;
+      return (world) => world.paddock(command.lab, `export ${file} ${options}`);
     },
   },
   import: {

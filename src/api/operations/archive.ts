@@ -19,7 +19,7 @@ interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
 export type { ImportReport };
 
 export async function exportLab(
-  request: ArchiveRequest & { readonly snapshot: string | null },
+  request: ArchiveRequest & { readonly snapshot: string | null; readonly omitRetained?: boolean },
   context: OperationContext,
 ): Promise<Result<ExportReport>> {
   const engine = await import('../../engine/commands/copies/export.ts');

@@ -15,6 +15,7 @@ const exportCommand: Command = {
   arguments: [{ name: 'file', required: true, variadic: false, description: 'Archive to create' }],
   options: [
     { flags: '--snapshot <name>', description: 'Export this snapshot instead of the current disks' },
+    { flags: '--omit-retained', description: 'Export a lab that has retained disks, without those disks' },
     stepParallelOption,
   ],
   examples: ['paddock export lab.tar.gz', 'paddock export lab.tar.gz --snapshot installed'],
@@ -23,7 +24,8 @@ const exportCommand: Command = {
     const shared = sharedRequest(invocation);
     if (!shared.ok) return shared;
     const snapshot = textOption(invocation, 'snapshot');
-    const exported = await operations.export({ ...shared.value, snapshot }, invocation);
+    const omitRetained = flag(invocation, 'omitRetained');
+    const exported = await operations.export({ ...shared.value, snapshot, omitRetained }, invocation);
     if (!exported.ok) return exported;
     const { nodes, file, sizeBytes, omittedShares } = exported.value;
     const omitted = omittedShares.map(({ node, guest }) => `${node}: the share at ${guest} is not included`);

@@ -1,5 +1,6 @@
 // Errors in reading and writing the archive of a lab.
 import { defineError } from './classes.ts';
+import { retainedExportCommand } from './disk.ts';
 
 export const archiveTexts = {
   /** The bytes are not those that were exported. */
@@ -25,6 +26,18 @@ export const archiveTexts = {
     message: (f) =>
       `${f.file}: has archive format ${f.version}, which this version cannot read. Install Paddock ${f.writtenBy} or newer`,
     explanation: 'A newer version of Paddock wrote the archive. Upgrade Paddock.',
+  }),
+  export_omits_disks: defineError<{ disks: readonly { readonly node: string; readonly path: string }[] }>({
+    class: 'conflict',
+    message: (f) =>
+      `the archive would lack the retained disks ${f.disks.map(({ node, path }) => `${path} of ${node}`).join(', ')}. Copy them with disk export --retained, then repeat the export with --omit-retained`,
+    next: (f) => f.disks.map(({ node, path }) => retainedExportCommand(node, path)),
+    explanation:
+      'An archive cannot hold retained disks. Reattach them, or copy them with disk export --retained and pass --omit-retained.',
+    details: [
+      'If several retained disks have the same node and path, disk export copies the most recent. To reach the next, delete that disk after copying it.',
+    ],
+    commands: ['disk list'],
   }),
   lab_not_exportable: defineError<{ problem: string }>({
     class: 'conflict',

@@ -149,7 +149,6 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guests have another architecture than this host, so they use slow software emulation. For full speed, import the archive on a host of their architecture.',
   firmware_vars_replaced:
     "The node's UEFI variables do not fit the firmware of this host, and were reset. If the guest relies on its own boot entries, add them again.",
-  retained_disk_not_exported: 'An archive contains no retained disks. To copy one, run paddock disk export --retained.',
   passwords_not_exported:
     "An archive does not contain the files that Ansible's password lookups created in the lab directory. Before you run a playbook in the imported lab, copy paddock-rehearsal/passwords to its directory.",
   source_key_exported:

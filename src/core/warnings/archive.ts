@@ -1,6 +1,5 @@
 // What an import dropped or changed, and what an export left to do.
 import type { CommandFormatter } from '../errors/classes.ts';
-import { retainedExportCommand } from '../errors/disk.ts';
 import { labPaths } from '../state/paths.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
@@ -14,8 +13,6 @@ export const archiveWarningTexts = {
   architecture_pinned: (f: { arch: string }) =>
     `vm_arch changed from native to ${f.arch}, so the guests use slow software emulation`,
   firmware_vars_replaced: () => 'its UEFI variables were reset, because they do not fit the firmware of this host',
-  retained_disk_not_exported: (f: OnNode & { path: string; hasNewer: boolean }, run: CommandFormatter) =>
-    `its retained disk ${f.path} is not in the archive. To copy it, ${f.hasNewer ? 'first copy and delete the disks that were retained later for that path, then ' : ''}run ${run(retainedExportCommand(f.node, f.path))}`,
   passwords_not_exported: (f: { directory: string }) =>
     `the archive lacks the files that Ansible's password lookups created, so playbooks in an imported lab may use other passwords than its disks have. To keep them, copy ${f.directory} to ${labPaths.passwords} in the directory of that lab`,
   source_key_exported: (f: { nodes: readonly string[] }) =>

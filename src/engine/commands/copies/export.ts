@@ -5,7 +5,6 @@ import { withoutHost } from '../../../core/archive/portable.ts';
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { type FrozenLab, withoutLostHandlers } from '../../../core/copy/model.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import { whenDeletable } from '../../../core/plan/disks.ts';
 import { pendingGuestUpdates } from '../../../core/guest/pending.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
@@ -26,6 +25,8 @@ interface ExportRequest extends RunOptions {
   readonly file: string;
   /** Null exports the lab as it is now. */
   readonly snapshot: string | null;
+  /** Exports a lab that has retained disks, without those disks. */
+  readonly omitRetained?: boolean | undefined;
   /** The names of the steps with `run_on: control`, if the manifest is known. */
   readonly controlSteps?: readonly string[];
 }
@@ -44,6 +45,8 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     const outside = await requireOutsideLab(ports, [request.file]);
     const usable = outside.ok ? await ports.archives.prepareDestination(request.file) : outside;
     if (!usable.ok) return usable;
+    const whole = await requireNoRetainedDisks(ports, request);
+    if (!whole.ok) return whole;
     const faultless = await requireNoFaults(ports);
     if (!faultless.ok) return faultless;
     const frozen = await freezeLab(ports, { ...request, command: 'export', scope: null, contents: 'disks', directory });
@@ -55,6 +58,14 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     const replaced = await replaceControlKey(ports, request);
     return replaced.ok ? writeArchive(ports, withoutLostHandlers(frozen.value), { ...request, directory }) : replaced;
   });
+}
+
+/** An archive cannot hold retained disks, and must not pass for a backup of them. */
+async function requireNoRetainedDisks({ store }: EnginePorts, request: ExportRequest): Promise<Result<unknown>> {
+  const state = await store.read();
+  if (!state.ok || state.value === null || request.omitRetained === true) return state;
+  const disks = state.value.retained.map(({ node, path }) => ({ node, path }));
+  return disks.length === 0 ? state : fail(failure('export_omits_disks', { disks }));
 }
 
 /** Even the export of a snapshot needs the running guests, because they get a new control key. */
@@ -76,11 +87,6 @@ async function warnAboutContents({ events, images, stepHost, store }: EnginePort
     events.emit({ kind: 'warning', node: null, warning: warning('passwords_not_exported', { directory }) });
   const state = await store.read();
   if (!state.ok || state.value === null) return;
-  for (const disk of state.value.retained) {
-    const { node, path } = disk;
-    const hasNewer = whenDeletable(state.value, disk) === 'after_later_ones';
-    events.emit({ kind: 'warning', node, warning: warning('retained_disk_not_exported', { node, path, hasNewer }) });
-  }
   const nodes: NodeName[] = [];
   for (const { name, phase, origin, image, machine } of Object.values(state.value.nodes)) {
     if (phase !== 'committed' || image === null || machine === null) continue;

@@ -45,8 +45,11 @@ test('recreate reattaches the disk that is now persistent, with its last writes'
 
 test('the command that export suggests copies the retained disk', async () => {
   await lab.check('stop');
-  const [command] = /disk export .*/u.exec((await lab.check('export lab.tgz')).stderr);
+  const [command] = /(?<=^next: paddock )disk export .*/mu.exec(
+    (await lab.check('export lab.tgz', { exit: 4 })).stderr,
+  );
   await lab.check(`${command} --format raw`);
+  await lab.check('export lab.tgz --omit-retained');
   expect(readFileSync(join(lab.folder, 'a-e.qcow2')).includes('unsynced-e')).toBe(true);
   expect((await lab.check('disk export a /d d.qcow2 --retained', { exit: 2 })).stderr).toContain('no retained disk /d');
 });
