@@ -25,7 +25,7 @@ import type { CachePlan, MissingImage, RebuildPlan } from '../core/report/schema
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
-import { computePlan } from '../engine/commands/nodes/apply.ts';
+import { computePlan, withStartAdvice } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/shares/inspect.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
@@ -100,7 +100,7 @@ export async function planLab(
     if (!disks.ok) return disks;
   }
 
-  const checked = await checkHost(ports, plan.value, labState, manifest.value);
+  const checked = await checkHost(ports, withStartAdvice(ports, plan.value, labState), labState, manifest.value);
   const warnings = [
     ...wayOutWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
     ...defaultRouteWarnings(plan.value),

@@ -23,7 +23,7 @@ import type {
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
-import { type InvocationOptions, failureJson, formatCommand, formatSuggestions } from './errors.ts';
+import { type InvocationOptions, failureJson, failureLines, formatCommand, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
 import { closedNodeLines, describeAccess } from './network.ts';
@@ -70,11 +70,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.blocked.map(({ reason, cause }) => `  ${reason}: ${failureJson(cause, view.commandOptions).message}`),
     ),
     planNotes(plan, view),
-    [
-      ...openingNote(plan),
-      ...overrideNotes(plan, view),
-      ...nextCommands(plan, view).map((command) => `next: ${command}`),
-    ],
+    [...openingNote(plan), ...failureLines([], ...alternatives(plan, view))],
     [colorize(`Plan: ${summarize(plan.nodes, stepCount)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
@@ -94,13 +90,14 @@ function openingNote({ nodes }: Plan): readonly string[] {
   ];
 }
 
-/** The commands of such a plan would erase the nodes, so the alternative stands directly above them. */
-function overrideNotes(plan: Plan, { commandOptions }: PlanView): readonly string[] {
+/** If the commands of the plan erase data, the commands that keep it come first, as in the refusal of `up`. */
+function alternatives(plan: Plan, view: PlanView): readonly (readonly string[])[] {
   const names = plan.nodes.map(({ name }) => name);
   const { overrides = [] } = adviseOverrides(names, 'up', plan);
-  return overrides.map(
-    ({ nodes, next }) => `note: to keep ${nodes.join(', ')}, run ${formatCommand(next, commandOptions)}`,
-  );
+  const erases = planCommands(plan).some(([verb]) => verb === 'recreate' || verb === 'destroy');
+  const starts = plan.blocked.flatMap(({ cause }) => (erases && 'start' in cause ? [cause.start] : []));
+  const keeping = formatSuggestions([...overrides.map(({ next }) => next), ...starts], view.commandOptions);
+  return [...keeping.map((line) => [line]), nextCommands(plan, view).filter((line) => !keeping.includes(line))];
 }
 
 function nextCommands(plan: Plan, view: PlanView): readonly string[] {

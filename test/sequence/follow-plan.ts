@@ -29,7 +29,9 @@ export async function followPlan(world: World, inventory, marks: Marks): Promise
   const plan = await world.paddock(lab, 'plan');
   const { stdout: text } = await world.run(['--lab', lab, 'plan']);
   world.log.push(text);
-  expect(text.match(/(?<=^next: ).*/gmu) ?? []).toEqual(plan.next);
+  // The last alternative applies the plan.
+  const lastWay = text.slice(text.lastIndexOf('\n  or: ') + 1);
+  expect(lastWay.match(/(?<=^(?:next| {2}or|then): ).*/gmu) ?? []).toEqual(plan.next);
   if (isBlocked(plan)) {
     const before = await observe(world);
     await expect(world.paddock(lab, 'up')).rejects.toHaveProperty('reason');

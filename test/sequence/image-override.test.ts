@@ -60,6 +60,17 @@ test('an override that the lab was made without is named before a recreate', asy
   expect((await run(next[0])).operationId).toBeNull();
 });
 
+test('plan suggests start before the destroy of a stopped node that the manifest lacks', async () => {
+  const { world, run } = await openWorld(['base']);
+  world.writeManifest(manifest({}, { '10.10.10.11': { nodename: 'old' } }));
+  for (const line of ['up', 'stop']) await run(line);
+  world.writeManifest(manifest());
+  const advice = '\n\nnext: paddock start\n  or: paddock destroy old\nthen: paddock up\n';
+  expect((await world.run(['plan'])).stdout).toContain(advice);
+  expect((await run('plan')).next).toEqual(['paddock destroy old', 'paddock up']);
+  await run('start');
+});
+
 test('a command without the override suggests it before a recreate', async () => {
   const { world, run, attempt } = await openWorld();
   expect((await run('plan --image local-other')).next).toEqual(['paddock up --image local-other']);
@@ -73,7 +84,7 @@ test('a command without the override suggests it before a recreate', async () =>
   expect(await attempt('up')).toMatchObject(refusal);
   expect((await world.run(['up'])).stderr).toContain(`\nnext: ${next[0]}\n  or: ${next[1]}\n`);
   expect((await attempt('plan')).blocked).toMatchObject([refusal]);
-  expect((await world.run(['plan'])).stdout).toMatch(/--image local-other.*\nnext: paddock recreate/u);
+  expect((await world.run(['plan'])).stdout).toContain(`\n\nnext: ${next[0]}\n  or: ${next[1]}\n`);
   expect((await run(next[0])).operationId).toBeNull();
   expect((await attempt('up --image local-base')).next).toEqual([next[0], 'paddock recreate --image local-base db']);
 

@@ -74,7 +74,7 @@ export const cliTexts = {
     message: (f, run) =>
       f.hasOtherProtocol
         ? `node ${f.node} forwards guest port ${f.guestPort} only as ${f.guestPort}/${f.protocol === 'udp' ? 'tcp' : 'udp'}`
-        : `node ${f.node} does not forward guest port ${f.guestPort}. ${f.isDefault ? 'Name another node before the port, or add' : 'Add'} "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports and run ${run(['up'])}`,
+        : `node ${f.node} does not forward guest port ${f.guestPort}. ${f.isDefault ? 'Name another node before the port, or add' : 'Add'} "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports${f.protocol === 'udp' ? '' : `, or "auto:localhost:${f.guestPort}" if the server listens only on localhost,`} and run ${run(['up'])}`,
     next: (f) => [['port', f.node]],
     explanation: 'The node has no forward to that guest port and protocol. Add the port to vm_ports and run up.',
   }),

@@ -239,6 +239,16 @@ function suggestStart(
   return failures.map((each) => (each === last ? { ...each, start } : each));
 }
 
+/** Gives the predicted refusals the `start` command that `up` would suggest. */
+export function withStartAdvice(ports: PlanningPorts, plan: Plan, state: LabState | null): Plan {
+  const causes = suggestStart(
+    plan.blocked.map(({ cause }) => cause),
+    plan,
+    withExitedVms(ports, state),
+  );
+  return { ...plan, blocked: plan.blocked.map((block, index) => ({ ...block, cause: causes[index] ?? block.cause })) };
+}
+
 function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
   return {
     hash: planHash,

@@ -241,6 +241,13 @@ describe('port', () => {
     expect(cli.warnings('forwards_not_open')).toHaveLength(1);
   });
 
+  test('advises an entry that reaches a server on localhost', async () => {
+    const cli = await labWith([]);
+    const [entry] = /(?<=")[^"]*localhost:[^"]*/u.exec((await cli.run('port db 9090')).answer.message);
+    await cli.up([entry]);
+    expect(await cli.succeed('port db 9090')).toMatchObject({ guestAddress: '127.0.0.1', guestPort: 9090 });
+  });
+
   test.each([
     ['db 81', 'port_not_forwarded'],
     ['db 80/udp', 'port_not_forwarded'],
