@@ -1,5 +1,5 @@
 name: Set up Paddock
-description: Install Paddock and QEMU, open /dev/kvm to the runner, and cache images.
+description: Install Paddock and cache images. On a GitHub-hosted runner, also install QEMU and open /dev/kvm.
 inputs:
   images:
     description: Catalog images to download and cache, separated by spaces

@@ -99,6 +99,7 @@ test("the action's script installs Paddock from a bare checkout, and names the d
   writeFileSync(join(runner, 'bin', 'sudo'), '#!/bin/sh\n', { mode: 0o755 });
   const env = {
     PATH: `${runner}/bin:${process.env['PATH']}`,
+    RUNNER_ENVIRONMENT: 'github-hosted',
     RUNNER_TEMP: runner,
     GITHUB_PATH: join(runner, 'path'),
     GITHUB_OUTPUT: join(runner, 'output'),
