@@ -175,7 +175,9 @@ async function build() {
         entryPoints: [entry],
         outfile: `dist/${name}.cjs`,
         define,
-        banner: { js: '#!/usr/bin/env node' },
+        // Without `--`, Node.js takes an --env-file among the program's arguments for its own. BusyBox has no `env -S`, so
+        // a shell adds it. For Node.js, the second line is a string and a comment.
+        banner: { js: `#!/bin/sh\n':' //; exec node -- "$0" "$@"` },
       }),
     ),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),

@@ -12,4 +12,5 @@ paddock_root=${paddock_launcher%/*/*}/lib/paddock
 
 # These options are meant for the user's own Node.js. This one may reject them, and they invalidate its code cache.
 unset NODE_OPTIONS
-exec "$paddock_root/runtime/node" "$paddock_root/dist/@PROGRAM@.cjs" "$@"
+# Without `--`, Node.js takes an --env-file among the arguments for its own.
+exec "$paddock_root/runtime/node" -- "$paddock_root/dist/@PROGRAM@.cjs" "$@"

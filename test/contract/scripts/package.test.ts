@@ -37,7 +37,8 @@ describe('the launcher', () => {
     const env = { PATH: '/nowhere', NODE_OPTIONS: '--require=missing' };
     const args = ['-c', 'exec "$0" "$@"', path, 'two words', '', '*'];
     const { stdout, exitCode } = await execa('/bin/sh', args, { cwd: tree, env, reject: false });
-    const [script, ...rest] = stdout.split('\n');
+    const [endOfOptions, script, ...rest] = stdout.split('\n');
+    expect(endOfOptions).toBe('--');
     // Node.js normalizes the path of its script without following links.
     expect(resolve(script)).toBe(join(tree, 'lib/paddock/dist/paddock.cjs'));
     expect(rest).toEqual(['two words', '', '*', 'unset', '/nowhere']);

@@ -1,0 +1,39 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
+import { writeLauncher } from '../../../scripts/package/tree.mjs';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { checkout } from '../../lab/checkout.ts';
+
+const installers = {
+  npm(tree: string, name: string) {
+    mkdirSync(join(tree, 'bin'));
+    symlinkSync(join(checkout, 'dist', `${name}.cjs`), join(tree, 'bin', name));
+  },
+  package(tree: string, name: string) {
+    writeLauncher(tree, name);
+    mkdirSync(join(tree, 'lib/paddock/runtime'), { recursive: true });
+    symlinkSync(process.execPath, join(tree, 'lib/paddock/runtime/node'));
+    symlinkSync(join(checkout, 'dist'), join(tree, 'lib/paddock/dist'));
+  },
+};
+
+test.for([
+  ['npm', 'paddock', 'ssh dev docker run'],
+  ['npm', 'paddock-inventory', '--host'],
+  ['package', 'paddock', 'ssh dev docker run'],
+  ['package', 'paddock-inventory', '--host'],
+])('the %s launcher of %s hides the arguments from Node.js', ([kind, name, words]) => {
+  const tree = temporaryDirectory('paddock launcher-');
+  installers[kind](tree, name);
+  const env = { PATH: `${dirname(process.execPath)}:/usr/bin:/bin`, HOME: tree };
+  const run = (option: string) => {
+    const args = [...words.split(' '), `${option}=absent`];
+    const { status, stderr } = spawnSync(join(tree, 'bin', name), args, { cwd: tree, env, encoding: 'utf8' });
+    return { status, stderr: stderr.replaceAll(option, 'OPTION') };
+  };
+  const ordinary = run('--any-word');
+  expect(ordinary.stderr).toContain('error: ');
+  expect(run('--env-file')).toEqual(ordinary);
+});
