@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path';
+import { gitCommand } from '../../core/base/git.ts';
 import { isAtOrBelow, isBelow } from '../../core/base/paths.ts';
 import { attempt } from '../../core/base/primitives.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
@@ -234,7 +235,7 @@ export function findTrackedFiles(
     sources.push(index);
     if (!existsSync(index)) continue;
     const below = paths.map((path) => relative(top, path)).filter((path) => !/^(?:\.\.(?:\/|$)|$)/u.test(path));
-    const options = [`--git-dir=${dirname(index)}`, '--work-tree=.', '--literal-pathspecs', '-c', 'core.fsmonitor='];
+    const options = [`--git-dir=${dirname(index)}`, '--work-tree=.', '--literal-pathspecs'];
     const lines = (runGit(['-C', top, ...options, 'ls-files', '-zt', '--', ...below], {}) ?? '').split('\0');
     // S marks the files that a sparse checkout omits.
     const files = lines.filter((line) => !line.startsWith('S')).map((line) => line.slice(2));
@@ -247,12 +248,26 @@ export function findTrackedFiles(
   return { value, sources };
 }
 
+/** Whether Git ignores the file, or the target of a link. Each is judged by its own repository, whoever owns it. */
+export function isIgnoredByGit(file: string, env: Env): boolean {
+  if (!existsSync(file)) return false;
+  return [...new Set([file, realpathSync(file)])].some((path) => {
+    const args = ['-C', dirname(path), '-c', 'safe.directory=*', 'check-ignore', `./${basename(path)}`];
+    return (runGit(args, gitEnvironment(env)) ?? '') !== '';
+  });
+}
+
 /** The output, which is empty on a host without Git. Null if Git fails. */
 export function runGit(args: readonly string[], env: Env): string | null {
-  // A partial clone would fetch a missing object with a command from its configuration.
-  const variables = { ...env, PATH: process.env['PATH'], GIT_ALLOW_PROTOCOL: '' };
+  const git = gitCommand(args);
+  const variables = { ...env, ...git.env, PATH: process.env['PATH'] };
   const limits = { timeout: timeoutMs, maxBuffer: maxOutputBytes };
-  const { status, stdout, error } = spawnSync('git', args, { cwd: '/', env: variables, encoding: 'utf8', ...limits });
+  const { status, stdout, error } = spawnSync('git', git.arguments, {
+    cwd: '/',
+    env: variables,
+    encoding: 'utf8',
+    ...limits,
+  });
   // A missing program gives EACCES if PATH has a closed directory. Without the developer tools, macOS's `git` exits with 1.
   const code = error !== undefined && 'code' in error ? error.code : null;
   if (status === 1 || code === 'ENOENT' || code === 'EACCES') return '';

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { gitCommand } from '../../core/base/git.ts';
 import { compareText } from '../../core/base/text.ts';
 import { findGuestDirProblem } from '../../core/manifest/share-fields.ts';
 import { isFilePath } from '../../core/manifest/value-readers.ts';
@@ -95,10 +96,11 @@ async function gitLines(
   args: readonly string[],
   env: Record<string, string> = {},
 ): Promise<readonly string[]> {
+  const git = gitCommand(['-C', directory, ...args]);
   const output = await createPrograms().run({
     executable: 'git',
-    arguments: ['-C', directory, ...args],
-    env,
+    arguments: git.arguments,
+    env: { ...env, ...git.env },
     timeoutMs,
   });
   return output.ok ? output.value.stdout.split('\n').filter((line) => line !== '') : [];
