@@ -6,8 +6,18 @@ module Recorder
     WRITE_FLAGS = File::WRONLY | File::RDWR | File::CREAT | File::TRUNC
 
     @new_directories = Set.new
+    @read_files = Set.new
 
     class << self
+      # The user's files that were read or loaded. The translation keeps the values of ignored files out of the manifest.
+      def files
+        (@read_files + $LOADED_FEATURES).select { |path| path.start_with?('/') && Recorder.user_file?(path) }
+      end
+
+      def note_read(path)
+        @read_files << Overlay.origin(path) if path?(path)
+      end
+
       private
 
       def intercept_writes
@@ -58,6 +68,7 @@ module Recorder
       def intercept_opens
         replace(File, %i[initialize]) do |args, original, _, _, file|
           path = args.first
+          note_read(path)
           next original.call unless overlaid?(path) && (writes?(args) || Overlay.include?(path))
 
           original.call([writes?(args) ? Overlay.writable(path) : Overlay.resolve(path), *args.drop(1)])
@@ -106,9 +117,13 @@ module Recorder
         end
         replace(IO.singleton_class, %i[read binread readlines]) do |args, original, name|
           text = key_placeholder(args.first)
+          note_read(args.first) if text.nil?
           text.nil? ? original.call(resolved(args)) : (name == :readlines ? [text] : text)
         end
-        replace(IO.singleton_class, %i[foreach]) { |args, original| original.call(resolved(args)) }
+        replace(IO.singleton_class, %i[foreach]) do |args, original|
+          note_read(args.first)
+          original.call(resolved(args))
+        end
         replace(File.singleton_class, %i[size size? zero? empty? mtime]) { |args, original| original.call(resolved(args)) }
         replace(File.singleton_class, %i[open]) do |args, original, _, block|
           text = writes?(args) ? nil : key_placeholder(args.first)
@@ -122,7 +137,10 @@ module Recorder
 
       # Ruby's loader does not open files through File.
       def intercept_loads
-        replace_kernel(%i[load]) { |args, original| Overlay.include?(args.first) ? load_written(args.first) : original.call }
+        replace_kernel(%i[load]) do |args, original|
+          note_read(args.first)
+          Overlay.include?(args.first) ? load_written(args.first) : original.call
+        end
         replace_kernel(%i[require]) do |args, original|
           path = "#{args.first.to_s.delete_suffix('.rb')}.rb"
           next original.call unless path.start_with?('/', '.') && Overlay.include?(path)

@@ -41,6 +41,7 @@ module Recorder
       end
 
       def copy(source, target)
+        Host.note_read(source)
         current = File.expand_path(resolve(source))
         store(target, scratch?(current) ? duplicate(current, target) : current)
       end

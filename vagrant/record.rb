@@ -86,7 +86,7 @@ module Recorder
 
     # `exit!` skips the file's `at_exit` handlers and threads.
     def finish(answer)
-      answer = answer.merge(effects: Host.effects, variables: Host.variables)
+      answer = answer.merge(effects: Host.effects, variables: Host.variables, files: Host.files)
       @answer.write(JSON.generate(plain(answer)))
       @answer.flush
       exit!(0)

@@ -40,6 +40,7 @@ export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/fil
 export { readPipedInput } from '../host/files/piped-input.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
 export { describeAnsible } from '../host/ansible/run.ts';
+export { isIgnoredByGit } from '../backends/shares/git-settings.ts';
 export { listLinks } from '../host/files/links.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';

@@ -9,7 +9,7 @@ import type { Overrides } from '../convert/vagrant/project.ts';
 import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../convert/vagrant/recording.ts';
 import { withoutPrivateKeys } from '../convert/vagrant/secrets.ts';
 import { translate, type Translation } from '../convert/vagrant/translate.ts';
-import { inspectPath, listLinks, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
+import { inspectPath, isIgnoredByGit, listLinks, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
 import { probeShareServer, userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
 
@@ -86,6 +86,8 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       userHome: userHome(caller.env),
       mapsShareOwners: server.ok && !needsHostIds(server.value),
       hasOnly9p: !server.ok && process.platform === 'darwin',
+      env,
+      ignoredFiles: recording.value.files.filter((file) => file !== vagrantfile && isIgnoredByGit(file, caller.env)),
       hasUnsetVariables: recording.value.variables.some(({ name }) => !Object.hasOwn(env, name)),
       inspect: inspectPath,
       list: listNames,

@@ -107,7 +107,9 @@ function describe(conversion: Conversion, vagrantfile: string, suggestsCommands:
     next: (run) => [['plan'], ['up'], ...new Map(commands).values()].map(run),
     lines: [
       ...findingLines(shown, 'note'),
-      ...(names(true) === '' ? [] : [`note: the file read ${names(true)}; the values may now be in the manifest`]),
+      ...(names(true) === ''
+        ? []
+        : [`note: the file read ${names(true)}; settings such as sizes and names may have the values`]),
       ...(names(false) === '' ? [] : [`note: the file read ${names(false)}, and got no value. To pass one, use --env`]),
       ...differences,
       ...(differences.length === 0

@@ -16,6 +16,10 @@ export interface Project extends ProjectFiles {
   readonly mapsShareOwners: boolean;
   /** True on a host that cannot get virtiofsd. */
   readonly hasOnly9p: boolean;
+  /** The variables of `--env`. */
+  readonly env: Readonly<Record<string, string>>;
+  /** The files that the Vagrantfile read and that Git ignores, by absolute path. */
+  readonly ignoredFiles: readonly string[];
   /** Whether the file read an environment variable that it did not get. */
   readonly hasUnsetVariables: boolean;
   /** The symbolic links below a directory, by their relative names. */

@@ -88,7 +88,7 @@ function withSecrets(
     ...(unset.length > 0 ? [`Set ${unset.join(', ')} in your environment`] : []),
     ...(expands ? [] : ['Check that the quotes let the variable expand']),
   ];
-  const message = `the step gets the key as the secret ${Object.keys(env).join(', ')}, so that it stays out of the manifest`;
+  const message = `the step gets the value as the secret ${Object.keys(env).join(', ')}, so that it stays out of the manifest`;
   report[remedies.length > 0 ? 'behavior' : 'note']('secret', type, options.at, [message, ...remedies].join('. '));
   return { ...data, env: { ...(isMapping(data['env']) && data['env']), ...env } };
 }

@@ -48,6 +48,8 @@ const observationsSchema = z.object({
   effects: z.array(effectSchema),
   /** The environment variables that the file read without having set them. */
   variables: z.array(z.object({ name: z.string(), at: locationSchema })),
+  /** The absolute paths of the files that it read or loaded. */
+  files: z.array(z.string()),
 });
 
 const recordingSchema = observationsSchema.extend({ provider: z.enum(providers), machines: z.array(machineSchema) });

@@ -14,9 +14,14 @@ export function withoutPrivateKeys<T>(data: T): T {
   return mapStrings(data, (text) =>
     text.replace(privateKey, (key) => {
       if (!keys.includes(key)) keys.push(key);
-      return `\uE000${keys.indexOf(key) + 1}\uE001`;
+      return placeholderFor(`KEY_${keys.indexOf(key) + 1}`);
     }),
   );
+}
+
+/** Stands for the secret in a file, by its absolute path, or in an environment variable. */
+export function placeholderFor(origin: string): string {
+  return `\uE000${origin}\uE001`;
 }
 
 type SecretSource = { readonly from_file: string } | { readonly from_env: string };
@@ -52,13 +57,10 @@ export function withKeyVariables<T>(
   return { data: replaced, env };
 }
 
-/** `origin` is an absolute path, or the number of a key without a file. */
 function sourceOf(project: Project, origin: string): SecretSource {
-  return origin.startsWith('/')
-    ? { from_file: resolveHostPath(project, origin).written }
-    : { from_env: variableFor(origin) };
+  return origin.startsWith('/') ? { from_file: resolveHostPath(project, origin).written } : { from_env: origin };
 }
 
 function variableFor(origin: string): string {
-  return `KEY_${posix.basename(origin).replace(/\W/gu, '_').toUpperCase()}`;
+  return origin.startsWith('/') ? `KEY_${posix.basename(origin).replace(/\W/gu, '_').toUpperCase()}` : origin;
 }

@@ -16,6 +16,7 @@ import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { type Machine, mergeMachine } from './machine.ts';
 import { type Addressing, translateNetworks } from './networks.ts';
+import { PrivateValues } from './private-values.ts';
 import type { MachineContext, Overrides, Project } from './project.ts';
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
@@ -36,7 +37,10 @@ export interface Translation {
 export function translate(recorded: Recording, project: Project, overrides: Overrides): Result<Translation> {
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
-  const images = chooseImages(recording.machines.map(mergeMachine), overrides, findings);
+  const merged = recording.machines.map(mergeMachine);
+  const privateValues = new PrivateValues(project, recording, merged);
+  const machines = merged.map((machine) => privateValues.protect(machine, findings.about(machine)));
+  const images = chooseImages(machines, overrides, findings);
   if (!images.ok) return images;
   const contexts = [...images.value.keys()].map((machine) => ({
     machine,
@@ -47,7 +51,8 @@ export function translate(recorded: Recording, project: Project, overrides: Over
 
   const lab = arrangeSteps(translateMachines(contexts, images.value, overrides), project, findings.about(null));
   contexts.forEach(reportLeftovers);
-  reportEffects(findings.about(null), project, recording.effects);
+  const effects = recording.effects.map((effect) => ({ ...effect, subject: privateValues.mask(effect.subject) }));
+  reportEffects(findings.about(null), project, effects);
   // A path that the file built from its empty home directory means the user's own.
   const inventory = layOut(withInertKeys(project, lab, findings));
   const body = renderInventory(inventory, (text) => text.replaceAll(project.recordedHome, () => project.userHome));
@@ -58,7 +63,8 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   const directory = posix.dirname(project.manifest);
   const listed = withKeyVariables(project, findings.list(), (name) => name).data.map((finding) => ({
     ...finding,
-    setting: finding.setting.replaceAll(project.recordedHome, '~'),
+    setting: privateValues.maskValues(finding.setting.replaceAll(project.recordedHome, '~')),
+    message: privateValues.maskValues(finding.message),
     at: { ...finding.at, file: posix.relative(directory, finding.at.file) },
   }));
   return ok({

@@ -33,7 +33,9 @@ test.each([
   const { text, differences } = await convert(body);
   expect(differences).toEqual([`${setting}:3`]);
   expect(text.match(/^#.*/gmu).join()).toContain(remedy);
-  expect((await convert(body, { 'cache/a': '' }, { env: { VALUE: 'cache' } })).differences).toEqual([]);
+  // An argument cannot be a secret.
+  const remaining = setting === 'shell args' ? ['vm.provision shell:3'] : [];
+  expect((await convert(body, { 'cache/a': '' }, { env: { VALUE: 'cache' } })).differences).toEqual(remaining);
 });
 
 test.each([true, false])('ssh.forward_agent = %s is translated', async (value) => {

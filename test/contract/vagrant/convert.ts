@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -17,6 +18,7 @@ export function writeProject(files) {
     if (typeof text === 'string') writeFileSync(path, text);
     else symlinkSync(text.link, path);
   }
+  if ('.gitignore' in files) execFileSync('git', ['init', '-q', root]);
   return { root, home };
 }
 
