@@ -28,7 +28,7 @@ export async function convertedManifest(
     );
   const isForInventory = ['limit', 'playbook', 'rehearsal'].some((option) => invocation.options[option] !== undefined);
   if (isForInventory && vagrantfile === path.value)
-    return usageError('--limit, --playbook and --rehearsal apply only to an inventory');
+    return usageError('--limit, --playbook, --rehearsal and --no-rehearsal apply only to an inventory');
   if (vagrantfile === null || isForInventory) return manifestOfInventory(invocation, { from: path.value, manifest });
   if (invocation.options['internet'] !== undefined)
     return usageError(

@@ -1,6 +1,7 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
 import { dirname, relative, resolve } from 'node:path';
 import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
+import { pathExists } from '../api/convert.ts';
 import { convertInventory, loadListing, readCertificateScript } from '../api/convert-inventory.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { describeFindings, findingLines, findingsJson, foldFindings } from '../convert/findings.ts';
@@ -10,10 +11,10 @@ import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
-import { hasTerminal, type Invocation, usageError } from './command.ts';
-import { internetOption, offerRehearsal, openLabWarning, overlapWarnings } from './init-internet.ts';
+import { type Invocation, usageError } from './command.ts';
+import { internetOption, overlapWarnings } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
-import { flag, listOption, resolvePath, textOption } from './options.ts';
+import { listOption, resolvePath, textOption } from './options.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
 import { firstCommands } from './playbook-advice.ts';
 
@@ -26,25 +27,13 @@ export async function manifestOfInventory(
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
   const listing = await loadListing(typed.environment, { from: paths.from, isStdin: typed.options['from'] === '-' });
   if (!listing.ok) return listing;
-  const convertWith = (options: Invocation['options']): Promise<Result<Converted>> =>
-    convert({ ...typed, options: { ...typed.options, ...options } }, { ...paths, listing: listing.value });
-  const plain = await convertWith({});
-  if (!plain.ok || plain.value.internet !== null || !plain.value.isOpen) return plain;
-  if (plain.value.text === null || !hasTerminal(typed))
-    return ok({ ...plain.value, warnings: [openLabWarning(typed)] });
-  const listed = await convertWith({ rehearsal: true });
-  if (!listed.ok) return listed;
-  const accepted = await offerRehearsal(typed, [listed.value.internet].flat().map(String));
-  // The manifest may have been edited while the question was open.
-  return accepted.ok ? convertWith(accepted.value ? { rehearsal: true } : { internet: ['true'] }) : accepted;
+  return convert(typed, { ...paths, listing: listing.value });
 }
-
-type Converted = NewManifest & Pick<InventoryConversion, 'internet' | 'isOpen'>;
 
 async function convert(
   typed: Invocation,
   paths: Pick<InventoryConversionRequest, 'from' | 'manifest' | 'listing'>,
-): Promise<Result<Converted>> {
+): Promise<Result<NewManifest>> {
   const stamp = readStamp(paths.manifest);
   const earlier = stamp?.isEdited === false ? stamp.options : null;
   // Overrides are an edit, after which the user repeats the command to check the same hosts.
@@ -85,17 +74,15 @@ async function convert(
     requested === null
       ? [`note: an inventory names no system, so the nodes use ${image}. To change that, repeat init with --image`]
       : [];
-  const { internet, isOpen } = converted.value;
+  const { internet } = converted.value;
   if (Array.isArray(internet)) notes.push(`note: outside the lab, the nodes reach only: ${internet.join(', ')}`);
   notes.push(
     isRehearsal
-      ? 'note: each run skips and lists the tasks that would act on this computer'
+      ? 'note: each run skips and lists the tasks that would act on this computer. To run them, repeat init with --no-rehearsal'
       : 'note: a search cannot find every task that acts on this computer. To skip them at run time, repeat init with --rehearsal',
   );
   const described = {
     ...describe(converted.value, typed, typed.options['from'] === '-' ? '-' : paths.from, notes),
-    internet,
-    isOpen,
     warnings: overlapWarnings(converted.value),
     companions: converted.value.needsCertificateScript === true ? [readCertificateScript()] : [],
   };
@@ -122,6 +109,8 @@ function mergeOptions(
   const internet = internetOption(invocation);
   if (!internet.ok) return internet;
   const locate = (path: string): string => relative(dirname(paths.manifest), path) || '.';
+  // An existing manifest changes its kind only on request, because that can change its nodes.
+  const rehearsal = invocation.options['rehearsal'] ?? (pathExists(paths.manifest) ? null : true);
   const given = {
     from: locate(paths.from),
     image:
@@ -135,10 +124,11 @@ function mergeOptions(
     limit: listOption(invocation, 'limit'),
     playbook: playbooks.value.map(locate),
     internet: [internet.value ?? []].flat().map(String),
-    rehearsal: flag(invocation, 'rehearsal') ? 'true' : null,
+    rehearsal: rehearsal === true ? 'true' : null,
   };
   const merged = { ...earlier };
   if (merged['from'] !== given.from) delete merged['limit'];
+  if (rehearsal === false) delete merged['rehearsal'];
   // Full internet access must not survive a request for a rehearsal unnoticed.
   if (given.rehearsal !== null && String(merged['internet']) === 'true') delete merged['internet'];
   for (const [name, value] of Object.entries(given)) if (value !== null && value.length > 0) merged[name] = value;

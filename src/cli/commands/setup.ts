@@ -76,7 +76,11 @@ export const initCommand: Command = {
     {
       flags: '--rehearsal',
       description:
-        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, add a stand-in for Let's Encrypt if a play needs it, and imply --internet packages. A list in --internet extends that, and true or false replaces it",
+        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, add a stand-in for Let's Encrypt if a play needs it, and imply --internet packages. A list in --internet extends that, and true or false replaces it (default for a new manifest)",
+    },
+    {
+      flags: '--no-rehearsal',
+      description: "Let an inventory's playbooks run local tasks, decrypt vaults and reach your real servers and services",
     },
     {
       flags: '--limit <pattern>',
@@ -91,7 +95,7 @@ export const initCommand: Command = {
     {
       flags: '--internet <list>',
       description:
-        "What an inventory's nodes may reach: packages (with the project's download hosts), names, addresses or URLs, separated by commas; or true or false (default: ask on a terminal, otherwise true)",
+        "What an inventory's nodes may reach: packages (with the project's download hosts), names, addresses or URLs, separated by commas; or true or false (default: packages, or true with --no-rehearsal)",
       repeatable: true,
     },
     { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
@@ -107,7 +111,7 @@ export const initCommand: Command = {
     'paddock init web',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
-    'paddock init --from inventories/production --image d13 --rehearsal',
+    'paddock init --from inventories/production --image d13',
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {

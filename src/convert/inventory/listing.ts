@@ -23,7 +23,7 @@ export function isListing(source: string): boolean {
 
 /** The command that converts an inventory which only Ansible can read. */
 export function listingPipe(inventory: string): string {
-  return `${shellQuote(['ansible-inventory', '-i', inventory, '--list'])} | paddock init --from - --rehearsal`;
+  return `${shellQuote(['ansible-inventory', '-i', inventory, '--list'])} | paddock init --from -`;
 }
 
 /** Returns the inventory, or the problem. */

@@ -43,8 +43,6 @@ export interface InventoryConversion {
   readonly internet: Internet | null;
   /** The listed servers in the lab's own subnet. */
   readonly overlapping: readonly string[];
-  /** Whether any node has full internet access. */
-  readonly isOpen: boolean;
   /** Their paths are relative to the manifest, or start with ~. */
   readonly findings: readonly Finding[];
 }
@@ -64,7 +62,7 @@ interface Placement {
   readonly added: readonly NamedServer[];
   /** By host: the variables that its existing node lacks. */
   readonly amended: ReadonlyMap<string, Options>;
-  readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'overlapping' | 'isOpen'>;
+  readonly summary: Pick<InventoryConversion, 'machines' | 'internet' | 'overlapping'>;
 }
 
 export function placeServers(
@@ -107,7 +105,7 @@ export function placeServers(
   return ok({
     added: added.value.map((each) => ({ ...each, variables: { ...variables.get(each.node), ...each.variables } })),
     amended,
-    summary: { machines, internet: internet.value, overlapping, isOpen: site.access.includes(true) },
+    summary: { machines, internet: internet.value, overlapping },
   });
 }
 

@@ -100,21 +100,31 @@ test('a renumbered host key matters only if the nodes can reach it', () => {
   expect(convert('192.0.2.7', { internet: true }).differences).toEqual(['hosts:1 192.0.2.7']);
 });
 
-function openProject(name = 'paddock.yml') {
-  const project = openCommandLine(withTasks(download('a.test'), { Vagrantfile: '' }), name);
+function openProject() {
+  const project = openCommandLine(withTasks(download('a.test'), { Vagrantfile: '' }));
   return { ...project, written: () => project.vars().vm_internet };
 }
 
-test('a script gets an open lab and one warning, whose command writes a list that later runs keep', async () => {
-  const { run, written } = openProject('lab.yml');
-  const { exit, stderr } = await run('--lab trial init --from hosts -f lab.yml');
-  expect([exit, written()]).toEqual([0, undefined]);
-  const [, advice] = /^warning: .*run: paddock (.*)\n$/u.exec(stderr);
-  for (const line of [advice, advice, '--lab trial init --from hosts -f lab.yml --cpu 1']) {
-    expect(await run(line)).toMatchObject({ exit: 0, stderr: '' });
-    expect(written()).toEqual(['packages', 'a.test']);
+test.each([
+  ['a script', undefined],
+  ['a terminal', ''],
+])('%s gets a rehearsal without a question or a warning, and later runs keep it', async (_, answer) => {
+  const { run, vars } = openProject();
+  for (const options of ['', '', ' --cpu 1']) {
+    expect(await run(`init --from hosts${options}`, answer)).toMatchObject({ exit: 0, stderr: '' });
+    expect(vars()).toMatchObject({ vm_internet: ['packages', 'a.test'], vm_ansible: { local_tasks: false } });
   }
 });
+
+test.each([[['--no-rehearsal']], [['--no-rehearsal', '--cpu 1']], [['--cpu 1', '--no-rehearsal']]])(
+  'the conversions %j give an open lab',
+  async (conversions) => {
+    const { run, vars } = openProject();
+    for (const options of conversions)
+      expect(await run(`init --from hosts ${options}`, '')).toMatchObject({ exit: 0, stderr: '' });
+    expect([vars().vm_internet, vars().vm_ansible]).toEqual([undefined, undefined]);
+  },
+);
 
 test.each([
   ['true', 'packages', ['packages', 'a.test']],
@@ -123,7 +133,7 @@ test.each([
   ['false', 'true', true],
 ])('an edited manifest with %s gets the line for %s', async (first, second, expected) => {
   const { run, file } = openProject();
-  await run(`init --from hosts --internet ${first}`);
+  await run(`init --from hosts --no-rehearsal --internet ${first}`);
   appendFileSync(file, '# edited\n');
   const { exit, stdout } = await run(`init --from hosts --internet ${second} --json`);
   const { written, additions } = JSON.parse(stdout);
@@ -137,7 +147,7 @@ test.each([
   ['None', false],
 ])('--internet %s', async (value, expected) => {
   const { run, file, written } = openProject();
-  expect(await run(`init --from hosts --internet ${value}`, '')).toMatchObject({ exit: 0, stderr: '' });
+  expect(await run(`init --from hosts --no-rehearsal --internet ${value}`, '')).toMatchObject({ exit: 0, stderr: '' });
   expect(written()).toEqual(expected);
   expect(readFileSync(file, 'utf8')).not.toContain('secret');
 });
@@ -146,6 +156,8 @@ test.each([
   ...['', 'pakages', 'true,packages', 'https://me:secret,x@a.test'].map((value) => `--from hosts --internet=${value}`),
   '--internet packages',
   '--rehearsal',
+  '--no-rehearsal',
+  '--from Vagrantfile --no-rehearsal',
   '--from Vagrantfile --rehearsal',
   '--from Vagrantfile --internet packages',
 ])('init %s writes nothing', async (options) => {
@@ -156,17 +168,6 @@ test.each([
 });
 
 test.each([
-  ['\n', [['packages', 'a.test'], { local_tasks: false }]],
-  ['n\n', [true, undefined]],
-])('a terminal is offered a rehearsal until it answers %j', async (answer, expected) => {
-  const { run, file, written, vars } = openProject();
-  expect([(await run('init --from hosts', '')).exit, existsSync(file)]).toEqual([130, false]);
-  expect((await run('init --from hosts', answer)).stderr).toContain('[packages, a.test]');
-  expect(await run('init --from hosts --cpu 1', '')).toMatchObject({ exit: 0, stderr: '' });
-  expect([written(), vars().vm_ansible]).toEqual(expected);
-});
-
-test.each([
   [
     ['--rehearsal', '--cpu 1'],
     ['packages', 'a.test'],
@@ -174,10 +175,11 @@ test.each([
   [['--rehearsal --internet b.test'], ['packages', 'b.test', 'a.test']],
   [['--rehearsal --internet true', '--cpu 1'], true],
   [
-    ['--internet true', '--rehearsal'],
+    ['--no-rehearsal --internet true', '--rehearsal'],
     ['packages', 'a.test'],
   ],
   [['--internet false', '--rehearsal'], false],
+  [['--internet true'], true],
 ])('the conversions %j give a rehearsal with %j', async (conversions, expected) => {
   const { run, vars } = openProject();
   for (const options of conversions)
@@ -187,7 +189,7 @@ test.each([
 
 test('an edited manifest gets the lines of a rehearsal', async () => {
   const { run, file } = openProject();
-  await run('init --from hosts');
+  await run('init --from hosts --no-rehearsal');
   appendFileSync(file, '# edited\n');
   const { additions } = JSON.parse((await run('init --from hosts --rehearsal --json')).stdout);
   expect(parse(additions).all.vars).toEqual({

@@ -22,7 +22,7 @@ test.each(['-', 'saved/list.json'])(
   '--from %s keeps the hosts, and neither secrets nor a path for Ansible',
   async (from) => {
     const { pipe, file, root, home } = openCommandLine({ ...site, 'saved/list.json': listing });
-    const { exit, stdout, stderr } = await pipe(listing, `init --from ${from} --json`);
+    const { exit, stdout, stderr } = await pipe(listing, `init --from ${from} --no-rehearsal --json`);
     expect([exit, JSON.parse(stdout).next.at(-1)]).toEqual([0, 'paddock ansible-playbook -i INVENTORY site.yml']);
     const { vars, hosts, children } = parse(readFileSync(file, 'utf8')).all;
     expect(hosts).toEqual({ web1: { vm_address: '10.1.1.5', vm_ssh_port: 2222 }, db1: { vm_address: '10.1.1.10' } });
@@ -67,7 +67,7 @@ test.each([
   ['-', 'INVENTORY'],
 ])('--from %s on a terminal gives the pipe', async (from, inventory) => {
   const { stderr } = await openCommandLine({ 'live/aws_ec2.yml': 'plugin: aws_ec2' }).run(`init --from ${from}`, '');
-  expect(stderr).toContain(`ansible-inventory -i ${inventory} --list | paddock init --from - --rehearsal`);
+  expect(stderr).toContain(`ansible-inventory -i ${inventory} --list | paddock init --from -`);
 });
 
 for (const version of ansibleVersions)
@@ -81,7 +81,7 @@ for (const version of ansibleVersions)
         env: { ...ansibleEnvironment(version), HOME: home, LC_ALL: 'C.UTF-8' },
         stdio: 'pipe',
       };
-      await pipe(execFileSync('ansible-inventory', ['-i', 'hosts', ...flags], options), 'init --from -');
+      await pipe(execFileSync('ansible-inventory', ['-i', 'hosts', ...flags], options), 'init --from - --no-rehearsal');
       return { ...parse(readFileSync(file, 'utf8')).all, vars: vars().node_admin_username };
     };
     for (const flags of [['--list'], ['--list', '--export']])

@@ -90,7 +90,7 @@ function openProject(files, env = {}) {
 
 test('a second run changes nothing, and prints the lines of a new host', () => {
   const { root, run } = openProject({ hosts: '[web]\nw[1:2].example.com', 'deploy.yml': '[]' });
-  const init = 'init --from hosts --image d13 --playbook deploy.yml';
+  const init = 'init --from hosts --no-rehearsal --image d13 --playbook deploy.yml';
   const play = 'paddock ansible-playbook -i hosts deploy.yml';
   expect(run(init)).toMatchObject({
     status: 0,
@@ -122,7 +122,7 @@ test('PADDOCK_IMAGE gives the image, and a second run prints the step that an ed
     { hosts: 'a', 'x/deploy.yml': '- { hosts: all, remote_user: root }' },
     { PADDOCK_IMAGE: 'el9' },
   );
-  expect(run('init --from hosts').status).toBe(0);
+  expect(run('init --from hosts --no-rehearsal').status).toBe(0);
   expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toContain('vm_image: el9');
   const edited = readFileSync(join(root, 'paddock.yml'), 'utf8').replace('el9', 'el10');
   writeFileSync(join(root, 'paddock.yml'), edited);
@@ -134,7 +134,7 @@ test('PADDOCK_IMAGE gives the image, and a second run prints the step that an ed
 
 test('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
   const { root, run } = openProject({ hosts: 'web[1:3]', 'x/deploy.yml': '- { hosts: all, remote_user: root }' });
-  expect(run('init --from hosts --image d13').next).toContain('paddock ansible-playbook -i hosts PLAYBOOK');
+  expect(run('init --from hosts --no-rehearsal --image d13').next).toContain('paddock ansible-playbook -i hosts PLAYBOOK');
   expect(run('init --from hosts --limit web2')).toMatchObject({ status: 0, written: true });
   expect(run('init --from hosts --playbook x/deploy.yml')).toMatchObject({ status: 0, written: true });
   const { vars, hosts } = parse(readFileSync(join(root, 'paddock.yml'), 'utf8')).all;

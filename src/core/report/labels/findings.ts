@@ -25,7 +25,7 @@ const inventoryKinds: LabelSet<InventoryFindingKind> = {
     inventory:
       'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
     local_task:
-      'A play, task, lookup or plugin acts on your computer, so read it before you run a playbook. With --rehearsal, a run skips such tasks, but not lookups and plugins.',
+      'A play, task, lookup or plugin acts on your computer, so read it before you run a playbook. In a rehearsal, a run skips such tasks, but not lookups and plugins.',
     real_address:
       "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or limit the nodes with init --rehearsal, which does not limit lookups.",
   },

@@ -31,7 +31,7 @@ beforeAll(async () => {
   });
   const options = { cwd: lab.folder, env: { ...lab.env, LC_ALL: 'C.UTF-8' }, stdio: 'pipe' };
   execFileSync('ansible-vault', ['encrypt', '--vault-password-file', 'password', 'vault.yml'], options);
-  await lab.check('init --from live --image local-mini --limit web,db');
+  await lab.check('init --from live --image local-mini --limit web,db --no-rehearsal');
   await lab.check('up');
 });
 afterAll(() => lab.close());

@@ -51,7 +51,7 @@ beforeAll(async () => {
     'where.yml': [{ hosts: 'web', gather_facts: false, tasks: [{ raw: 'echo on $(hostname)' }] }],
   });
   write([]);
-  await lab.check('init --from live --image local-mini --limit web');
+  await lab.check('init --from live --image local-mini --limit web --no-rehearsal');
   await lab.check('up');
   servers = await openRealServers(lab);
 });

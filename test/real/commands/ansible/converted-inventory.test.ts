@@ -17,7 +17,7 @@ test('three commands run the playbook of a project for real servers', async () =
     'host_vars/db.example.com.yml': { ansible_host: '203.0.113.5' },
     'site.yml': [{ hosts: 'all', gather_facts: false, tasks: [{ raw }] }],
   });
-  await lab.check('init --from production --image local-mini');
+  await lab.check('init --from production --image local-mini --no-rehearsal');
   expect(await lab.output('up')).toContain('ansible-playbook PLAYBOOK');
   await lab.check('provision --step site');
   expect(await lab.guest('web', 'cat /tmp/seen')).toBe('production red 10.10.10.10 22 deploy\n');
