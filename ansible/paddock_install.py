@@ -17,6 +17,7 @@ from ansible.inventory.group import Group
 from ansible.inventory.host import Host
 from ansible.inventory.manager import InventoryManager
 from ansible.parsing.dataloader import DataLoader
+from ansible.parsing.vault import VaultLib
 from ansible.playbook.play_context import PlayContext
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
@@ -79,6 +80,7 @@ def install_patches() -> None:
     patch(ConnectionBase, '__init__', connections.refuse_ssh_libraries)
     patch(ActionBase, '__init__', on_instance('_execute_module', connections.execute_module))
 
+    patch(VaultLib, 'decrypt_and_get_vault_id', vaults.decrypt)
     patch(DataLoader, '_get_file_contents', overrides.read_file)
     patch(DataLoader, '_get_file_contents', vaults.explain_vault)
     patch(DataLoader, 'get_real_file', overrides.get_real_file)

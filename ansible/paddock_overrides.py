@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import atexit
 import os
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -86,7 +87,7 @@ def stand_in_directory(loader: DataLoader, path: str) -> str:
     members = [each for each in files if each.startswith(absolute + '/')]
     if all(map(os.path.exists, members)) or is_within(lab['project'], absolute):
         return path
-    merged = Path(tempfile.mkdtemp(dir=WORK), os.path.basename(absolute))
+    merged = Path(tempfile.mkdtemp(dir=WORK, prefix='merged-') + absolute)
     if os.path.isdir(absolute):
         shutil.copytree(absolute, merged, copy_function=lambda source, target: shutil.copy(stand_in(loader, source), target))
     for member in members:
@@ -95,6 +96,13 @@ def stand_in_directory(loader: DataLoader, path: str) -> str:
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(stand_in(loader, member), copy)
     return str(merged)
+
+
+def original_path(path: str) -> str:
+    """The file of the project for which an override or a merged copy stands. Any other path is unchanged."""
+    if lab['overrides'] and is_within(path, lab['overrides']):
+        return os.path.join(lab['project'], os.path.relpath(path, lab['overrides']))
+    return re.sub(f'^{re.escape(WORK)}/merged-[^/]+', '', path)
 
 
 def init_action(original: Original, action: ActionBase, *args: Any, **options: Any) -> None:

@@ -47,6 +47,7 @@ class Lab(TypedDict):
     step: Step | None
     confinesPlays: bool
     listedTasks: list[str]
+    realVaults: list[str]
     skipsLocalTasks: bool
     runsListedPlays: bool
     checksConnections: bool

@@ -1,21 +1,83 @@
-"""Makes the project's vault password optional in a lab with overrides, and explains a vault that still cannot be opened."""
+"""Decides which vaults a rehearsal decrypts, makes the password optional with overrides, and explains a closed vault."""
 from __future__ import annotations
 
+import json
 import os
+import re
+from pathlib import Path
 from typing import Any
 
 from ansible import constants, context
 from ansible.errors import AnsibleError
+from ansible.module_utils.common.text.converters import to_bytes
+from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
-from ansible.parsing.vault import PromptVaultSecret, get_file_vault_secret, is_encrypted_file
+from ansible.parsing.vault import PromptVaultSecret, VaultLib, get_file_vault_secret, is_encrypted_file
 
-from paddock_overrides import stand_in
+from paddock_overrides import files, original_path, stand_in
 from paddock_patches import Original
-from paddock_run import lab, project_path
+from paddock_run import WORK, is_main_process, lab, project_path, warn
 from paddock_settings import reload_setting, restore_variable
 
 # The configured sources that gave no password.
 failed_sources: list[str] = []
+
+
+class RefusedVault(AnsibleError):
+    pass
+
+
+def decrypt(original: Original, library: VaultLib, ciphertext: Any, *args: Any, **options: Any) -> Any:
+    """Ansible decrypts every file and every !vault value here. It decrypts a value only when a play uses it."""
+    if '*' not in lab['realVaults']:
+        check_vault(find_source(ciphertext, *args, **options), to_bytes(ciphertext))
+    return original(library, ciphertext, *args, **options)
+
+
+def find_source(ciphertext: Any, filename: Any = None, obj: object = None) -> str | None:
+    """Since version 2.19, the text has a tag that names its file. A value from a script or a filter has no file."""
+    if hasattr(vault, 'Origin'):
+        filename = getattr(vault.Origin.get_tag(ciphertext), 'path', None)
+    source = filename or getattr(obj, 'ansible_pos', [None])[0]
+    return os.path.abspath(os.fsdecode(source)) if source and os.path.exists(source) else None
+
+
+def check_vault(source: str | None, ciphertext: bytes) -> None:
+    if source is None:
+        subject, entry = 'a value of unknown origin', 'true'
+    else:
+        path = original_path(source)
+        name = project_path(path)
+        # The extra_vars of a step are the manifest's own.
+        is_own = os.path.realpath(source) == os.path.realpath(os.path.join(WORK, 'extra-vars.yml'))
+        if is_own or is_listed(name) or is_stand_in(path, ciphertext):
+            return
+        subject, entry = name + suggest_override(name), json.dumps([*lab['realVaults'], name], ensure_ascii=False)
+    text = f'a rehearsal does not decrypt {subject}. To give the nodes real secrets, set real_vaults in vm_ansible to {entry}'
+    # no_log hides the error of a task. The main process also tries the vaults of hosts that do not play.
+    if not is_main_process():
+        warn(text)
+    raise RefusedVault('paddock: ' + text)
+
+
+def is_listed(name: str) -> bool:
+    patterns = (os.path.normpath(os.path.join(lab['project'], os.path.expanduser(entry))) for entry in lab['realVaults'])
+    return any(re.fullmatch('.*'.join(map(re.escape, project_path(each).split('*'))), name) for each in patterns)
+
+
+def is_stand_in(path: str, ciphertext: bytes) -> bool:
+    """An override may be encrypted too. But one that began as a copy of the project's file can still have a real value."""
+    if path not in files and os.path.realpath(path) not in files:
+        return False
+    return not os.path.isfile(path) or b''.join(ciphertext.split()) not in b''.join(Path(path).read_bytes().split())
+
+
+def suggest_override(name: str) -> str:
+    if os.path.isabs(name):
+        return ''
+    copy = os.path.join(project_path(lab['overrides']) if lab['overrides'] else 'lab', name)
+    setting = '' if lab['overrides'] else ', and add "overrides: lab" to vm_ansible in the manifest'
+    return f'. To run without its password, write stand-in values to {copy}{setting}'
 
 
 def load_passwords(loader: DataLoader) -> None:
@@ -57,17 +119,13 @@ def explain_vault(original: Original, loader: DataLoader, file_name: str) -> Any
     try:
         return original(loader, file_name)
     except AnsibleError as error:
-        if not file_name or not is_vault(loader.path_dwim(file_name)):
+        if isinstance(error, RefusedVault) or not file_name or not is_vault(loader.path_dwim(file_name)):
             raise
         name = project_path(loader.path_dwim(file_name))
         text = f'{str(error).rstrip(".")}.\npaddock: cannot decrypt {name}'
         if failed_sources:
             text += ', and got no password from ' + ', '.join(failed_sources)
-        if not os.path.isabs(name):
-            copy = os.path.join(project_path(lab['overrides']) if lab['overrides'] else 'lab', name)
-            text += f'. To run without its password, write stand-in values to {copy}'
-            text += '' if lab['overrides'] else ', and add "overrides: lab" to vm_ansible in the manifest'
-        raise type(error)(text) from None
+        raise type(error)(text + suggest_override(name)) from None
 
 
 def is_vault(path: str) -> bool:

@@ -72,7 +72,9 @@ export async function readSettings(
   const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
   if (invocation.options['rehearsal'] !== undefined)
-    return usageError('--rehearsal and --no-rehearsal need --from with an inventory, such as --from inventories/production');
+    return usageError(
+      '--rehearsal and --no-rehearsal need --from with an inventory, such as --from inventories/production',
+    );
   if (invocation.options['internet'] !== undefined)
     return usageError('--internet needs --from with an inventory. For a preset, set vm_internet in the new manifest');
   const requested = listOption(invocation, 'image').at(-1) ?? null;

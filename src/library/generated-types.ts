@@ -188,7 +188,7 @@ export interface ManifestVariables {
   readonly vm_address?: string;
   /** Inventories for paddock ansible and ansible-playbook, if Ansible has none. Valid only in all.vars. Default: none. */
   readonly vm_inventory?: OneOrMany<string>;
-  /** Rules for the Ansible commands and playbook steps: local_tasks, skip and overrides. Valid only in all.vars. Default: all tasks run. */
+  /** Rules for the Ansible commands and playbook steps: local_tasks, skip, overrides and real_vaults. Valid only in all.vars. Default: all tasks run. */
   readonly vm_ansible?: {
     /** true, false, or the tasks and roles that may act on this computer */
     readonly local_tasks?: readonly (string | number)[] | boolean | string | number;
@@ -196,6 +196,8 @@ export interface ManifestVariables {
     readonly skip?: readonly (string | number)[] | boolean | string | number;
     /** directory whose files replace those of the project */
     readonly overrides?: string;
+    /** true, false, or the files whose vaults a rehearsal may decrypt, with * for any text */
+    readonly real_vaults?: readonly (string | number)[] | boolean | string | number;
   };
   /** Keep the node out of Ansible's plays and groups, because it stands in for an outside service. Default: false. */
   readonly vm_hidden?: boolean | string;

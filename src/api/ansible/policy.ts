@@ -33,8 +33,9 @@ export async function digestPolicy(
   policy: AnsiblePolicy | undefined,
 ): Promise<Result<readonly Part[]>> {
   if (policy === undefined) return ok([]);
-  const { localTasks = null, skip = [], overrides, internet, hidden } = policy;
-  const parts = [{ name: 'vm_ansible', digest: identifiers.sha256(canonicalJson({ localTasks, skip })) }];
+  const { localTasks = null, skip = [], overrides, realVaults, internet, hidden } = policy;
+  const rules = { localTasks, skip, ...(realVaults && { realVaults }) };
+  const parts = [{ name: 'vm_ansible', digest: identifiers.sha256(canonicalJson(rules)) }];
   if (hidden.length > 0) parts.push({ name: 'vm_hidden', digest: identifiers.sha256(canonicalJson(hidden)) });
   // A longer list otherwise keeps its templates, but here it lets a skipped download run.
   if (isRehearsal(policy))

@@ -80,7 +80,8 @@ export const initCommand: Command = {
     },
     {
       flags: '--no-rehearsal',
-      description: "Let an inventory's playbooks run local tasks, decrypt vaults and reach your real servers and services",
+      description:
+        "Let an inventory's playbooks run local tasks, decrypt vaults and reach your real servers and services",
     },
     {
       flags: '--limit <pattern>',

@@ -72,7 +72,7 @@ export function playbookRun(project: ProjectSurvey): PlaybookRun {
   const args = [
     ...(sources.length > 0 ? sources.map(relative) : ['INVENTORY']).flatMap((source) => ['-i', source]),
     ...(playbooks.length > 0 ? playbooks.map(relative) : ['PLAYBOOK']),
-    ...(!config.hasVaultPassword && findVaults(project).length > 0 ? ['--ask-vault-pass'] : []),
+    ...(!project.isRehearsal && !config.hasVaultPassword && findVaults(project).length > 0 ? ['--ask-vault-pass'] : []),
   ];
   return { env: environmentOf(project, playbooks.length > 0 ? playbooks : mainPlaybooks, files.root), installs, args };
 }

@@ -13,12 +13,13 @@ export function checkVaults(project: ProjectSurvey, report: Reporter): void {
   const password = config.hasVaultPassword
     ? 'gives the nodes its real secrets'
     : 'needs a password, as from --ask-vault-pass';
+  const effect = isRehearsal ? 'is decrypted only if vm_ansible.real_vaults lists the file' : password;
   for (const at of vaults)
     report[isRehearsal ? 'behavior' : 'note'](
       'secret',
       'vault',
       at,
-      `${password}. To use test values, replace the file with vm_ansible.overrides`,
+      `${effect}. To use test values, replace the file with vm_ansible.overrides`,
     );
   // With overrides, a run tolerates a missing password, but still runs a password script.
   const needsPassword = !hasOverrides || vaults.length > 0;

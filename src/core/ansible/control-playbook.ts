@@ -49,7 +49,7 @@ export function controlPlaybookCommand({
     'cd "$to"',
     'mkdir -p -m 700 "$paddock_state"',
     'paddock_work=$(mktemp -d "$paddock_state/run.XXXXXX")',
-    `trap 'echo; cat "$paddock_work/report" 2>/dev/null; rm -rf "$paddock_work" "$paddock_vars"' EXIT`,
+    `trap 'echo; cat "$paddock_work/report" 2>/dev/null; rm -rf "$paddock_work"' EXIT`,
     "trap 'exit 143' TERM",
     `tail -c ${writerBytes} "$1" >"$paddock_work/write-files"`,
     '. "$paddock_work/write-files"',
@@ -63,12 +63,12 @@ export function controlPlaybookCommand({
   const words = args.map(quote);
   if (galaxy !== undefined) commands.push(`ansible-galaxy ${galaxy.map(quote).join(' ')}`);
   if (extraVars !== undefined) {
-    commands.push('paddock_vars=$(mktemp)', `printf %s ${quote(extraVars)} >"$paddock_vars"`);
-    words.unshift('--extra-vars="@$paddock_vars"');
+    commands.push(`printf %s ${quote(extraVars)} >"$paddock_work/extra-vars.yml"`);
+    words.unshift('--extra-vars="@$paddock_work/extra-vars.yml"');
   }
   const run = `sh "$paddock_work/run-ansible.sh" "$paddock_work" "$paddock_state/facts" ansible-playbook ${words.join(' ')}`;
   commands.push(`{ ${run}; exit $?; }`);
-  return `paddock_vars=; ${commands.join(' && ')}`;
+  return commands.join(' && ');
 }
 
 /**

@@ -20,6 +20,8 @@ export function choosesLocalTasks(options: AnsibleOptions | undefined): boolean 
 interface PluginDecisions {
   /** The entries of `local_tasks`. */
   readonly listedTasks: readonly string[];
+  /** The files whose vaults a run may decrypt, with `*`. */
+  readonly realVaults: readonly string[];
   /** A task that would act on this computer is skipped, unless it is listed. */
   readonly skipsLocalTasks: boolean;
   /** A play for this computer runs if it, or a part of it, is listed. */
@@ -37,9 +39,10 @@ export function decideForPlugin(
   nodes: readonly AddressedNode[],
   onControlNode: boolean,
 ): PluginDecisions {
-  const { localTasks = [], skip = [], overrides } = options ?? {};
+  const { localTasks = [], skip = [], overrides, realVaults = [] } = options ?? {};
   return {
     listedTasks: localTasks === true ? [] : localTasks,
+    realVaults: realVaults === true || !isRehearsal(options) ? ['*'] : realVaults,
     skipsLocalTasks: isRehearsal(options) && !onControlNode,
     runsListedPlays: isRehearsal(options),
     checksConnections: choosesLocalTasks(options),

@@ -528,11 +528,12 @@ export const variables = {
     change: 'none',
   }),
   vm_ansible: variable(valueType(readAnsibleOptions, ansibleSchema), {
-    help: 'Rules for the Ansible commands and playbook steps: local_tasks, skip and overrides. Valid only in all.vars.',
+    help: 'Rules for the Ansible commands and playbook steps: local_tasks, skip, overrides and real_vaults. Valid only in all.vars.',
     details: [
       'local_tasks is true, false, or the tasks and roles that may act on this computer. Listed tasks run unconfined.',
       'skip names the tasks and roles that never run. In both lists, * stands for any text.',
       'overrides is a directory, relative to the manifest, that mirrors the project: with lab/, lab/group_vars/all/vault.yml replaces group_vars/all/vault.yml.',
+      'real_vaults is true, or the files whose vaults and !vault values a run may decrypt although local_tasks is false or a list. The paths are relative to the manifest, and * stands for any text.',
     ],
     example: ansibleExample,
     defaultHelp: 'all tasks run',

@@ -165,6 +165,8 @@ export interface AnsibleOptions {
   readonly localTasks?: true | readonly string[];
   readonly skip?: readonly string[];
   readonly overrides?: string;
+  /** Paths relative to the manifest, with `*`. */
+  readonly realVaults?: true | readonly string[];
 }
 
 /** `vm_ansible` as a run needs it. `overrides` is absolute. */

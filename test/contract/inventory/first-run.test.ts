@@ -49,7 +49,8 @@ test.each([
   [{}, '', path(play)],
   [{ 'requirements.yml': '- src: a.b' }, '', ['ansible-galaxy install -r requirements.yml', ...path(play)]],
   [{ 'site.yml': '- { hosts: all, roles: [r, a.b, own] }' }, '', ['ansible-galaxy install a.b', ...path(play)]],
-  [{ 'group_vars/all.yml': vault }, '', path(`${play} --ask-vault-pass`)],
+  [{ 'group_vars/all.yml': vault }, '', path(play)],
+  [{ 'group_vars/all.yml': vault }, ' --no-rehearsal', path(`${play} --ask-vault-pass`)],
   [{}, ' -f lab.yml', ['paddock up -f lab.yml', `${play} --syntax-check`, play]],
   [
     { 'ansible.cfg': '[defaults]\nroles_path=~/roles', 'plays/web.yml': project['site.yml'] },

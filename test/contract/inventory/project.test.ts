@@ -134,7 +134,9 @@ test('PADDOCK_IMAGE gives the image, and a second run prints the step that an ed
 
 test('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
   const { root, run } = openProject({ hosts: 'web[1:3]', 'x/deploy.yml': '- { hosts: all, remote_user: root }' });
-  expect(run('init --from hosts --no-rehearsal --image d13').next).toContain('paddock ansible-playbook -i hosts PLAYBOOK');
+  expect(run('init --from hosts --no-rehearsal --image d13').next).toContain(
+    'paddock ansible-playbook -i hosts PLAYBOOK',
+  );
   expect(run('init --from hosts --limit web2')).toMatchObject({ status: 0, written: true });
   expect(run('init --from hosts --playbook x/deploy.yml')).toMatchObject({ status: 0, written: true });
   const { vars, hosts } = parse(readFileSync(join(root, 'paddock.yml'), 'utf8')).all;

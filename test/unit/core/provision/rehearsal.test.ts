@@ -21,6 +21,8 @@ test.each([
   ['{}', undefined],
   ['{ local_tasks: No, skip: false }', { localTasks: [] }],
   ['{ local_tasks: "yes" }', { localTasks: true }],
+  ['{ real_vaults: yes }', { realVaults: true }],
+  ['{ real_vaults: /vars/*.yml }', { realVaults: ['/vars/*.yml'] }],
   ['{ local_tasks: [no, 5] }', { localTasks: ['no', '5'] }],
   ['{ skip: "Tell {{ team }}, now", overrides: /lab }', { skip: ['Tell {{ team }}, now'], overrides: '/lab' }],
 ])('vm_ansible: %s is saved, and changes no spec', (value, expected) => {
@@ -29,12 +31,16 @@ test.each([
   expect(lab.nodes).toEqual(valueOf(withVars('    other: 1')).nodes);
 });
 
-test.each(['false', '{ local_tasks: }', '{ skip: true }', '{ skip: [role: task] }', '{ skip: [""] }'])(
-  'vm_ansible: %s is refused',
-  (value) => {
-    expect(reasonsOf(withOptions(value))).toEqual(['wrong_type']);
-  },
-);
+test.each([
+  'false',
+  '{ local_tasks: }',
+  '{ skip: true }',
+  '{ real_vaults: [a: b] }',
+  '{ skip: [role: task] }',
+  '{ skip: [""] }',
+])('vm_ansible: %s is refused', (value) => {
+  expect(reasonsOf(withOptions(value))).toEqual(['wrong_type']);
+});
 
 test('a misspelled or misplaced setting is an error', () => {
   expect(withOptions('{ local-task: no }').failures).toMatchObject([{ nearest: 'local_tasks' }]);

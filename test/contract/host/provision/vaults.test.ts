@@ -1,0 +1,88 @@
+// The vaults that a rehearsal decrypts, with the project's real password at hand.
+import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
+import { openComputer, say, versions } from './rehearsal.ts';
+
+const guarded = { localTasks: [] };
+const inline = (name, vault) => `${name}: !vault |\n${vault.replace(/^(?=.)/gmu, '  ')}`;
+
+function openProject(version) {
+  const computer = openComputer(version);
+  const { project, home } = computer;
+  writeProject(project, { password: 'production', 'ansible.cfg': '[defaults]\nvault_password_file = password' });
+  const options = { cwd: project, encoding: 'utf8', env: { PATH: process.env.PATH, HOME: home, LC_ALL: 'C.UTF-8' } };
+  const encrypt = (input) =>
+    execFileSync('sh', ['-c', 'cat | ansible-vault encrypt --output - 2>&1 | cat'], { ...options, input });
+  return { ...computer, encrypt };
+}
+
+describe.each(versions)('with the %s Ansible', (version) => {
+  test('vars_files opens a vault only outside a rehearsal, or if the manifest lists it', async () => {
+    const { run, write, encrypt } = openProject(version);
+    const file = 'group_vars/users.yml';
+    write([say('{{ secret }}')], { [file]: encrypt('secret: real') }, { vars_files: [file] });
+    const { exitCode, said, output } = await run({ ...guarded, realVaults: ['users.yml'] });
+    expect([exitCode > 0, said]).toEqual([true, []]);
+    expect(output.replace(/\s+/gu, ' ')).toMatch(/lab\/group_vars\/users\.yml.*real_vaults/u);
+    for (const policy of [{ ...guarded, realVaults: ['./group_vars/*'] }, { localTasks: true }])
+      expect((await run(policy)).said).toEqual(['real']);
+  });
+
+  test('every task that needs a vault fails, until real_vaults allows it', async () => {
+    const { root, run, write, encrypt } = openProject(version);
+    const [vault, value] = [encrypt('secret: real'), encrypt('real')];
+    const uses = [
+      [{ include_vars: 'included.yml' }, say('{{ secret }}')],
+      [say('{{ hostvars.b.secret }}')],
+      [say('{{ token }}')],
+      [say('{{ lookup("file", "key") }}')],
+      [{ copy: { src: 'key', dest: `${root}/sent` }, no_log: true }, say('real')],
+    ];
+    write(
+      uses.map((block) => ({ block, rescue: [say('refused')] })),
+      {
+        ...{ hosts: 'a\nb', 'included.yml': vault, 'host_vars/b.yml': vault, key: value },
+        ...{ 'group_vars/all.yml': inline('token', value), 'host_vars/a.yml': inline('unused', value) },
+      },
+    );
+    const { said, output, reported } = await run(guarded);
+    expect([said.filter((text) => !text.includes('{{')), existsSync(`${root}/sent`)], output).toEqual([
+      uses.map(() => 'refused'),
+      false,
+    ]);
+    expect(reported('warning').filter(({ text }) => text.includes('lab/key'))).toHaveLength(2);
+    const allowed = await run({ ...guarded, realVaults: ['included.yml', 'host_vars/b.yml', '*/all.yml', 'key'] });
+    expect(allowed.said, allowed.output).toEqual(uses.map(() => 'real'));
+  });
+
+  test("an override may be encrypted, but not with a copy of the project's value", async () => {
+    const { project, run, write, encrypt } = openProject(version);
+    const [real, standIn] = [encrypt('real'), encrypt('test')];
+    const tasks = [
+      { include_vars: { dir: 'private' } },
+      say('{{ own }} {{ listed }} {{ added }} {{ lookup("file", "key") }}'),
+      { block: [say('{{ copied }}')], rescue: [say('refused')] },
+    ];
+    write(tasks, {
+      ...{ key: real, 'lab/key': standIn, 'group_vars/all.yml': inline('own', real) + inline('copied', real) },
+      'lab/group_vars/all.yml': inline('own', standIn) + inline('copied', real),
+      ...{ 'private/a.yml': encrypt('listed: real'), 'lab/private/b.yml': inline('added', standIn) },
+    });
+    const { said, output } = await run({ ...guarded, overrides: join(project, 'lab'), realVaults: ['private/a.yml'] });
+    expect(
+      said.filter((text) => !text.includes('{{')),
+      output,
+    ).toEqual(['test real test test', 'refused']);
+  });
+
+  test('a value of unknown origin needs real_vaults: true', async () => {
+    const { run, write, encrypt } = openProject(version);
+    write([say('{{ token }}')]);
+    const args = ['-e', JSON.stringify({ token: { __ansible_vault: encrypt('real') } })];
+    expect(await run(guarded, { args })).toMatchObject({ exitCode: 2, output: expect.stringContaining('real_vaults') });
+    expect((await run({ ...guarded, realVaults: true }, { args })).said).toEqual(['real']);
+  });
+});
