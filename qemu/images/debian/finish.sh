@@ -12,8 +12,9 @@ command_line='root=LABEL=debian-root rw rootflags=noinit_itable console=ttyS0 qu
 
 configure_units() {
   systemctl -q enable systemd-networkd.service systemd-resolved.service systemd-timesyncd.service ssh.service
-  # Disable periodic jobs. fstrim is unnecessary because file systems are mounted with `discard`.
-  systemctl -q mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer
+  # Disable periodic jobs. fstrim is unnecessary because file systems are mounted with `discard`. A playbook may enable
+  # them again, which fails for a masked unit.
+  systemctl -q disable apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer
   # The guest has no pstore, foreign binary formats or display.
   systemctl -q mask systemd-pstore.service modprobe@efi_pstore.service modprobe@drm.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount
   systemctl -q disable getty@tty1.service
