@@ -37,6 +37,7 @@ import paddock_plays as plays
 import paddock_report as reports
 import paddock_settings as settings
 import paddock_tasks as tasks
+import paddock_undo as undo
 import paddock_variables as variables
 import paddock_vaults as vaults
 from paddock_patches import Original, on_instance, patch
@@ -104,6 +105,8 @@ def start(original: Original, manager: VariableManager, loader: DataLoader, inve
     VariableManager.__init__ = original
     settings.check_version()
     settings.adjust_settings()
+    if lab['skipsLocalTasks']:
+        undo.undo_at_exit()
     if lab['overrides']:
         overrides.index_overrides(lab['overrides'])
         vaults.load_passwords(loader)

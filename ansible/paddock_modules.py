@@ -126,8 +126,13 @@ def is_harmless(module: str, action: ActionBase) -> bool:
     rule, arguments = HARMLESS.get(module), action._task.args
     if rule is None or any(map(arguments.get, rule.refused)) or not rule.accepts(arguments):
         return False
+    return all(map(is_disposable, written_paths(module, action)))
+
+
+def written_paths(module: str, action: ActionBase) -> list[str]:
+    rule, arguments = HARMLESS[module], action._task.args
     targets = [str(arguments[name]) for name in rule.targets if arguments.get(name)]
-    return all(is_disposable(path) for target in targets for path in rule.paths(target, action))
+    return [path for target in targets for path in rule.paths(target, action)]
 
 
 def may_be_harmless(task: Task, variables: Variables) -> bool:

@@ -21,12 +21,13 @@ import paddock_plays as plays
 from paddock_connections import SSH_LIBRARIES, leads_to_node, pushes_to_node
 from paddock_downloads import check_downloads, find_server
 from paddock_hosts import is_local, node_address
-from paddock_modules import HARMLESS, WITHOUT_CONNECTION, builtin_name, is_harmless, may_be_harmless
+from paddock_modules import HARMLESS, WITHOUT_CONNECTION, builtin_name, is_harmless, may_be_harmless, written_paths
 from paddock_names import Skip, find_entry, report_local, report_skipped
 from paddock_overrides import stand_in
 from paddock_patches import Original
 from paddock_run import Variables, lab
 from paddock_templates import evaluate
+from paddock_undo import record_new_files, watch
 from paddock_wait import wait_for_node
 
 # "other" is a connection such as Docker or WinRM, which Paddock cannot lead to a node.
@@ -127,6 +128,7 @@ def run_action(original: Original, action: ActionBase, *args: Any, **options: An
         return check_action(action, options.get('task_vars') or attempt.variables or {}) or original(*args, **options)
     finally:
         attempt.is_in_action = False
+        record_new_files()
 
 
 def check_action(action: ActionBase, variables: Variables) -> Variables | None:
@@ -147,7 +149,9 @@ def check_action(action: ActionBase, variables: Variables) -> Variables | None:
         return waited
     if not is_allowed(variables) and is_harmless(module, action):
         drop_become(action)
-        return check_downloads(action, variables, HARMLESS[module].urls(task.args))
+        failure = check_downloads(action, variables, HARMLESS[module].urls(task.args))
+        watch(written_paths(module, action), writes_contents=module != 'file')
+        return failure
     run_unconfined(variables, skip)
     return None
 

@@ -37,14 +37,18 @@ def is_temporary(path: str) -> bool:
     """A module would expand a variable, and resolve a relative path from the playbook's directory."""
     if not os.path.isabs(path) or '$' in path:
         return False
-    # A module may follow a link, or replace it.
-    directory, name = os.path.split(path.rstrip('/'))
-    for real in (os.path.realpath(path), os.path.normpath(os.path.join(os.path.realpath(directory), name))):
+    for real in resolve(path):
         if not any(is_within(real, each) for each in temporary_directories()):
             return False
         if any(is_within(real, each) for each in protected_directories()):
             return False
     return True
+
+
+def resolve(path: str) -> tuple[str, str]:
+    """A module may follow a link, or replace it."""
+    directory, name = os.path.split(path.rstrip('/'))
+    return os.path.realpath(path), os.path.normpath(os.path.join(os.path.realpath(directory), name))
 
 
 def is_disposable(path: str) -> bool:

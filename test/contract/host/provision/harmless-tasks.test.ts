@@ -87,14 +87,15 @@ describe.each(versionsAndMitogen)('with the %s Ansible', (version) => {
       ].map(remove),
       { get_url: { url: `${allowed}/redirect?${server}/after-a-reset`, dest }, ignore_errors: true },
       { get_url: { url: `${allowed}/file`, dest } },
+      say(`{{ lookup("file", "${dest}") }}`),
     ];
     write([local({ block })], { hosts: 'a\nother ansible_host=127.0.0.2' });
-    const { output, reported } = await run(guarded, { internet: true, lab: 'labs/own' });
+    const { output, said, reported } = await run(guarded, { internet: true, lab: 'labs/own' });
     expect(
       reported('skipped').map(({ reason }) => reason),
       output,
     ).toEqual(['server', ...Array(10).fill('local')]);
-    expect([requests, existsSync(dest)]).toEqual([[], true]);
+    expect([requests, said]).toEqual([[], ['contents']]);
   });
 
   releaseTest('wait_for asks the node, by any name of its server', async () => {

@@ -1,6 +1,6 @@
 // The remedies of docs/projects.md and docs/ansible.md that need no VM. Each case first shows the symptom.
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { writeProject } from '../../../lab/provision/ansible-project.ts';
@@ -100,19 +100,5 @@ describe.each(versions)('with the %s Ansible', (version) => {
     expect(failed).toMatchObject(failsWith(dest));
     const internet = ['files.invalid', ...failed.reported('skipped').map(({ allow }) => allow)];
     expect(await run(guarded, { internet })).toMatchObject(says('contents'));
-  });
-
-  test('a run without overrides gets the real value after the temporary file is deleted', async () => {
-    const { project, temporary, run, write } = openComputer(version);
-    const dest = join(temporary, 'token');
-    write([local({ copy: { content: '{{ token }}', dest, force: false } })], {
-      'group_vars/all.yml': 'token: real',
-      'lab/group_vars/all.yml': 'token: rehearsal',
-    });
-    const stored = async (policy) => [(await run(policy)).exitCode, readFileSync(dest, 'utf8')];
-    expect(await stored({ ...guarded, overrides: join(project, 'lab') })).toEqual([0, 'rehearsal']);
-    expect(await stored(undefined)).toEqual([0, 'rehearsal']);
-    rmSync(dest);
-    expect(await stored(undefined)).toEqual([0, 'real']);
   });
 });
