@@ -1,6 +1,6 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { DynamicInventory } from '../../core/ansible/connections.ts';
 import { checkSshPath, absoluteSshFiles } from '../../core/guest/ssh.ts';
@@ -80,7 +80,9 @@ async function readLocalHosts(
   const { layout } = directory.value;
   const files = absoluteSshFiles(layout);
   // If the lab was applied from another file than the project's manifest, Ansible may be reading either of them.
-  const isAmbiguous = file === null && path !== null && selected.manifest !== null;
+  // Without a lab, nothing shows that a manifest in a parent directory is the inventory of this one.
+  const isInParent = lab === null && dirname(selected.manifest ?? '') !== cwd;
+  const isAmbiguous = file === null && selected.manifest !== null && (path !== null || isInParent);
   const hosts = await ansibleHosts(manifest.value.desired, lab);
   return { inventory: { lab: { hosts, files }, blocksOtherHosts: !state.ok || isAmbiguous }, failures };
 }
