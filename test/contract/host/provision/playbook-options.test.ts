@@ -1,4 +1,5 @@
 // The options of a playbook step, from the manifest to real Ansible.
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -148,6 +149,25 @@ describe.each(
       ...['it\'s "é😀" $HOME \\ \u0085 #: \n', 'one\n  two\n', 'a-2', '{{ kept }}', 'from-file'],
     ]);
     expect(readdirSync(join(root, 'tmp'))).toEqual([]);
+  });
+
+  releaseTest("a rehearsal decrypts the step's extra_vars and a listed file, but no other vault", async () => {
+    write('password', 'production');
+    const vault = execFileSync('sh', ['-c', 'ansible-vault encrypt_string --vault-password-file password real | cat'], {
+      cwd: join(root, 'project'),
+      env: { PATH: process.env.PATH, HOME: root, LC_ALL: 'C.UTF-8' },
+      encoding: 'utf8',
+      stdio: 'pipe',
+    });
+    for (const name of ['listed', 'other']) write(`${name}.yml`, `${name}: ${vault}`);
+    const options = `args: [--vault-password-file, password]
+        extra_vars:
+          own: ${vault.replaceAll('\n', '\n  ')}
+    vm_ansible: { local_tasks: false, real_vaults: listed.yml }`;
+    const tasks = ['own', 'listed', 'other'].map((name) => ({ debug: { msg: `${name} is {{ ${name} }}` } }));
+    const { output } = await runStep(runOn, options, { hosts: 'a', vars_files: ['listed.yml', 'other.yml'], tasks });
+    expect(output.match(/\w+ is real/gu), output).toEqual(['own is real', 'listed is real']);
+    expect(output).toContain('lab/other.yml');
   });
 
   const localPlay = () => ({ hosts: 'localhost', tasks: [{ raw: `echo local >>${root}/result` }] });
