@@ -95,11 +95,29 @@ classify_check() {
 
 in_list() { case " $2 " in *" $1 "*) return 0 ;; *) return 1 ;; esac; }
 
+# suggest_remedy SERIAL PROGRAM...: prints `remedy SERIAL PROGRAM` for the first program that the guest has. The host
+# turns it into a command for the user. A package manager stands for the installation of xfsprogs.
+suggest_remedy() {
+  local serial="$1" program
+  shift
+  for program; do
+    command -v "$program" >/dev/null || continue
+    printf 'remedy %s %s\n' "$serial" "$program"
+    return
+  done
+}
+
 # Reports an unmountable file system. Prints `damaged SERIAL PROOF` for the host only if the damage is confirmed and the
 # guest has the tool to reformat the disk.
 report_unmountable() {
   local serial="$1" device="$2" wanted_type="$3" path="$4" type="$5" loop="$6" finding
   [ "$wanted_type" != auto ] || wanted_type=$type
+  if grep -qE "$MOUNT_CORRUPTION_ERRORS" "$WORK_DIR/output"; then
+    case $type in
+      ext4) suggest_remedy "$serial" e2fsck ;;
+      xfs) suggest_remedy "$serial" xfs_repair apt-get dnf ;;
+    esac
+  fi
   if ! finding=$(confirm_damage "$device" "$type" "$loop"); then
     warn "$path: its $type file system does not mount and was left unchanged (${finding:-no reason given})"
   elif ! command -v "mkfs.$wanted_type" >/dev/null; then

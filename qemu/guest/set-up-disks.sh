@@ -81,6 +81,8 @@ prepare_disk() {
     add_fstab_entry "$serial" "$type" "$path" "$options"
   elif [ -n "$mounted_at" ] && [ "$mounted_at" != "$target" ]; then
     warn "$path: its disk is mounted at $mounted_at, and is left there"
+  elif [ -n "$top_mount" ] && [ -z "$mounted_at" ] && is_mounted_by_user "$device" "$target"; then
+    warn_about_usable_mount "$path" "its disk was not mounted by Paddock, and is used as it is"
   elif [ -n "$top_mount" ]; then
     warn "$path: another file system is mounted there, so its disk was not mounted"
   elif is_in_use "$device"; then
@@ -97,6 +99,18 @@ prepare_disk() {
     # damaged.
     grep "^/dev/disk/by-id/virtio-$serial " /etc/fstab >>"$WORK_DIR/fstab" 2>/dev/null
   fi
+}
+
+# is_mounted_by_user DEVICE TARGET: succeeds if the topmost mount at TARGET comes from the disk, as btrfs does, from a
+# partition, or from a device that is stacked on either, such as LUKS or LVM.
+is_mounted_by_user() {
+  local name="${1##*/}" source dir
+  source=$(TARGET=$2 awk '$5 == ENVIRON["TARGET"] { for (i = 7; $i != "-"; i++); top = $(i + 2) } END { print top }' /proc/self/mountinfo)
+  source=$(readlink -f "$source") || return 1
+  for dir in "/sys/block/$name" "/sys/block/$name/$name"*; do
+    if [ "$source" = "/dev/${dir##*/}" ] || [ -e "$dir/holders/${source##*/}" ]; then return 0; fi
+  done
+  return 1
 }
 
 # find_top_mount TARGET: sets $REPLY to the device number and root of the topmost mount at TARGET, or to nothing.

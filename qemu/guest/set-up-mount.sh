@@ -13,6 +13,7 @@ format_disk() {
     warn "$path: its disk is empty, but the mount point cannot be inspected"
   elif ! command -v "mkfs.$type" >/dev/null; then
     warn "$path: its disk is empty, but the guest has no mkfs.$type"
+    [ "$type" != xfs ] || suggest_remedy "$serial" apt-get dnf mkfs.ext4
   elif ! make_filesystem "$device" "$type" empty; then
     warn "$path: its disk could not be formatted ($(last_error))"
   elif mount_disk "$serial" "$device" "$type" "$path" "$options"; then

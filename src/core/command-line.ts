@@ -39,6 +39,7 @@ const flags = {
   shares: '--shares',
   deletePersistent: '--delete-persistent',
   ignoreManifest: '--ignore-manifest',
+  resetCorruptDisks: '--reset-corrupt-disks',
   diskOnly: '--disk-only',
   keepClock: '--keep-clock',
   setClock: '--set-clock',

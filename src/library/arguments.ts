@@ -25,6 +25,7 @@ const rules = {
   cwd: text,
   delayMs: amount,
   deletePersistent: flag,
+  resetCorruptDisks: flag,
   disk: text,
   diskOnly: flag,
   disposeOnExit: flag,

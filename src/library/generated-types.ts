@@ -335,6 +335,7 @@ export type ReasonCode =
   | 'disk_import_refused'
   | 'disk_in_the_way'
   | 'disk_in_use'
+  | 'disk_not_mounted'
   | 'disk_retained'
   | 'disk_snapshot_in_use'
   | 'disk_space_short'

@@ -19,7 +19,10 @@ const commands = {
   plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes', 'check'], concurrent: true },
   changes: { accepts: ['nodes', 'save', 'since', 'until', 'patch', 'showPrivate', 'all', 'ignore'], concurrent: true },
-  up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
+  up: {
+    accepts: ['nodes', 'provision', 'cache', 'resetCorruptDisks', 'expectPlan', 'yes', 'approve', 'parallel'],
+    readsManifest: true,
+  },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
   provision: { accepts: ['nodes', 'step', 'args', 'markDone', 'parallel'], readsManifest: true },

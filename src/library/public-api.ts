@@ -105,6 +105,11 @@ export interface ApprovalOptions extends CallOptions {
     | undefined;
 }
 
+export interface UpOptions extends ApplyOptions, StepOptions, CacheOptions, ApprovalOptions {
+  /** Saves each data disk that proves to be corrupt as a snapshot, and reformats it. Needs `yes` or `approve`. */
+  readonly resetCorruptDisks?: boolean | undefined;
+}
+
 export interface RecreateOptions extends ApplyOptions, StepOptions, CacheOptions, ApprovalOptions {
   /** Also deletes the persistent and retained disks of the nodes. A node that keeps such a disk cannot use the cache. */
   readonly deletePersistent?: boolean | undefined;
@@ -139,7 +144,7 @@ export interface Lab extends AsyncDisposable {
   status(options?: NodeOptions & { readonly check?: boolean | undefined }): Promise<Status>;
   /** Compares the guests with a record. With only `save`, it records them and compares nothing. */
   changes(options?: ChangesOptions): Promise<GuestChanges>;
-  up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
+  up(options?: UpOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
   recreate(options?: RecreateOptions): Promise<Operation>;

@@ -223,7 +223,7 @@ export function missingXfsLines(specs: readonly Pick<NodeSpec, 'name' | 'image' 
     .map(({ name }) => name);
   if (nodes.length === 0) return [];
   return [
-    `note: the image of ${describeUsers(nodes)} lacks mkfs.xfs. Use fs: ext4, or install xfsprogs and run up again`,
+    `note: the image of ${describeUsers(nodes)} lacks mkfs.xfs. Use fs: ext4. Otherwise up fails, and shows how to install xfsprogs`,
   ];
 }
 

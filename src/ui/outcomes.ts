@@ -70,6 +70,7 @@ interface ReportContext extends SuggestionContext, Repeated {
 
 const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
   'data_disk_broken',
+  'disk_not_mounted',
   'image_chain_broken',
   'guest_identity',
   'disk_deleted',

@@ -140,7 +140,8 @@ function ran(host: ModelHost, uuid: Uuid, { script, arguments: words = [], stdin
     'end',
   ]);
   const found = damaged.map(
-    ([serial = '']) => `damaged ${serial} ${modelProof}\nwarning disks /${serial}: it is damaged\n`,
+    ([serial = '']) =>
+      `remedy ${serial} e2fsck\ndamaged ${serial} ${modelProof}\nwarning disks /${serial}: it is damaged\n`,
   );
   const mounted = all('disk').flatMap(([serial = '']) => (host.damaged.has(serial) ? [] : [`mounted ${serial}\n`]));
   const stdout = [

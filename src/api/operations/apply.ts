@@ -37,6 +37,8 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
+  /** `up` only: reformats the data disks that prove to be corrupt, after confirmation. */
+  readonly resetCorruptDisks?: boolean | undefined;
   /** `recreate` only: also deletes the persistent and retained disks of the selected nodes. */
   readonly deletePersistent?: boolean | undefined;
   /** `up` and `recreate` use and save templates, and `plan` predicts their use. If absent, `vm_cache` decides. */
@@ -251,6 +253,7 @@ async function plannedRequest(
     wait: request.wait === false ? 'running' : 'ready',
     restart: request.restart === true,
     shares: request.shares === true,
+    resetCorruptDisks: command === 'up' && request.resetCorruptDisks === true,
     deletePersistent: command === 'recreate' && request.deletePersistent === true,
     cache: request.cache,
     parallel: request.parallel,

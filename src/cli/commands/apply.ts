@@ -96,11 +96,16 @@ export const upCommand: Command = {
     },
     noCacheOption,
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
+    { flags: '--reset-corrupt-disks', description: 'Snapshot and reformat corrupt data disks, after confirmation' },
+    yesOption,
     stepParallelOption,
   ],
   examples: ['paddock up', 'paddock up node-1', 'paddock up --cache', 'paddock up -f lab.yml --json'],
   showsProgress: true,
-  run: (invocation) => runApply(invocation, 'up'),
+  run: (invocation) =>
+    flag(invocation, 'resetCorruptDisks') && invocation.options['wait'] === false
+      ? usageError('--reset-corrupt-disks checks the disks in the guest, so it cannot be used with --no-wait')
+      : runApply(invocation, 'up'),
 };
 
 export const resizeCommand: Command = {
@@ -192,6 +197,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
     file: textOption(invocation, 'file'),
     cache: cacheOption(invocation),
     deletePersistent: flag(invocation, 'deletePersistent'),
+    resetCorruptDisks: flag(invocation, 'resetCorruptDisks'),
     rollback: flag(invocation, 'rollback'),
     restart: flag(invocation, 'restart'),
     shares: flag(invocation, 'shares'),

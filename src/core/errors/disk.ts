@@ -3,6 +3,23 @@ import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import { defineError, type NextCommand } from './classes.ts';
 
+/** The shell commands that make a disk mountable, by the program that guest setup has chosen. */
+const diskRepairs = {
+  // Exit status 1 means that e2fsck has corrected the errors.
+  e2fsck: (device: string) => `e2fsck -fy ${device} || test $? = 1`,
+  xfs_repair: (device: string) => `xfs_repair ${device}`,
+  'apt-get': () => 'apt-get update && apt-get install -y xfsprogs',
+  dnf: () => 'dnf install -y xfsprogs',
+  // The disk may have data by the time that the user runs this. Exit status 2 means that blkid found no signature.
+  'mkfs.ext4': (device: string) => `blkid -p ${device}; test $? = 2 && mkfs.ext4 -q ${device}`,
+};
+
+export type DiskRepair = keyof typeof diskRepairs;
+
+export function isDiskRepair(name: unknown): name is DiskRepair {
+  return typeof name === 'string' && Object.hasOwn(diskRepairs, name);
+}
+
 /** Suggests a `disk export` to a file that is named after the node and the disk. */
 export function exportCommand(node: string, path: string): NextCommand {
   return ['disk', 'export', node, path, `${node}-${path.replace(/^\//u, '').replaceAll('/', '-')}.qcow2`];
@@ -51,6 +68,39 @@ export const diskTexts = {
       'Paddock checks the file before it starts, grows, exports or reattaches the disk.',
       'The file must not be missing, truncated or too small, and may refer to no other file than the layer of a clone.',
     ],
+  }),
+  disk_not_mounted: defineError<{
+    node: NodeName;
+    path: string;
+    device: string;
+    /** The diagnosis of guest setup. Null if the disk was unmounted after the last setup. */
+    problem: string | null;
+    repair?: DiskRepair;
+    /** The file system is proven corrupt, and nothing but protection forbids a reformat. */
+    canReset: boolean;
+  }>({
+    class: 'conflict',
+    left: 'known',
+    message({ node, path, device, problem, repair, canReset }, run) {
+      const summary = `node ${node}: disk ${path} is not mounted`;
+      if (problem === null) return `${summary}, so no step was started`;
+      if (repair === undefined) return `${summary}: ${problem}. Fix that in the guest, where the disk is ${device}`;
+      const reset = `. Repair it as shown below, or start with an empty disk: ${run(['up', '--reset-corrupt-disks', node])}`;
+      return `${summary}: ${problem}${canReset ? reset : ''}`;
+    },
+    next: ({ node, device, repair }) => [
+      ...(repair === undefined ? [] : [['exec', node, '--', 'sudo', 'sh', '-c', diskRepairs[repair](device)]]),
+      ['up', node],
+    ],
+    explanation:
+      'A data disk is not mounted, so its data would go to the root disk. No step runs on the node, but exec and ssh work. Repair the disk, and run up again.',
+    details: [
+      'A repair changes the disk. To keep a copy, first stop the node and run disk export.',
+      'up --reset-corrupt-disks saves a corrupt disk as a snapshot, and reformats it.',
+      'For fs: xfs, the guest needs xfsprogs. Without them, create ext4 on the empty disk, which up then mounts.',
+      'To manage the contents of a disk yourself, declare it with a name and fs: none.',
+    ],
+    commands: ['up --reset-corrupt-disks <node>', 'disk list'],
   }),
   /** `persistent` is true for a persistent disk. */
   disk_attached: defineError<{ node: NodeName; path: string; persistent: boolean }>({

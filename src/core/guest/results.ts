@@ -1,6 +1,7 @@
 // Parses the output of the scripts in `qemu/guest`, and turns the results into state updates.
 import type { NodeName, Uuid } from '../base/primitives.ts';
 import { oneLine } from '../base/text.ts';
+import { type DiskRepair, isDiskRepair } from '../errors/disk.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
 import { type GuestStage, isGuestStage, type NodeRecord } from '../state/model.ts';
@@ -165,6 +166,8 @@ export interface SetupResult extends Pick<ObservedGuest, 'interfaces'> {
   readonly rewritten?: readonly string[];
   /** Data disks with a damaged file system. `proof` is a fingerprint of the checker's result. */
   readonly damaged: readonly { readonly serial: string; readonly proof: string }[];
+  /** The repairs for unmounted data disks, by serial. Present only if there are any. */
+  readonly remedies?: ReadonlyMap<string, DiskRepair>;
   /** The serials of correctly mounted data disks. */
   readonly mounted: readonly string[];
   /** The mount points of the disks and shares that were mounted despite a warning. */
@@ -197,6 +200,9 @@ export function parseSetupResult(stdout: string): SetupResult {
       ? [{ serial, proof }]
       : [],
   );
+  const remedies = lines.flatMap(([keyword, serial = '', repair]) =>
+    keyword === 'remedy' && isDiskRepair(repair) ? [[serial, repair] as const] : [],
+  );
   const mounted = lines.flatMap(([keyword, serial]) => (keyword === 'mounted' && serial !== undefined ? [serial] : []));
   const usable = lines.filter(([keyword]) => keyword === 'usable').map(([, ...words]) => words.join(' '));
   const rewritten = lines.flatMap(([keyword, ...words]) =>
@@ -207,6 +213,7 @@ export function parseSetupResult(stdout: string): SetupResult {
     warnings: notes('warning'),
     repairs: notes('repair'),
     damaged,
+    ...(remedies.length > 0 && { remedies: new Map(remedies) }),
     mounted,
     usable,
     ...(rewritten.length > 0 && { rewritten: [...new Set(rewritten)] }),
@@ -290,18 +297,24 @@ export interface DiskFinding {
 /** The condition of the data disks after setup. */
 export interface DiskObservations {
   readonly findings: readonly DiskFinding[];
+  /** By DiskSpec.id. */
+  readonly remedies: ReadonlyMap<string, DiskRepair | undefined>;
   /** The DiskSpec.id of each correctly mounted disk. */
   readonly mounted: readonly string[];
 }
 
 /**
- * Stores findings in the outputs `damage` (the fingerprint) and `reformatBlocker` (why the disk was not reformatted). Clears
- * both on healthy disks.
+ * Stores findings in the outputs `damage` (the fingerprint), `repair` and `reformatBlocker` (why the disk was not
+ * reformatted). Clears them on healthy disks.
  */
-export function recordDiskObservations(record: NodeRecord, { findings, mounted }: DiskObservations): NodeRecord {
+export function recordDiskObservations(
+  record: NodeRecord,
+  { findings, remedies, mounted }: DiskObservations,
+): NodeRecord {
   const disks = record.disks.map((resource) => {
     const finding = findings.find(({ disk }) => disk === resource.disk);
-    const outputs = applyFinding(resource.outputs, finding);
+    const repair = remedies.get(resource.disk);
+    const outputs = { ...applyFinding(resource.outputs, finding), ...(repair && { repair }) };
     return { ...resource, outputs: mounted.includes(resource.disk) ? markRepaired(outputs) : outputs };
   });
   return { ...record, disks };
@@ -317,7 +330,7 @@ function markRepaired(outputs: Resource['outputs']): Resource['outputs'] {
 }
 
 function applyFinding(
-  { damage: _, reformatBlocker, ...others }: Resource['outputs'],
+  { damage: _, repair: __, reformatBlocker, ...others }: Resource['outputs'],
   finding?: DiskFinding,
 ): Resource['outputs'] {
   if (finding === undefined) return others;

@@ -32,6 +32,13 @@ export function isWarningOf(stored: string, part: SetupPart, mountPoint?: string
   return stored.startsWith(storedWarning(part, mountPoint === undefined ? '' : `${mountPoint}: `));
 }
 
+/** Returns the reason that the last guest setup gave for leaving a disk or a share unmounted. */
+export function setupProblem({ guest }: NodeRecord, part: 'disks' | 'shares', path: string): string | null {
+  if (guest?.unmounted?.includes(path) !== true) return null;
+  const stored = guest.warnings.find((each) => isWarningOf(each, part, path));
+  return stored?.slice(storedWarning(part, `${path}: `).length) ?? null;
+}
+
 /** Returns the refusal by sudo that kept a setup from running. */
 export function storedLockout(record: NodeRecord, stored: readonly string[]): Lockout | undefined {
   const output = stored.find((each) => isWarningOf(each, 'sudo'))?.slice(storedWarning('sudo', '').length);

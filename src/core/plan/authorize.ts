@@ -2,7 +2,9 @@
 // the node's action to a grant (permission to act) or a refusal. The engine cannot act without a grant.
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { isRawDisk } from '../spec/disks.ts';
 import { nicLayoutOf } from '../spec/nics.ts';
+import type { DiskSpec } from '../spec/spec.ts';
 import type { Authorized, Grant } from './actions.ts';
 import { blockerFailures, isProtected } from './blockers.ts';
 import { changesFor, hasChange, networkKinds } from './changes.ts';
@@ -16,6 +18,8 @@ interface AuthorizeRequest {
   readonly restart?: boolean;
   /** `reload --shares`: apply changed shares with a restart. */
   readonly shares?: boolean;
+  /** `up --reset-corrupt-disks`: reformat the data disks that prove to be corrupt. */
+  readonly resetCorruptDisks?: boolean;
 }
 
 /** A kind of grant, `skip` if the command leaves the node alone, or `refuse`. */
@@ -90,10 +94,21 @@ export function authorize(request: AuthorizeRequest): Result<readonly Authorized
     // A refusal suggests another command, so also report anything that would block that command.
     ...blockerFailures(refused),
     ...(protectedNodes.length === 0 ? [] : [failure('node_protected', { nodes: protectedNodes, command })]),
+    ...(request.resetCorruptDisks === true ? resetFailures(nodes) : []),
     ...conflictFailures(nodes, plan),
   ];
   if (failures.length > 0) return fail(...suggestPlanIfStuck(failures));
   return ok(nodes.flatMap((node) => grantFor(node, restart) ?? []).map((grant) => grant as Authorized<Grant>));
+}
+
+/** The data disks on which Paddock keeps a file system. */
+export function formattedDisks({ desired }: PlanNode): readonly DiskSpec[] {
+  return desired?.spec.disks.filter((disk) => !isRawDisk(disk)) ?? [];
+}
+
+function resetFailures(planned: readonly PlanNode[]): readonly Failure[] {
+  const nodes = planned.filter((node) => isProtected(node) && formattedDisks(node).length > 0).map(({ name }) => name);
+  return nodes.length === 0 ? [] : [failure('node_protected', { nodes, command: 'up --reset-corrupt-disks' })];
 }
 
 function namesWith(nodes: readonly DecidedNode[], ...kinds: readonly Permission[]): readonly NodeName[] {

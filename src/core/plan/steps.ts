@@ -284,8 +284,8 @@ interface ReformatContext {
 }
 
 /**
- * Reformats the data disks that guest setup proved damaged, then repeats setup. Permission to set up the guest covers
- * these steps.
+ * Reformats the data disks that guest setup proved damaged, then repeats setup. Only for
+ * `up --reset-corrupt-disks`, which `authorize` refuses for a protected node.
  */
 export function reformatActions(
   _setUp: Authorized<ActionOf<'set_up_guest'>>,

@@ -97,7 +97,9 @@ export function findNextStep(state: LabState, selection: Selection, tally: Tally
     if (unknown.length > 0) failures.push(failure('step_outcome_unknown', { step: name, nodes: unknown }));
     // The nodes of a playbook share one failure.
     if (failures.length > 0) return stop(...new Set(failures));
-    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: nextBatch(step, due), group };
+    const stopped = due.filter((record) => !isRunning(record)).map((record) => record.name);
+    if (stopped.length > 0) return stop(notRunning(name, stopped));
+    if (due.length > 0) return { kind: 'run', step, records: nextBatch(step, due), group };
   }
   return stop();
 }
@@ -114,18 +116,6 @@ function stop(...failures: readonly Failure[]): NextStep {
 
 function notRunning(step: string, nodes: readonly NodeName[]): Failure {
   return failure('step_blocked', { step, nodes, problem: 'the VM is not running' });
-}
-
-/** A step must not write to the root disk what belongs on a data disk. */
-function findObstacle(step: string, records: readonly NodeRecord[]): NextStep | null {
-  const stopped = records.filter((record) => !isRunning(record)).map(({ name }) => name);
-  if (stopped.length > 0) return stop(notRunning(step, stopped));
-  for (const { name, spec, guest } of records) {
-    const disk = spec.disks.find(({ path }) => guest?.unmounted?.includes(path));
-    if (disk !== undefined)
-      return stop(failure('step_blocked', { step, nodes: [name], problem: `the disk ${disk.path} is not mounted` }));
-  }
-  return null;
 }
 
 export function isRunning(record: NodeRecord): boolean {

@@ -60,6 +60,8 @@ const diskOutputs = {
   reattached: flag,
   /** Evidence of file system damage, until the disk is reformatted. */
   damage: text,
+  /** The program with which the user can make the disk mountable. */
+  repair: text,
   /** Why a damaged disk was not reformatted. */
   reformatBlocker: text,
   /** Why the file system was not grown. */

@@ -31,6 +31,8 @@ export interface PhaseOptions {
   readonly wait?: 'ready' | 'running';
   /** Rolls back a new node that fails before its VM has run. A failed recreate is always rolled back. */
   readonly rollback?: boolean;
+  /** Reformats the data disks that guest setup proves corrupt. The user must have confirmed that. */
+  readonly resetCorruptDisks?: boolean;
 }
 
 type LockedAssessment = Assessment & { readonly state: LabState; readonly nodesToPark: ReadonlySet<NodeName> };
@@ -183,7 +185,7 @@ function mainTask(ports: EnginePorts, steps: NodeSteps, options: PhaseOptions): 
   return {
     node: node.name,
     steps: main,
-    followUp: (state) => reformatSteps(ports, state, actions),
+    ...(options.resetCorruptDisks === true && { followUp: (state: LabState) => reformatSteps(ports, state, actions) }),
     rollback: (state, run) => createSteps(rollbackActions(node, state, run, options), { part: 'undo' }),
     onEnd: (run) => {
       announceFailures(ports, node.name, run.failures);

@@ -6,6 +6,7 @@ import { mergeReports } from '../../core/ansible/playbook-report.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { FailedUnitOnNode } from '../../core/guest/failed-units.ts';
+import { findUnmountedDisks } from '../../core/guest/unmounted-disks.ts';
 import type { Refusal } from '../../core/network/refusals.ts';
 import { recordManifestChanges } from '../../core/provision/manifest-changes.ts';
 import {
@@ -232,7 +233,11 @@ function newJobs(
   const guests = new Set(isOnControl && control !== undefined ? [...records, control] : records);
   const booting = [...guests].filter(({ uuid }) => !booted.has(uuid));
   if (booting.length > 0) return { kind: 'cloud_init', records: booting };
-  const unmounted = [...guests].flatMap((record) => findUnmountedShares(ports, state, { step, record, booted }));
+  // The guest settings need no mount, and the repair of a mount may need their proxy.
+  const unmounted = (action.kind === 'settings' ? [] : [...guests]).flatMap((record) => [
+    ...findUnmountedDisks(record, ports.identifiers.sha256, booted.get(record.uuid)?.mounts),
+    ...findUnmountedShares(ports, state, { step, record, booted }),
+  ]);
   if (unmounted.length > 0) return { kind: 'stop', failures: unmounted };
   const groups = action.kind === 'playbook' ? [records] : records.map((record) => [record]);
   const { addedArguments, terminal } = run;

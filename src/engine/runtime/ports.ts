@@ -87,6 +87,8 @@ export interface PlannedRequest extends RunOptions {
   readonly restart?: boolean;
   /** `reload` only: also apply changed shares. */
   readonly shares?: boolean;
+  /** `up` only: reformat the data disks that prove to be corrupt, after confirmation. */
+  readonly resetCorruptDisks?: boolean;
   /** `recreate` only. */
   readonly deletePersistent?: PersistentDeletion;
   /** The option as given, for the commands that the output suggests. */
@@ -98,7 +100,7 @@ export interface PlannedRequest extends RunOptions {
   /** With `false`, runs no steps. Guest settings are still applied. */
   readonly provision?: boolean;
   /** Called with the report of the operation, before the steps. */
-  readonly betweenSteps?: (report: OperationReport) => Promise<BetweenSteps | undefined>;
+  readonly betweenSteps?: ((report: OperationReport) => Promise<BetweenSteps | undefined>) | undefined;
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
 }

@@ -32,6 +32,18 @@ export function operationReport(
   return { ...summary, nodes, retained: state.retained, ...(remainder !== false && { remainder }) };
 }
 
+/** Adds failures that were found after the operation had closed. */
+export function withNodeFailures(report: OperationReport, added: readonly NodeFailure[]): OperationReport {
+  if (added.length === 0) return report;
+  const isPartial = report.nodes.some(({ name }) => added.every(({ node }) => node !== name));
+  const status = isPartial ? 'partial' : 'error';
+  return {
+    ...report,
+    status: report.status === 'complete' ? status : report.status,
+    failures: [...report.failures, ...added],
+  };
+}
+
 function summarizeOperation(
   operation: Operation,
   runs: ReadonlyMap<NodeName, NodeRun>,

@@ -2,7 +2,7 @@
 // files, or write them to the guest's own disk.
 import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
-import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
+import { setupProblem } from '../../core/guest/warnings.ts';
 import type { ProvisionStep } from '../../core/provision/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { isWorkdir } from '../../core/spec/sessions.ts';
@@ -10,6 +10,7 @@ import { recordedShareTransport, requestedShareTransport } from '../../core/shar
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { shareServerWarnings } from './inspect.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { withNodeFailures } from '../runtime/report.ts';
 import type { BootedGuests } from '../provision/cloud-init.ts';
 
 const serverExited = 'its server on the host has exited';
@@ -27,7 +28,7 @@ export function findUnmountedShares(
   { step, record, booted }: StepOnNode,
 ): readonly Failure[] {
   const info = booted.get(record.uuid);
-  if (info === undefined || record.spec.shares.length === 0 || step.action.kind === 'settings') return [];
+  if (info === undefined || record.spec.shares.length === 0) return [];
   const blocked = { node: record.name, step: step.name };
   const restart = ['restart', record.name];
   const unserved = shareServerWarnings(ports, record).map(({ guest }) =>
@@ -37,7 +38,7 @@ export function findUnmountedShares(
   const { stages } = desiredSetup(record, { state, lab: appliedLab(state), sha256: ports.identifiers.sha256 });
   const next = hasFallenBack(record) ? [['doctor'], restart] : [];
   return missingMounts(stages.shares.lines, info).map((guest) =>
-    failure('share_not_mounted', { ...blocked, guest, problem: setupProblem(record, guest), next }),
+    failure('share_not_mounted', { ...blocked, guest, problem: setupProblem(record, 'shares', guest), next }),
   );
 }
 
@@ -55,9 +56,7 @@ export async function requireWorkdirs(ports: EnginePorts, report: OperationRepor
       .flatMap(({ guest }) => workdirFailure(ports, record, guest) ?? [])
       .map((each) => ({ node, stage: 'set_up_guest' as const, failure: each }));
   });
-  if (failures.length === 0) return ok(report);
-  const isPartial = report.nodes.some(({ name }) => failures.every(({ node }) => node !== name));
-  return ok({ ...report, status: isPartial ? 'partial' : 'error', failures });
+  return ok(withNodeFailures(report, failures));
 }
 
 function workdirFailure(ports: EnginePorts, record: NodeRecord, guest: string): Failure | null {
@@ -67,7 +66,7 @@ function workdirFailure(ports: EnginePorts, record: NodeRecord, guest: string): 
     return failure('share_not_mounted', { node, guest, problem: serverExited, repair: 'restart', next });
   }
   if (record.guest?.unmounted?.includes(guest) !== true) return null;
-  const share = { node, guest, problem: setupProblem(record, guest) };
+  const share = { node, guest, problem: setupProblem(record, 'shares', guest) };
   return hasFallenBack(record)
     ? failure('share_not_mounted', { ...share, repair: 'host', next: [['doctor']] })
     : failure('share_not_mounted', { ...share, repair: 'guest', next: [] });
@@ -76,11 +75,4 @@ function workdirFailure(ports: EnginePorts, record: NodeRecord, guest: string): 
 /** Doctor says why virtiofs is unavailable, and a restart changes to it once it works. */
 function hasFallenBack(record: NodeRecord): boolean {
   return recordedShareTransport(record) === '9p' && requestedShareTransport(record.spec) === null;
-}
-
-/** Returns the reason that the last guest setup gave for leaving a share unmounted. */
-function setupProblem({ guest }: NodeRecord, path: string): string | null {
-  if (guest?.unmounted?.includes(path) !== true) return null;
-  const stored = guest.warnings.find((each) => isWarningOf(each, 'shares', path));
-  return stored?.slice(storedWarning('shares', `${path}: `).length) ?? null;
 }

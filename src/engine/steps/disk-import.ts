@@ -25,7 +25,7 @@ const importRootDisk: Effect<'import_root_disk'> = async (context, permit, recor
 };
 
 const importDataDisk: Effect<'import_data_disk'> = async (context, permit, record) => {
-  // Like restored data, imported data is never reformatted automatically.
+  // Like restored data, imported data is never reformatted.
   const recorded = await record({ outputs: { restored: true, ...(permit.isSmaller && { growthDue: true }) } });
   if (!recorded.ok) return recorded;
   const replaced = await replaceContents(context, permit, labPaths.dataDisk(permit.diskUuid));

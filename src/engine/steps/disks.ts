@@ -149,7 +149,7 @@ const restoreDataDisk: Effect<'restore_data_disk'> = async (context, permit, rec
   };
   // A smaller snapshot has a file system that must grow. Otherwise leave `growthDue` alone, as it may already be set.
   const growth = snapshotBytes < virtualSizeBytes ? { growthDue: true } : {};
-  // `restored` is permanent: restored data is never reformatted automatically, even after its snapshots are deleted.
+  // `restored` is permanent: restored data is never reformatted, even after its snapshots are deleted.
   return ok({
     outputs: { ...cleared, restored: true, virtualSizeBytes, ...growth },
     change: updateNode(context.name, clearDiskWarnings(diskPath(getNodeRecord(context).spec, permit.disk))),
@@ -251,7 +251,7 @@ async function checkDataDisk(
  */
 export async function evaluateGuestDisks(
   context: NodeContext,
-  output: Pick<SetupResult, 'damaged' | 'mounted'>,
+  output: Pick<SetupResult, 'damaged' | 'remedies' | 'mounted'>,
 ): Promise<DiskObservations> {
   const { hypervisor, identifiers, layout } = context.ports;
   const { spec, disks } = getNodeRecord(context);
@@ -269,7 +269,8 @@ export async function evaluateGuestDisks(
     return [{ disk: resource.disk, proof: problem === null ? proof : null, problem }];
   });
   const mounted = output.mounted.flatMap((serial) => findBySerial(serial)?.disk ?? []);
-  return { findings: (await Promise.all(findings)).flat(), mounted };
+  const remedies = new Map(spec.disks.map(({ id }) => [id, output.remedies?.get(diskSerial(id, identifiers.sha256))]));
+  return { findings: (await Promise.all(findings)).flat(), remedies, mounted };
 }
 
 function findReformatBlocker(

@@ -97,6 +97,23 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect(it.reset(proofIn(found))).toBe('reset ext4');
   });
 
+  it('gets a repair until it mounts again', () => {
+    const it = damagedExt4();
+    it.setUp({ blank: false });
+    expect(it.remedy()).toBe('e2fsck');
+    expect(spawnSync('e2fsck', ['-fy', it.device]).status).toBe(1);
+    it.setUp({ blank: false });
+    expect([it.remedy(), it.isMounted(), it.formats()]).toEqual([null, true, 0]);
+  });
+
+  it('gets the package manager as its repair if it is empty and mkfs.xfs is missing', () => {
+    const it = open();
+    it.hide('mkfs.xfs');
+    it.wrap('apt-get', 'exit 1');
+    it.setUp({ fs: 'xfs' });
+    expect([it.remedy(), it.formats()]).toEqual(['apt-get', 0]);
+  });
+
   it('is not offered for reformatting if the guest cannot create the requested type', () => {
     const it = damagedExt4();
     it.hide('mkfs.xfs');

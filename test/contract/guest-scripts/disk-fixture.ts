@@ -50,6 +50,8 @@ export interface DiskFixture {
     readonly blank?: boolean;
     readonly path?: string;
   }) => readonly string[];
+  /** The program that the last setup suggested for a repair. */
+  readonly remedy: () => string | null;
   /** Runs the reformat script. The proof identifies the damage that was found earlier. */
   readonly reset: (proof: string, fs?: string) => string;
   /** Resizes the disk and runs the grow script. */
@@ -120,6 +122,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
   wrap('restorecon', '[ $# = 1 ] && [ -d "$1" ] && printf %s "policy:$1" >"$1/.label"');
   wrap('chcon', 'mv "${1#--reference=}/.label" "$2/.label"');
   const unmount = () => unmountEverywhere(path);
+  let remedy: string | null = null;
   let system = '/usr/sbin:/usr/bin:/sbin:/bin';
   const run = (args: readonly string[], input: string) => {
     const env = { PATH: `${join(root, 'bin')}:${system}`, LC_ALL: 'C' };
@@ -144,8 +147,10 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       // The script reports this only for the disk that is mounted at the path.
       if (output.split('\n').length - lines.length !== Number(isAt(device, at)))
         throw new Error(`not as mounted: ${output}`);
-      return lines;
+      remedy = /^remedy serial (.*)$/mu.exec(output)?.[1] ?? null;
+      return lines.filter((line) => !line.startsWith('remedy '));
     },
+    remedy: () => remedy,
     reset: (proof, fs = 'auto') => {
       writeFileSync(join(root, 'work', 'script'), script(root, 'reset-disk'));
       return run(['serial', fs, proof, path], '');

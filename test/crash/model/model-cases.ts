@@ -152,14 +152,14 @@ export const modelCases: readonly ModelCase[] = [
     finished: ['unknown_disk'],
   },
   {
-    name: 'start with a disk to reformat',
+    name: 'up with a disk to reformat',
     before: async (it) => {
       await bringUp(it, oneNode);
       await stop(it.ports, stateRequest());
       it.host.guests.clear();
       it.host.damaged.add('data');
     },
-    run: (ports) => start(ports, stateRequest()),
+    run: (ports) => converge(ports, upRequest(oneNode, { resetCorruptDisks: true })),
   },
   {
     name: 'snapshot save',

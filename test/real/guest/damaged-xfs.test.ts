@@ -39,6 +39,9 @@ withRealQemu(() => {
       };
       const warningsOf = async (...words: readonly string[]) =>
         (await json<OperationReport>(...words)).nodes[0]?.warnings;
+      // The disk /newer never mounts.
+      const reset = async () =>
+        (await it.json('up --reset-corrupt-disks --yes', { env, timeoutMs: 10 * minute, exit: 4 })).nodes[0].warnings;
       const root = async (script: string) => (await it.runGuest('meta', script, { env, sudo: true })).stdout.trim();
       const list = async () => (await json<DiskListReport>('disk', 'list')).disks.find(({ path }) => path === '/data');
 
@@ -55,7 +58,7 @@ withRealQemu(() => {
       fillImage(newer, unknownXfs);
       const [before, untouched] = [hashGuestData(image), hashGuestData(newer)];
 
-      const warnings = (await warningsOf('start')) ?? [];
+      const warnings = await reset();
       const [warning = ''] = warnings.filter((text) => text.startsWith('disks: /data: '));
       expect(warnings.filter((text) => text !== warning)).toEqual([
         expect.stringContaining('disks: /newer: its xfs file system does not mount and was left unchanged (XFS (vd'),
@@ -73,7 +76,7 @@ withRealQemu(() => {
       await json('disk', 'restore', 'meta', '/data', snapshot, '--yes');
       expect(hashGuestData(image)).toBe(before);
       expect((await list())?.snapshots).toHaveLength(2);
-      const restored = ((await warningsOf('start')) ?? []).join();
+      const restored = (await reset()).join();
       expect(restored).toContain('it was not reformatted: it was restored from a snapshot');
       expect(restored).toContain('xfs_repair, exit status 1: Metadata CRC error detected');
       expect(await root('cat /var/log/formats')).toBe('made');

@@ -110,6 +110,13 @@ async function report(words: readonly string[]): Promise<readonly string[]> {
   return (await lab.json(words)).nodes.flatMap((node) => node.warnings);
 }
 
+/** Fails, because every lab has disks that stay unmounted. */
+async function reset(): Promise<readonly string[]> {
+  const result = await lab.json('up --reset-corrupt-disks --yes', { exit: 4 });
+  expect(result.reason).toBe('disk_not_mounted');
+  return result.nodes.flatMap((node) => node.warnings);
+}
+
 function image(name: Name): string {
   const resource = lab.state().nodes['meta']?.disks.find(({ disk }) => disk === name);
   return join(lab.home, resource?.file ?? 'none');
@@ -158,7 +165,7 @@ withRealQemu(() => {
         expect((await lab.run(['stop'])).exit).toBe(0);
         for (const name of names) fillImage(image(name), contents[name]);
         before = Object.fromEntries(names.map((name) => [name, hashGuestData(image(name))]));
-        warnings = await report(['start']);
+        warnings = await reset();
       },
       2 * limitMs + 300_000,
     );
@@ -218,7 +225,7 @@ withRealQemu(() => {
       await sendQmp(lab, [{ execute: 'object-add', arguments: group }]);
       await insertBlockNode('slow', (file) => ({ driver: 'throttle', 'throttle-group': 'tortoise', file }));
       await root('rm /etc/checks/slow; echo 3 >/proc/sys/vm/drop_caches');
-      warnings = await report(['up']);
+      warnings = await reset();
       expect(warned('slow')).toContain('does not mount and was left unchanged (e2fsck did not end within 45 s)');
       expect(await formats()).toEqual(formatted.toSorted());
       expect(hashGuestData(image('slow'))).toBe(before['slow']);
@@ -233,7 +240,7 @@ withRealQemu(() => {
         'cd /etc/checks; rm -f killed denied memory wordless statusless vanishes ioerror; umount /busy; mkdir /elsewhere; mount -t ext4 -o ro /dev/disk/by-id/virtio-busy /elsewhere; mv /usr/local/sbin/e2fsck /e2fsck; echo 3 >/proc/sys/vm/drop_caches',
       );
       const inUse = hashGuestData(image('busy'));
-      warnings = await report(['up']);
+      warnings = await reset();
       expect(warned('ioerror')).toMatch(
         /cannot be read|blkid could not probe|Input\/output error|can't read superblock/u,
       );
@@ -264,7 +271,7 @@ withRealQemu(() => {
       const [, kept = ''] = disk?.snapshots.map(({ name }) => name) ?? [];
       expect(hashFirstBytes(small, 16 * 2 ** 20)).toBe(before['damaged']);
       // A disk that the user restored is not reformatted again.
-      warnings = await report(['start']);
+      warnings = await reset();
       expect(warned('damaged')).toContain('it was not reformatted: it was restored from a snapshot');
       expect((await formats()).filter((name) => name === 'damaged')).toEqual(['damaged']);
       expect((await lab.run(['stop'])).exit).toBe(0);

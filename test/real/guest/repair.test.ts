@@ -50,7 +50,9 @@ withRealQemu(() => {
     const limited = { ...well, warnings: isRoot ? [badDisk, badShare] : [badDisk] };
     expect(seen(await lab.json('start'))).toEqual([well, limited]);
     const before = [lab.vms(), await bootIds()];
-    expect(seen(await lab.json('up'))).toEqual([well, limited]);
+    const { json: failed } = await lab.runJson('up');
+    expect(failed.failures).toMatchObject([{ node: 'node-1', reason: 'disk_not_mounted' }]);
+    expect(seen(failed)).toEqual([well, limited]);
     await lab.guest('node-1', 'rm -f /mnt/share; mkfs.ext4 -q -F /dev/disk/by-id/virtio-data');
     expect(seen(await lab.json('up'))).toEqual([well, well]);
     expect([lab.vms(), await bootIds()]).toEqual(before);

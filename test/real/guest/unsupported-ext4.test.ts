@@ -42,7 +42,7 @@ beforeAll(async () => {
     });
     digests.set(id, hashGuestData(imageOf(id)));
   }
-  warnings = await run('start');
+  warnings = (await lab.json('up --reset-corrupt-disks --yes', { exit: 4 })).nodes.flatMap((node) => node.warnings);
   await run('stop');
 });
 

@@ -190,5 +190,7 @@ async function updateGuests(
     signal,
     parallel,
   });
-  return report.ok ? report.value.failures.map((each) => each.failure) : report.failures;
+  if (!report.ok) return report.failures;
+  // The key is replaced whether or not the data disks mount.
+  return report.value.failures.map((each) => each.failure).filter(({ reason }) => reason !== 'disk_not_mounted');
 }

@@ -4,10 +4,11 @@ import { confirmedCommandLine, storedArguments } from '../../../core/command-lin
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { findUnmountedDisks } from '../../../core/guest/unmounted-disks.ts';
 import { imageArgument } from '../../../core/manifest/image-override.ts';
 import { defaultRouteWarnings } from '../../../core/network/internet.ts';
 import type { ActionKind } from '../../../core/plan/actions.ts';
-import { authorize } from '../../../core/plan/authorize.ts';
+import { authorize, formattedDisks } from '../../../core/plan/authorize.ts';
 import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
@@ -19,7 +20,7 @@ import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import { droppedOverrideNotices, recordImageOverride } from '../../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
-import type { OperationReport } from '../../../core/report/reports.ts';
+import type { NodeFailure, OperationReport } from '../../../core/report/reports.ts';
 import { type LabState } from '../../../core/state/model.ts';
 import { recordBootTimeouts } from '../../../core/state/boot-timeout.ts';
 import { withSshPort } from '../../../core/state/ssh-ports.ts';
@@ -52,7 +53,7 @@ import {
 } from '../../runtime/mutation.ts';
 import { withLabImages } from '../../preflight/lab-images.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
-import { warnAboutAffectedNodes } from '../../runtime/report.ts';
+import { warnAboutAffectedNodes, withNodeFailures } from '../../runtime/report.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { checkPlannedSteps, provisionAfter } from '../guests/provision.ts';
 import { finishFirstBoots } from '../../provision/cloud-init.ts';
@@ -81,9 +82,31 @@ export async function converge(
   const ports = { ...labPorts, images: withLabImages(labPorts, state.value) };
   const mutation = planMutation(ports, request, probes);
   const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
-  const provisioned = report.ok ? await provisionAfter(ports, request, report.value) : report;
+  if (!report.ok) return report;
+  const unmounted = await findDiskFailures(ports, request, report.value);
+  if (!unmounted.ok) return unmounted;
+  // As after any failure of a node, no step runs. The guest settings are still applied, because a repair may need them.
+  const allowed = unmounted.value.length === 0 ? request : { ...request, provision: false, betweenSteps: undefined };
+  const provisioned = await provisionAfter(ports, allowed, report.value);
   if (!provisioned.ok || request.wait === 'running') return provisioned;
-  return ok(await finishFirstBoots(ports, provisioned.value, request.signal));
+  return ok(withNodeFailures(await finishFirstBoots(ports, provisioned.value, request.signal), unmounted.value));
+}
+
+/** Lists the data disks that guest setup has just failed to mount. */
+async function findDiskFailures(
+  { store, identifiers }: EnginePorts,
+  { command, wait }: PlannedRequest,
+  { nodes }: OperationReport,
+): Promise<Result<readonly NodeFailure[]>> {
+  const warned = nodes.filter(({ ready, warnings }) => ready && warnings.length > 0);
+  if (command === 'resize' || wait === 'running' || warned.length === 0) return ok([]);
+  const state = await store.read();
+  if (!state.ok) return state;
+  const failures: NodeFailure[] = [];
+  for (const record of warned.flatMap(({ name }) => state.value?.nodes[name] ?? []))
+    for (const each of findUnmountedDisks(record, identifiers.sha256))
+      failures.push({ node: record.name, stage: 'set_up_guest', failure: each });
+  return ok(failures);
 }
 
 /** Implements `recreate --dry-run`. Fetches no image. */
@@ -126,9 +149,12 @@ function planMutation(
       return isApplied && hasSameTimeouts ? reportIfNoop(ports, prepared, current) : null;
     },
     prompt:
-      command === 'recreate' && !request.yes
+      (command === 'recreate' || request.resetCorruptDisks === true) && !request.yes
         ? {
-            question: (reviewed) => recreateQuestion(ports, request, reviewed),
+            question: async (reviewed) =>
+              command === 'recreate'
+                ? await recreateQuestion(ports, request, reviewed)
+                : resetQuestion(request, reviewed),
             fingerprint: ({ plan }) => planFingerprint(plan),
           }
         : null,
@@ -191,6 +217,7 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState
     plan: plan.value,
     restart: request.restart ?? false,
     shares: request.shares ?? false,
+    resetCorruptDisks: request.resetCorruptDisks ?? false,
   });
   if (!grants.ok) {
     const { failures } = grants;
@@ -383,6 +410,18 @@ async function recreateQuestion(
         : [...lines, ...droppedOverrideNotices(state, desired, scope).map(({ message }) => `warning: ${message}`)],
     expected: expectedAnswer(command, grants),
     nonInteractiveCommand: confirmedCommandLine(command, request),
+  };
+}
+
+/** Lists every disk that may be reformatted, because only a running guest can tell which are corrupt. */
+function resetQuestion(request: PlannedRequest, { plan, grants }: ReviewedPlan): Confirmation | null {
+  const disks = plan.nodes.flatMap((node) => formattedDisks(node).map(({ path }) => `  ${node.name}: ${path}`));
+  if (disks.length === 0) return null;
+  return {
+    command: 'up --reset-corrupt-disks',
+    lines: ['Each of these disks that proves to be corrupt will be saved as a snapshot, then reformatted:', ...disks],
+    expected: expectedAnswer('reset', grants),
+    nonInteractiveCommand: confirmedCommandLine(request.command, request),
   };
 }
 

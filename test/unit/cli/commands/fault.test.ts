@@ -115,6 +115,6 @@ test.each([
   await faultsAfter(`fault disk meta /data ${mode}`, ...lines, 'stop');
   cli.host.damaged.add('data');
   cli.host.guests.clear();
-  await faultsAfter('start');
+  expect((await cli.run('up --reset-corrupt-disks --yes meta')).exit === 0).toBe(isReformatted);
   expect(cli.host.effects.includes('script reset-disk meta')).toBe(isReformatted);
 });

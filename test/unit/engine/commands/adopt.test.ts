@@ -47,7 +47,7 @@ test('a damaged disk is not reformatted after the record of its injected errors 
   valueOf(await adopt(fixture.ports, yes));
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
-  const { nodes } = await bringUp(fixture, oneNode);
+  const { nodes } = valueOf(await converge(fixture.ports, upRequest(oneNode, { resetCorruptDisks: true })));
   expect(nodes[0].warnings.map(({ reason }) => reason)).toContain('disk_not_reformatted');
   expect(fixture.host.effects).not.toContain('script reset-disk meta');
 });

@@ -4,7 +4,7 @@ import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.t
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
@@ -42,11 +42,13 @@ function putSnapshots(fixture: Lab, names: readonly string[]): void {
   fixture.host.files.set(file, JSON.stringify({ ...facts, snapshots }));
 }
 
+const reset = async ({ ports }: Lab) => valueOf(await converge(ports, upRequest(oneNode, { resetCorruptDisks: true })));
+
 const warnings = (report) => report.nodes.flatMap((node) => warningTexts(node.warnings));
 
 test('a damaged disk is snapshotted, reformatted and mounted, in that order and as recorded steps', async () => {
   const fixture = await damagedLab();
-  const report = valueOf(await start(fixture.ports, stateRequest()));
+  const report = await reset(fixture);
   expect(fixture.host.effects.filter((effect) => /^(snapshot|script)/u.test(effect))).toEqual([
     'script set-up meta',
     `snapshot ${snapshot}`,
@@ -73,20 +75,20 @@ test('a damaged disk is snapshotted, reformatted and mounted, in that order and 
 
 test('the restore advice names the snapshot from before the first reformat, even after a recreate', async () => {
   const fixture = await damagedLab();
-  valueOf(await start(fixture.ports, stateRequest()));
+  await reset(fixture);
   const next = valueOf(await converge(fixture.ports, upRequest(oneNode, { command: 'recreate', yes: true })));
   expect(warnings(next)).toEqual([back]);
   valueOf(await stop(fixture.ports, stateRequest()));
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
-  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([both('was reformatted', later)]);
+  expect(warnings(await reset(fixture))).toEqual([both('was reformatted', later)]);
 });
 
 test('restore clears the guest diagnostics about the previous disk contents', async () => {
   const fixture = await damagedLab();
   const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1 } as const;
   fixture.host.failing.set('script reset-disk meta', [late]);
-  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toContain('disks: /data: it is damaged');
+  expect(warnings(await reset(fixture))).toContain('disks: /data: it is damaged');
   valueOf(await stop(fixture.ports, stateRequest()));
   const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
   expect(warnings(valueOf(await restoreDisk(fixture.ports, { ...about, snapshot })))).toEqual([]);
@@ -97,23 +99,23 @@ test('if the snapshot fails, the disk is unchanged and the guest is still usable
   fixture.host.failing.set(`snapshot ${snapshot}`, [
     { reason: 'vm_refused', node: 'meta', command: 'blockdev-snapshot-internal-sync', detail: 'no space left' },
   ]);
-  const report = valueOf(await start(fixture.ports, stateRequest()));
+  const report = await reset(fixture);
   expect(fixture.host.effects).not.toContain('script reset-disk meta');
-  expect([report.status, report.nodes[0]?.ready]).toEqual(['complete', true]);
+  expect([report.status, report.nodes[0]?.ready]).toEqual(['error', true]);
   expect(warnings(report)).toEqual([
     'disks: /data: it is damaged',
     'disks: /data: it was not reformatted: node meta: QEMU refused blockdev-snapshot-internal-sync (no space left)',
   ]);
   // The next command retries and clears the warning.
-  expect(warnings(await bringUp(fixture, oneNode))).toEqual([back]);
+  expect(warnings(await reset(fixture))).toEqual([back]);
 });
 
 test('repeated reformats that write nothing leave no snapshots', async () => {
   const fixture = await damagedLab();
   const refusal = { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'no room' } as const;
-  for (const run of [() => start(fixture.ports, stateRequest()), () => converge(fixture.ports, upRequest(oneNode))]) {
+  for (let attempt = 0; attempt < 2; attempt++) {
     fixture.host.failing.set('script reset-disk meta', [refusal]);
-    expect(warnings(valueOf(await run()))).toEqual([
+    expect(warnings(await reset(fixture))).toEqual([
       'disks: /data: it is damaged',
       expect.stringContaining('was not reformatted'),
     ]);
@@ -132,7 +134,7 @@ test.each([
 ])('a damaged disk %s is not reformatted', async (_what, names, why) => {
   const fixture = await damagedLab();
   putSnapshots(fixture, names);
-  const report = valueOf(await start(fixture.ports, stateRequest()));
+  const report = await reset(fixture);
   expect(fixture.host.effects.filter((effect) => /^(snapshot|script)/u.test(effect))).toEqual(['script set-up meta']);
   expect(report.steps.map(({ kind }) => kind)).not.toContain('reset_data_disk');
   expect(warnings(report)).toEqual([
@@ -164,7 +166,7 @@ test.each([
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
   fixture.host.effects.length = 0;
-  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([
+  expect(warnings(await reset(fixture))).toEqual([
     'disks: /data: it is damaged',
     expect.stringContaining('it was restored from a snapshot'),
   ]);
@@ -178,7 +180,7 @@ const lost = [
 test('a reformat with an unknown outcome keeps its snapshot and reports it', async () => {
   const fixture = await damagedLab();
   fixture.host.failing.set('script reset-disk meta', lost);
-  const report = valueOf(await start(fixture.ports, stateRequest()));
+  const report = await reset(fixture);
   expect(image(fixture).facts.snapshots.map(({ name }) => name)).toEqual([snapshot]);
   expect(warnings(report)).toEqual([
     'disks: /data: it is damaged',
@@ -188,8 +190,8 @@ test('a reformat with an unknown outcome keeps its snapshot and reports it', asy
   // The same damage is found, so the reformat is retried. The user may have changed the disk in between.
   fixture.host.failing.set('script reset-disk meta', lost);
   const told = both('reformatting it failed (it was interrupted twice)', later);
-  expect(warnings(await bringUp(fixture, oneNode))).toContainEqual(told);
-  expect(warnings(await bringUp(fixture, oneNode))).toContainEqual(told);
+  expect(warnings(await reset(fixture))).toContainEqual(told);
+  expect(warnings(await reset(fixture))).toContainEqual(told);
   expect(image(fixture).facts.snapshots.map(({ name }) => name)).toEqual([snapshot, later]);
   const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
   valueOf(await deleteDiskSnapshot(fixture.ports, { ...about, snapshot }));
@@ -198,15 +200,15 @@ test('a reformat with an unknown outcome keeps its snapshot and reports it', asy
     'disks: /data: its file system was damaged and reformatting it failed (it was interrupted twice)',
   );
   fixture.host.effects.length = 0;
-  await bringUp(fixture, oneNode);
+  await reset(fixture);
   expect(fixture.host.effects).not.toContain('script reset-disk meta');
 });
 
 test('a reformat that was interrupted once is retried', async () => {
   const fixture = await damagedLab();
   fixture.host.failing.set('script reset-disk meta', lost);
-  valueOf(await start(fixture.ports, stateRequest()));
-  expect(warnings(await bringUp(fixture, oneNode))).toEqual([both('was reformatted', later)]);
+  await reset(fixture);
+  expect(warnings(await reset(fixture))).toEqual([both('was reformatted', later)]);
 });
 
 test.each([[[]], [['recreate']], [['destroy', 'up']]] as const)(
@@ -223,17 +225,17 @@ test.each([[[]], [['recreate']], [['destroy', 'up']]] as const)(
         'reformatting it failed (node meta: reset-disk timed out in the guest after 1 s)',
       ),
     ];
-    expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual(told);
+    expect(warnings(await reset(fixture))).toEqual(told);
     for (const command of then) {
       if (command === 'destroy') valueOf(await destroy(fixture.ports, stateRequest()));
       else valueOf(await converge(fixture.ports, upRequest(oneNode, { command, yes: true })));
     }
     fixture.host.effects.length = 0;
-    expect(warnings(await bringUp(fixture, oneNode))).toEqual(told);
+    expect(warnings(await reset(fixture))).toEqual(told);
     expect(fixture.host.effects).not.toContain('script reset-disk meta');
     // The user has repaired or formatted the disk.
     fixture.host.damaged.clear();
-    expect(warnings(await bringUp(fixture, oneNode))).toEqual([
+    expect(warnings(await reset(fixture))).toEqual([
       back.replace('was reformatted', 'has since been repaired or reformatted'),
     ]);
   },
@@ -251,7 +253,7 @@ test('a disk that passes the second check is unchanged, and no restore is sugges
   fixture.host.failing.set('script reset-disk meta', [
     { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'busy' },
   ]);
-  const report = valueOf(await start(fixture.ports, stateRequest()));
+  const report = await reset(fixture);
   expect(warnings(report)).toEqual([
     'disks: /data: it is damaged',
     'disks: /data: it was not reformatted: node meta: the guest did not run reset-disk (busy)',
@@ -262,7 +264,7 @@ test.each([true, false])(
   'destroying the node clears the restore advice (disk deleted: %s)',
   async (deletePersistent) => {
     const fixture = await damagedLab();
-    expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([back]);
+    expect(warnings(await reset(fixture))).toEqual([back]);
     const report = valueOf(await destroy(fixture.ports, stateRequest({ deletePersistent })));
     expect([report.nodes[0]?.state, warnings(report)]).toEqual(['destroyed', []]);
   },

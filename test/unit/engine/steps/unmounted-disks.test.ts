@@ -1,0 +1,94 @@
+import { expect, test, vi } from 'vitest';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { ok } from '../../../../src/core/errors/result.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { apply, provision, statuses, withSteps } from '../provision/steps-lab.ts';
+
+const build = withSteps(['name: build, run: make']);
+const failuresOf = (report) => report.failures.map(({ failure }) => failure);
+const reformats = ({ host }: Lab) => host.effects.filter((effect) => /^(snapshot|script reset-disk)/u.test(effect));
+
+async function damagedLab(manifest = oneNode): Promise<Lab> {
+  const fixture = lab();
+  await bringUp(fixture, manifest);
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  return fixture;
+}
+
+test.each(['up', 'reload', 'recreate'] as const)('%s fails with a repair, and reformats nothing', async (command) => {
+  const fixture = await damagedLab();
+  const report = valueOf(await converge(fixture.ports, upRequest(oneNode, { command })));
+  const [problem] = failuresOf(report);
+  expect([report.status, report.nodes[0].ready, reformats(fixture)]).toEqual(['error', true, []]);
+  expect(problem).toMatchObject({
+    reason: 'disk_not_mounted',
+    path: '/data',
+    problem: 'it is damaged',
+    canReset: true,
+  });
+  expect(describeFailure(problem).next).toEqual([
+    ['exec', 'meta', '--', 'sudo', 'sh', '-c', expect.stringContaining('e2fsck -fy /dev/disk/by-id/virtio-data')],
+    ['up', 'meta'],
+  ]);
+  fixture.host.damaged.clear();
+  expect((await bringUp(fixture, oneNode)).status).toBe('complete');
+});
+
+test('restart reformats nothing', async () => {
+  const fixture = await damagedLab();
+  valueOf(await restart(fixture.ports, stateRequest()));
+  expect(reformats(fixture)).toEqual([]);
+});
+
+test('guest settings are applied, but steps stay pending until the disk mounts', async () => {
+  const { ports, host } = lab();
+  const text = withSteps(['name: build, run: make'], { vars: 'vm_timezone: UTC' });
+  host.damaged.add('data');
+  for (const run of [apply, provision]) {
+    const report = valueOf(await run(ports, text));
+    expect(new Set(failuresOf(report).map(({ reason }) => reason))).toEqual(new Set(['disk_not_mounted']));
+    expect(Object.values(statuses(report))).toEqual(['done done', 'pending pending']);
+  }
+  host.damaged.clear();
+  expect(statuses(valueOf(await apply(ports, text))).build).toBe('done done');
+});
+
+test('no step runs on a disk that was unmounted after setup', async () => {
+  const { ports, host } = lab();
+  valueOf(await apply(ports, build, { provision: false }));
+  const check = async (...args) => ok({ ...valueOf(await ports.guest.check(...args)), mounts: {} });
+  const report = valueOf(await provision({ ...ports, guest: { ...ports.guest, check } }, build));
+  expect(failuresOf(report)[0]).toMatchObject({ reason: 'disk_not_mounted', problem: null });
+  expect(host.steps.runs).toEqual([]);
+});
+
+test.each([
+  [{ kind: 'no_terminal' }, ['confirmation_required'], 0],
+  [{ kind: 'declined', typed: 'no' }, ['declined'], 0],
+  [{ kind: 'approved' }, [], 2],
+])('a reset asks first: %j', async (answer, reasons, effects) => {
+  const fixture = await damagedLab();
+  const confirm = vi.fn().mockResolvedValue(answer);
+  const request = upRequest(oneNode, { resetCorruptDisks: true, yes: false });
+  const result = await converge({ ...fixture.ports, approver: { confirm } }, request);
+  expect([result.ok ? [] : reasonsOf(result), reformats(fixture).length]).toEqual([reasons, effects]);
+  expect(confirm.mock.calls).toMatchObject([
+    [{ expected: 'meta', nonInteractiveCommand: ['up', '--yes', '--reset-corrupt-disks'] }],
+  ]);
+});
+
+const protectedNode = `${oneNode}      vm_protect: true\n`;
+
+test.each([
+  ['the lab and the manifest', protectedNode, protectedNode],
+  ['the manifest alone', oneNode, protectedNode],
+  ['the lab, without a manifest', protectedNode, null],
+  ['the lab, and no longer in the manifest', protectedNode, oneNode],
+])('a reset is refused with vm_protect in %s', async (_where, applied, manifest) => {
+  const fixture = await damagedLab(applied);
+  const result = await converge(fixture.ports, upRequest(manifest, { resetCorruptDisks: true }));
+  expect([reasonsOf(result), reformats(fixture)]).toEqual([['node_protected'], []]);
+});
