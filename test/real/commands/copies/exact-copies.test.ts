@@ -148,6 +148,6 @@ withRealQemu(() => {
     const refused = (await source.runJson('clone copy --snapshot s')).json;
     expect(refused.reason).toBe('snapshot_unusable');
     expect(JSON.stringify(refused)).not.toContain('restore');
-    expect((await source.check('export lab.tar.gz')).stderr).toContain('disk export db /data');
+    expect((await source.check('export lab.tar.gz', { exit: 4 })).stderr).toContain('disk export db /data');
   });
 });
