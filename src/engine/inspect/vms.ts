@@ -25,16 +25,21 @@ import {
 const maxParallelProbes = 4;
 const maxProbeAttempts = 3;
 const retryDelayMs = 1_000;
+/** A QEMU that is merely slow, or that serves many clients, can miss the short timeout of every probe. */
+const confirmationTimeoutMs = 20_000;
 
 /** Probes the VMs of these nodes without taking the lock. Returns the evidence by UUID. */
 export async function observeNodes(
   ports: EnginePorts,
   records: readonly NodeRecord[],
-  /** `retry` retries inconclusive probes. Commands that change the VMs set it. */
-  { retry }: { readonly retry: boolean } = { retry: false },
+  /** `retry` retries inconclusive probes. Commands that change the VMs set it. Logins set `isPatient`. */
+  { retry = false, isPatient = false }: { readonly retry?: boolean; readonly isPatient?: boolean } = {},
 ): Promise<ReadonlyMap<Uuid, Evidence>> {
   const limit = pLimit(maxParallelProbes);
-  const probe = (target: VmTarget) => (retry ? observeWithRetry(ports, target) : ports.hypervisor.observe(target));
+  const probe = (target: VmTarget) => {
+    if (retry) return observeWithRetry(ports, target);
+    return isPatient ? observePatiently(ports, target) : ports.hypervisor.observe(target);
+  };
   const evidence = await Promise.all(
     records.map((record) => limit(async () => [record.uuid, await probe(vmTarget(ports.layout, record))] as const)),
   );
@@ -55,6 +60,11 @@ export async function observeWithRetry(
     evidence = await ports.hypervisor.observe(target);
   }
   return evidence;
+}
+
+/** A monitor serves one client at a time, so parallel commands must wait their turn before they call the VM hung. */
+export function observePatiently({ hypervisor }: Pick<EnginePorts, 'hypervisor'>, target: VmTarget): Promise<Evidence> {
+  return hypervisor.observe(target, { monitorTimeoutMs: confirmationTimeoutMs });
 }
 
 function isRetryable(evidence: Evidence): boolean {

@@ -8,15 +8,13 @@ import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import { haltFailure, type WaitControls, watchBoot } from '../inspect/boot.ts';
 import { hostKeyEntries, runWhenReady } from '../inspect/guests.ts';
-import { warnIfMonitorUnavailable } from '../inspect/vms.ts';
+import { observePatiently, warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 
 /** Also the delay before the first probe, so a guest that responds promptly is never probed. */
 const probeIntervalMs = 5_000;
 /** Consecutive probes. Each takes several seconds, which gives a busy host about half a minute. */
 const maxUnansweredProbes = 4;
-/** A QEMU that is merely slow can miss the short timeout of every probe. */
-const confirmationTimeoutMs = 20_000;
 /** Consecutive probes. The user may free space and resume the VM in between. */
 const maxStalledProbes = 2;
 
@@ -141,7 +139,7 @@ async function confirmSilence(
   signal: AbortSignal,
 ): Promise<RunningVm | null> {
   const sockets = { ...target.sockets, probe: target.sockets.monitor };
-  const evidence = await ports.hypervisor.observe({ ...target, sockets }, { monitorTimeoutMs: confirmationTimeoutMs });
+  const evidence = await observePatiently(ports, { ...target, sockets });
   return isUnresponsive(evidence) && !signal.aborted ? evidence : null;
 }
 

@@ -15,7 +15,7 @@ import type { GuestTarget } from '../../../ports/guest.ts';
 import type { SshConfigFiles } from '../../../ports/host.ts';
 import type { Layout, StateStore } from '../../../ports/state.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../../inspect/state.ts';
-import { observeNodes, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
+import { observeNodes, observePatiently, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
 import { sshEndpoint, vmTarget } from '../../runtime/context.ts';
 import { failWithoutLab } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -117,7 +117,7 @@ export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Resu
   if (!found.ok) return found;
   const { record } = found.value;
   const target = vmTarget(ports.layout, record);
-  const evidence = await ports.hypervisor.observe(target);
+  const evidence = await observePatiently(ports, target);
   const refusals = vmRefusals({ ...found.value, evidence }, 'console');
   if (refusals.length > 0) return fail(...refusals);
   warnIfMonitorUnavailable(ports, record.name, evidence);
@@ -167,7 +167,7 @@ export async function findGuests(
   const lab = await findNodes(ports, query);
   if (!lab.ok) return lab;
   const { records } = lab.value;
-  const evidence = await observeNodes(ports, records);
+  const evidence = await observeNodes(ports, records, { isPatient: true });
   for (const { name, uuid } of records) warnIfMonitorUnavailable(ports, name, evidence.get(uuid));
   const failures = records.flatMap((record) => {
     const registration = registrationStatus(lab.value, record.name);

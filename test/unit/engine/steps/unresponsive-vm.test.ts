@@ -97,6 +97,25 @@ test.each(['no_listener', 'silent'])('start reports a monitor that is %s and pro
   expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning(qmp) });
 });
 
+test.each([
+  { answerMs: 10_000, warnings: [] },
+  { answerMs: Infinity, warnings: [monitorWarning('silent'), monitorWarning('silent')] },
+])('a login waits its turn at a monitor that answers after $answerMs ms', async ({ answerMs, warnings }) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const { hypervisor } = fixture.ports;
+  const observe: typeof hypervisor.observe = async (target, { monitorTimeoutMs = 3_000 } = {}) => ({
+    ...(await hypervisor.observe(target)),
+    ...(monitorTimeoutMs < answerMs && { qmp: 'silent' }),
+  });
+  const ports = { ...fixture.ports, hypervisor: { ...hypervisor, observe } };
+  const query = { command: 'exec', signal: new AbortController().signal };
+  fixture.ports.seen.length = 0;
+  valueOf(await findGuest(ports, { ...query, node: 'meta' }));
+  valueOf(await findGuests(ports, { ...query, scope: null }));
+  expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning').map(({ warning }) => warning)).toEqual(warnings);
+});
+
 test('start does not rely on an earlier readiness result', async () => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
