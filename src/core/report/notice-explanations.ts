@@ -9,7 +9,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     "The value of ansible_host or ansible_user differs from the node's address or login user. For the lab's connection settings, run paddock inventory.",
   decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
   default_user_absent:
-    "User data has settings for the image's default user, which a node does not have. Add default to its list users, or move the settings to an entry of that list.",
+    "User data has settings for the image's default user or refers to that user, which a node does not have. Add default to its list users, or move the settings to an entry of that list.",
   destination_in_subnet:
     "A server in vm_internet is in the lab's own subnet, so the nodes take it for a peer. Route its address via 10.0.2.4 in each guest, or move the nodes to another subnet, which needs a recreate.",
   duplicate_key: 'A key is repeated, and the last value wins. Remove one of the two.',
