@@ -20,25 +20,40 @@ export function isClockBehind(record: NodeRecord, info: GuestInfo): boolean {
  * not answer or the correction failed. The caller's own login reports an unreachable guest.
  */
 export async function catchUpClock(
-  { guest, clock, events }: Pick<EnginePorts, 'guest' | 'clock' | 'events'>,
+  ports: Pick<EnginePorts, 'guest' | 'clock' | 'events'>,
   record: NodeRecord,
   { signal, maxLagSeconds = Infinity }: { readonly signal: AbortSignal; readonly maxLagSeconds?: number },
 ): Promise<boolean> {
   const target = guestTarget(record);
   if (!target.ok) return false;
-  const info = await guest.check(target.value, signal);
+  const info = await ports.guest.check(target.value, signal);
   if (!info.ok) return false;
   const lagSeconds = -info.value.clockAheadSeconds;
   if (!isClockBehind(record, info.value) || lagSeconds > maxLagSeconds) return true;
-  const hostSeconds = Math.floor(Date.parse(clock.now()) / 1000);
+  const hostSeconds = Math.floor(Date.parse(ports.clock.now()) / 1000);
+  return advanceClock(ports, record, { lagMs: lagSeconds * 1000, hostSeconds, signal });
+}
+
+/** Warns and returns false if the clock cannot be set. A clock that has about reached `hostSeconds` is left alone. */
+export async function advanceClock(
+  { guest, events }: Pick<EnginePorts, 'guest' | 'events'>,
+  record: NodeRecord,
+  {
+    lagMs,
+    hostSeconds,
+    signal,
+  }: { readonly lagMs: number; readonly hostSeconds?: number; readonly signal: AbortSignal },
+): Promise<boolean> {
+  const target = guestTarget(record);
+  if (!target.ok) return false;
   const stepped = await guest.runScript(target.value, {
     script: 'step-clock',
-    arguments: [String(lagSeconds), String(hostSeconds)],
+    arguments: [String(lagMs), String(hostSeconds ?? '')],
     timeoutMs,
     signal,
   });
   if (stepped.ok && stepped.value.exitStatus === 0) return true;
-  const detail = storedWarning('time', `the clock is ${lagSeconds} s behind and cannot be set`);
+  const detail = storedWarning('time', `the clock is ${Math.ceil(lagMs / 1000)} s behind and cannot be set`);
   if (!signal.aborted)
     events.emit({ kind: 'warning', node: record.name, warning: warning('guest_setup_limited', { detail }) });
   return false;

@@ -89,7 +89,7 @@ export async function probeGuest(
   if (!isClockOff(observed.value)) return answer;
   const stepped = await guest.runScript(target.value, {
     script: 'step-clock',
-    arguments: [String(-clockAheadSeconds)],
+    arguments: [String(-clockAheadSeconds * 1000)],
     ...limits,
   });
   return { ...answer, clockMoved: stepped.ok && stepped.value.exitStatus === 0 };

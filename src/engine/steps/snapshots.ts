@@ -2,6 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withKeptClock } from '../../core/guest/wake.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
+import { hasWatcher } from '../../core/shares/watch.ts';
 import { retainedDisksOf } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { updateInstance } from '../../core/state/nodes.ts';
@@ -15,11 +16,15 @@ import {
   updateSnapshot,
   withoutMemory,
 } from '../../core/state/snapshots.ts';
+import { advanceClock } from '../inspect/clocks.ts';
 import { wakeShares } from '../shares/wake.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { remountShares, unmountShares } from './saved-shares.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
+
+/** Setting the clock is no more exact than this. */
+const minLagMs = 100;
 
 const unmountSharesForSnapshot: Effect<'unmount_shares'> = async (context, permit, record) => {
   const unmounted = await unmountShares(context, permit, record, 'snapshot');
@@ -37,10 +42,25 @@ const continueVm: Effect<'continue_vm'> = async (context, permit, recordUpdate) 
   const record = getNodeRecord(context);
   const resumed = await hypervisor.cont(permit, vmTarget(layout, record), context.together);
   if (!resumed.ok) return resumed;
+  const lagMs = pauseLengthMs(context);
   await wakeShares(context.ports, record);
   const mounted = await remountShares(context, permit, recordUpdate);
-  return mounted.ok ? ok({}) : mounted;
+  if (!mounted.ok) return mounted;
+  // Each pause is within the tolerance of the clock, but their sum is not. A watcher adds the lost time by itself.
+  const isLeftAlone = hasWatcher(record.spec) || record.guestSetup.outputs.keepClock === true;
+  if (lagMs >= minLagMs && !isLeftAlone) await advanceClock(context.ports, record, { lagMs, signal: context.signal });
+  return ok({});
 };
+
+/** The time since this operation paused the node. Zero if it did not, or has already continued the node. */
+function pauseLengthMs({ name, ports, session }: NodeContext): number {
+  const last = session.state.operation?.steps.findLast(
+    ({ action, state }) =>
+      action.node === name && state === 'complete' && ['pause_vm', 'continue_vm'].includes(action.kind),
+  );
+  if (last?.action.kind !== 'pause_vm' || last.endedAt === null) return 0;
+  return Date.parse(ports.clock.now()) - Date.parse(last.endedAt);
+}
 
 async function saveVm(
   context: NodeContext,

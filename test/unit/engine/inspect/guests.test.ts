@@ -42,7 +42,7 @@ test('a slow guest clock is advanced and a correct clock is unchanged', async ()
     { answers: true, problem: null, clockAheadSeconds: -60, clockMoved: true, undone: [] },
     { answers: true, problem: null, clockAheadSeconds: 0, clockMoved: false, undone: [] },
   ]);
-  expect(scripts).toMatchObject([{ script: 'step-clock', arguments: ['60'] }]);
+  expect(scripts).toMatchObject([{ script: 'step-clock', arguments: ['60000'] }]);
   expect((await ask(2)).scripts).toEqual([]);
 });
 
