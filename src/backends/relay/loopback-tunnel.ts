@@ -17,6 +17,7 @@ import { guestLocalhost, type PortForward } from '../../core/spec/spec.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { ForwardLogin } from '../../ports/backend.ts';
 import { poll } from '../control-socket.ts';
+import { ensureSocketDirectory } from '../qemu/files.ts';
 import { abort, logProblem } from './guest-dialer.ts';
 import { keysLink, type RelayMessage } from './protocol.ts';
 
@@ -109,6 +110,11 @@ export class LoopbackTunnel {
   async #connect(login: Login): Promise<string | null> {
     const { login: account, tunnelSocket } = this.#config;
     if (account === undefined || tunnelSocket === undefined) return null;
+    const earlier = login.connection;
+    const socket = await earlier;
+    // A cleaner of temporary files may have deleted the socket. Its login still serves the open connections.
+    if (socket !== null && !existsSync(socket) && login.connection === earlier) login.connection = null;
+    else if (earlier !== null && socket === null) return null;
     const forget = (): void => {
       if (login.connection === connection) login.connection = null;
     };
@@ -123,6 +129,7 @@ function isFull({ limit }: Server): boolean {
 }
 
 async function logIn(login: ForwardLogin, socket: string, onEnd: () => void): Promise<string | null> {
+  if (!ensureSocketDirectory(socket).ok) throw new Error(`${dirname(socket)} is not a private directory`);
   const link = keysLink(socket);
   await Promise.all([socket, link].map((path) => rm(path, { force: true })));
   await symlink(login.keysDirectory, link);

@@ -15,7 +15,14 @@ import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
 import { sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { controlSocket } from '../switch/protocol.ts';
-import { type InventoryAccess, parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
+import {
+  type InventoryAccess,
+  keysLink,
+  parseRelayMessage,
+  relayFlag,
+  type RelayMessage,
+  relayScript,
+} from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 5_000;
@@ -94,7 +101,9 @@ function inventoryAccess(target: VmTarget, { ssh }: RelayConfig, { processes }: 
 
 /** A relay exits with its VM, but the next launch needs its ports at once. The VM must be proven gone. */
 export async function stopRelay(target: VmTarget, lock: LockCheck, host: QemuHost): Promise<Result<void>> {
-  if (!existsSync(relaySockets(target.sockets).control)) return ok(undefined);
+  const { control, tunnel } = relaySockets(target.sockets);
+  // A relay whose directory was deleted creates only the files of its tunnel again.
+  if (!existsSync(control) && !existsSync(keysLink(tunnel))) return ok(undefined);
   const killed = await killRelays(target, lock, host);
   return killed.ok ? ok(undefined) : killed;
 }

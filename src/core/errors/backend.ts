@@ -61,9 +61,11 @@ export const qemuTexts = {
     explanation: "Paddock cannot verify that a process or socket belongs to the node's VM, so it did not act on it.",
   }),
   /** The connection failed before the command was sent, so the command had no effect. */
-  vm_unreachable: defineError<{ node: string; detail: string }>({
+  /** `remedy` is set if the VM runs, but the socket of its monitor is gone. */
+  vm_unreachable: defineError<{ node: string; detail: string; remedy?: 'restart' }>({
     class: 'runtime',
     message: (f) => `node ${f.node}: cannot connect to QEMU (${f.detail})`,
+    next: (f) => (f.remedy === undefined ? [] : [['restart', f.node]]),
     explanation: "Paddock could not connect to QEMU's monitor, so the request was not sent.",
   }),
   /**

@@ -1,4 +1,5 @@
-import { writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
@@ -70,6 +71,20 @@ withRealQemu(() => {
     await expect.poll(logins).toEqual([]);
     await lab.check('up');
     await expectBothServers();
+  });
+
+  test('works after the runtime directory is deleted, when only a restart can change the forwards', async () => {
+    await expectBothServers();
+    const runtime = join(lab.folder, 'run');
+    rmSync(runtime, { recursive: true });
+    await expectBothServers();
+    writeFileSync(lab.manifest, manifest(forwards.slice(0, 2)));
+    const { json } = await lab.runJson('up');
+    expect(json.failures).toMatchObject([{ reason: 'vm_unreachable' }]);
+    expect(json.next[0]).toMatch(/ restart meta$/u);
+    await lab.check('stop');
+    expect(readdirSync(runtime, { recursive: true }).filter((name) => /\.tk?$/u.test(name))).toEqual([]);
+    await lab.check('up');
   });
 
   test('works after a restart, and after an export and an import', async () => {
