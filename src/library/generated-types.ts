@@ -512,6 +512,7 @@ export type ReasonCode =
   | 'script_unreadable'
   | 'secret_missing'
   | 'several_documents'
+  | 'share_blocks_boot'
   | 'share_guest_dir_tracked'
   | 'share_needs_9p'
   | 'share_needs_root'

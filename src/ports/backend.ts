@@ -405,6 +405,8 @@ export interface ExportRequest extends DiskSource {
 export interface ShutdownOptions {
   /** Ends a VM that answers on its monitor without asking its guest. Unlike `force`, it permits no signals. */
   readonly skipsShutdown?: boolean;
+  /** Tries `shutDown` first, and presses the power button only if the guest was not reached. */
+  readonly avoidsPowerButton?: boolean;
   /** Requests a shutdown inside the guest when the monitor is gone. Returns false if the guest was not reached. */
   readonly shutDown?: () => Promise<boolean>;
   /** Called once, when the wait for the guest to shut down begins. */

@@ -113,6 +113,16 @@ export const shareTexts = {
     explanation: 'The guest kernel has no 9p, and virtiofs is unavailable. Install virtiofsd, or use another image.',
     commands: ['doctor'],
   }),
+  share_blocks_boot: defineError<{ node: NodeName; guest: string }>({
+    class: 'runtime',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: the guest cannot finish booting, because the server of the share ${f.guest} has exited`,
+    next: (f) => [['restart', f.node]],
+    explanation:
+      "A share's server on the host has exited, so the guest hangs when it mounts the share. QEMU cannot reconnect to a server, so restart the node.",
+    commands: ['restart'],
+  }),
   share_server_left: defineError<{ sockets: readonly string[] }>({
     class: 'runtime',
     left: 'known',

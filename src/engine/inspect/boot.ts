@@ -9,10 +9,14 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestTarget, ReadyGuest } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { shareServerWarnings } from '../shares/inspect.ts';
 import { examineLockout } from './lockout.ts';
 import { LockoutWatch } from './lockout-watch.ts';
 
-export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'guest' | 'hypervisor' | 'layout' | 'rootShell'>;
+export type BootPorts = Pick<
+  EnginePorts,
+  'clock' | 'events' | 'guest' | 'hypervisor' | 'layout' | 'processes' | 'rootShell' | 'shareServers'
+>;
 
 export interface WaitControls {
   /** Aborts the wait. */
@@ -37,6 +41,8 @@ interface LoginWait {
 
 /** The console can mislead, so a login during this time overrules it. */
 const deadEndGraceMs = 30_000;
+/** A guest that was up when a share's server exited still answers, and gets this time to do so. */
+const lostShareGraceMs = 10_000;
 const silenceMs = 60_000;
 /** Output that precedes the wait is shown after this time, because a guest that is up would have answered. */
 const earlierOutputMs = 5_000;
@@ -46,6 +52,7 @@ const userDataHint = '; its user data may have prevented cloud-init from creatin
 /**
  * Runs `wait` and reports the progress of the boot meanwhile. Aborts it with `guest_not_ready` if the boot stays at a
  * dead end, or the guest has locked Paddock out. A failure with that reason names the lock-out or quotes the console.
+ * Aborts it with `share_blocks_boot` if a share's server has exited, because the guest then hangs in the mount.
  */
 export async function watchBoot<T>(
   ports: BootPorts,
@@ -55,21 +62,30 @@ export async function watchBoot<T>(
   const watch = new BootWatch(ports, record);
   const finished = new AbortController();
   const isStuck = new AbortController();
+  const lostShare = new AbortController();
+  let servedAtMs = ports.clock.monotonicMs();
   const logins = new LockoutWatch(ports, record, { signal: finished.signal, awaitsReboot });
   const watching = ports.hypervisor.watchConsole(vmTarget(ports.layout, record), finished.signal, (log) => {
     if (watch.update(log) === 'stuck') isStuck.abort();
+    if (shareServerWarnings(ports, record).length === 0) servedAtMs = ports.clock.monotonicMs();
+    else if (ports.clock.monotonicMs() - servedAtMs >= lostShareGraceMs) lostShare.abort();
     // A first boot installs the keys and the login user at a time that the console does not show.
     if (!isFirstBoot(record) && logins.update(watch.progress) === 'locked_out') isStuck.abort();
   });
   const stopWatching = (): void => {
     finished.abort();
   };
-  const result = await wait({ signal: AbortSignal.any([signal, isStuck.signal]), stopWatching }).finally(stopWatching);
+  const hasStopped = AbortSignal.any([isStuck.signal, lostShare.signal]);
+  const result = await wait({ signal: AbortSignal.any([signal, hasStopped]), stopWatching }).finally(stopWatching);
   const log = await watching;
   await logins.finish();
   if (result.ok || signal.aborted) return result;
+  const [lost] = lostShare.signal.aborted ? shareServerWarnings(ports, record) : [];
+  // The servers also exit with their VM.
+  if (lost !== undefined && (await ports.hypervisor.observe(vmTarget(ports.layout, record))).kind === 'running')
+    return fail(failure('share_blocks_boot', { node: record.name, guest: lost.guest }));
   const progress = readBootProgress(log);
-  const failures = isStuck.signal.aborted
+  const failures = hasStopped.aborted
     ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
     : result.failures;
   const lockout =
@@ -97,17 +113,17 @@ export async function checkOrAwaitLogin(
 }
 
 /**
- * True if the boot has stopped before any kernel ran. Such a guest ignores the power button, and has nothing to write.
- * The console can mislead, so a login overrules it.
+ * True if the boot has stopped before any kernel ran, or cannot reach its login prompt because a share's server has
+ * exited. Such a guest ignores the power button, and has nothing to write. The console can mislead, so a login overrules it.
  */
-export async function isStuckBeforeKernel(
-  { guest, hypervisor, layout }: Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>,
-  record: NodeRecord,
-): Promise<boolean> {
+export async function isBootStuck(ports: BootPorts, record: NodeRecord): Promise<boolean> {
+  const { guest, hypervisor, layout } = ports;
   const log = await hypervisor.watchConsole(vmTarget(layout, record), AbortSignal.abort(), () => undefined);
-  const { stage, deadEnd } = readBootProgress(log);
-  if (stage !== 'firmware' && stage !== 'boot loader') return false;
-  if (deadEnd === null || !deadEndsBeforeKernel.has(deadEnd.kind)) return false;
+  const { stage, deadEnd, hasLoginPrompt } = readBootProgress(log);
+  const isBeforeKernel = stage === 'firmware' || stage === 'boot loader';
+  const lacksKernel = isBeforeKernel && deadEnd !== null && deadEndsBeforeKernel.has(deadEnd.kind);
+  const lacksShare = stage !== null && !hasLoginPrompt && shareServerWarnings(ports, record).length > 0;
+  if (!lacksKernel && !lacksShare) return false;
   const target = guestTarget(record);
   const login = target.ok ? await guest.check(target.value) : target;
   return !login.ok && login.failures.every(({ reason }) => reason === 'guest_not_ready');

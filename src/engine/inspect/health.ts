@@ -10,6 +10,7 @@ import { findFailedUnits } from './failed-units.ts';
 import { loopbackServerWarnings } from './forwards.ts';
 import { probeGuest } from './guests.ts';
 import { findLockout, maxParallelLogins } from './lockout.ts';
+import { shareServerWarnings } from '../shares/inspect.ts';
 import { watcherWarnings } from '../shares/watcher-check.ts';
 import { probeFileSystems } from './unwritable.ts';
 
@@ -65,7 +66,8 @@ async function checkNode(
   const lockout = await findLockout(ports, record, query.signal);
   if (lockout !== null) return withLockout(node, guest, lockout);
   // A slow SSH server also resets connections, while it reloads.
-  if (!guest.answers && node.observed === 'running' && node.faults === undefined) {
+  const mayAnswer = node.faults === undefined && shareServerWarnings(ports, record).length === 0;
+  if (!guest.answers && node.observed === 'running' && mayAnswer) {
     const patienceMs = Math.max(minPatienceMs, (record.bootTimeoutSeconds ?? 0) * 1000 * patienceFraction);
     ports.events.emit({ kind: 'waiting', node: node.name, what: 'ssh in the guest', timeoutMs: patienceMs });
     guest = await probeGuest(ports, record, { ...query, patienceMs });

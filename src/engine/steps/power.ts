@@ -1,9 +1,9 @@
 // Steps that start, park and stop a VM, and that update its port forwards.
 
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
-import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import { type Evidence, findMonitorProblem, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { rootDiskPath } from '../../core/spec/disks.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, persistentDisks, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
@@ -18,7 +18,7 @@ import { formatForwards } from '../../core/state/queries.ts';
 import { withOutputs } from '../../core/state/resources.ts';
 import type { VmConfig, VmTarget, WantedForwards } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
-import { isStuckBeforeKernel } from '../inspect/boot.ts';
+import { isBootStuck } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { forwardCondition, forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
@@ -275,28 +275,28 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   const ended = await terminateSuspendedVm(context, permit);
   if (!ended.ok) return ended;
   const target = vmTarget(context.ports.layout, instance);
+  // A guest's own shutdown hangs when it unmounts a share whose server has exited.
+  const skipsUnmount = shareServerWarnings(context.ports, instance).length > 0;
   const shutDown = () =>
-    shutDownGuest(context.ports.guest, { state, record: getNodeRecord(context), signal: context.signal });
+    shutDownGuest(context.ports.guest, { state, record: getNodeRecord(context), skipsUnmount, signal: context.signal });
   const onWait = (timeoutMs: number): void => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'its guest to shut down', timeoutMs });
   };
-  // A guest spends minutes trying to unmount a share whose server has exited, so a longer wait would not help.
   // After errors on its root disk, a guest may be unable to shut down at all.
   const faults = vmFaults(instance);
   const mayHang = faults.some(
     (fault) => deletesNodes(state) || (fault.kind === 'disk_errors' && fault.disk === rootDiskPath),
   );
   const onTimeout =
-    state.operation === null || mayHang || shareServerWarnings(context.ports, instance).length > 0
-      ? 'ended'
-      : shutdownTimeoutPolicy(state.operation, instance);
+    state.operation === null || mayHang || skipsUnmount ? 'ended' : shutdownTimeoutPolicy(state.operation, instance);
   const skipsShutdown =
-    discardsAllData(state, instance) || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
+    discardsAllData(state, instance) || (!permit.force && (await isBootStuck(context.ports, instance)));
   if (faults.length > 0 && !skipsShutdown && !permit.force) {
     const healed = await healForShutdown(context, permit, record);
     if (!healed.ok && !deletesNodes(state)) return healed;
   }
-  const stopped = await context.ports.hypervisor.stop(permit, target, { skipsShutdown, shutDown, onWait, onTimeout });
+  const options = { skipsShutdown, avoidsPowerButton: skipsUnmount, shutDown, onWait, onTimeout };
+  const stopped = await context.ports.hypervisor.stop(permit, target, options);
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
       (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),
@@ -361,17 +361,22 @@ export async function releaseHostResources(
 interface ShutdownRequest {
   readonly state: LabState;
   readonly record: NodeRecord;
+  /** Ends the guest's programs, flushes its disks and powers it off, without touching a share. */
+  readonly skipsUnmount?: boolean;
   readonly signal: AbortSignal;
 }
 
 /** Requests a clean shutdown over SSH without waiting for it. Returns false if the request was not delivered. */
-export async function shutDownGuest(guest: Guest, { state, record, signal }: ShutdownRequest): Promise<boolean> {
+export async function shutDownGuest(
+  guest: Guest,
+  { state, record, skipsUnmount = false, signal }: ShutdownRequest,
+): Promise<boolean> {
   const target = guestTarget(record);
   const pinned = target.ok ? await guest.pinHostKeys(hostKeyEntries(state)) : target;
   if (!target.ok || !pinned.ok) return false;
   const result = await guest.runScript(target.value, {
     script: 'shut-down',
-    arguments: [],
+    arguments: skipsUnmount ? ['skip-unmount'] : [],
     timeoutMs: shutdownRequestTimeoutMs,
     signal,
   });
@@ -384,11 +389,17 @@ const forwardPorts: Effect<'forward_ports'> = async (context, permit, recordUpda
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   const record = getNodeRecord(context);
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
+  const target = vmTarget(context.ports.layout, record);
   const ports = await settleForwards({ ...context, forwards: permit.ports }, recordUpdate, 'running');
   if (!ports.ok) return ports;
   const wanted = wantedForwards(context, record, record.sshPort, ports.value);
-  const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
-  if (!changed.ok) return changed;
+  const changed = await context.ports.hypervisor.forwardPorts(permit, target, wanted);
+  if (!changed.ok) {
+    const isGone = findMonitorProblem(await context.ports.hypervisor.observe(target))?.isGone === true;
+    const needsRestart = (each: Failure): Failure =>
+      isGone && each.reason === 'vm_unreachable' ? { ...each, remedy: 'restart' } : each;
+    return fail(...changed.failures.map(needsRestart));
+  }
   const forwards = formatForwards(ports.value).join(' ');
   await warnAboutForwards(context, withForwards(forwards)(record));
   return ok({ change: updateNode(context.name, withForwards(forwards)) });

@@ -75,6 +75,12 @@ function findLiveProcess({ process }: VmTarget, evidence: Evidence, { processes 
 }
 
 async function stopGracefully(target: VmTarget, options: StopOptions, host: QemuHost): Promise<Result<StopAttempt>> {
+  if (options.avoidsPowerButton === true && !isImmediate(options) && !(await isFrozen(target, host))) {
+    const outcome = await requestShutdown(target, options, host);
+    if (!outcome.ok) return outcome;
+    if (outcome.value === 'exited') return ok({ how: 'powerdown' });
+    if (outcome.value === 'timed_out') return quitQemu(target, options, host);
+  }
   const pressed = await pressPowerButton(target, options, host);
   if (!pressed.ok) return pressed;
   const answer = pressed.value;
@@ -162,19 +168,28 @@ async function shutDownOverSsh(
 ): Promise<Result<StopAttempt>> {
   const escalate = ok({ how: null, answer });
   if (answer.qmp !== 'no_listener' || options.force) return escalate;
-  const delivered = await runIfLockHeld(options, async () => ok((await options.shutDown?.()) ?? false));
-  if (!delivered.ok) return delivered;
-  if (delivered.value) {
-    const waitMs = host.powerdownTimeoutMs ?? shutdownTimeoutMs;
-    options.onWait?.(waitMs);
-    if (await waitForVmExit(target, host, waitMs)) return ok({ how: 'powerdown' });
-    return options.onTimeout === 'keep_running' ? shutdownTimedOut(target, waitMs) : escalate;
-  }
+  const outcome = await requestShutdown(target, options, host);
+  if (!outcome.ok) return outcome;
+  if (outcome.value === 'exited') return ok({ how: 'powerdown' });
   if (options.onTimeout !== 'keep_running') return escalate;
+  if (outcome.value === 'timed_out') return shutdownTimedOut(target, host.powerdownTimeoutMs ?? shutdownTimeoutMs);
   if (await isStopped(target, host)) return ok({ how: 'powerdown' });
   // The unreachable guest may be paused with unwritten data.
   const detail = 'its monitor is gone and the guest is unreachable over SSH';
   return fail(failure('stop_unconfirmed', { node: target.name, detail, remedy: 'force' }));
+}
+
+async function requestShutdown(
+  target: VmTarget,
+  options: StopOptions,
+  host: QemuHost,
+): Promise<Result<'unreached' | 'exited' | 'timed_out'>> {
+  const delivered = await runIfLockHeld(options, async () => ok((await options.shutDown?.()) ?? false));
+  if (!delivered.ok) return delivered;
+  if (!delivered.value) return ok('unreached');
+  const waitMs = host.powerdownTimeoutMs ?? shutdownTimeoutMs;
+  options.onWait?.(waitMs);
+  return ok((await waitForVmExit(target, host, waitMs)) ? 'exited' : 'timed_out');
 }
 
 function shutdownTimedOut({ name: node }: VmTarget, waitedMs: number): Result<never> {

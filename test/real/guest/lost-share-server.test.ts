@@ -1,0 +1,52 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { rootShell } from '../../lab/commands.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const manifest = oneNode.replace(
+  'nodename: meta',
+  '$&, vm_shares: [{ host: src, guest: /src, readonly: false }], vm_disks: [{ path: /data, size: 64MiB, fs: ext4 }]',
+);
+
+/** Writes a file only when it is told to exit. */
+const service = `setsid sh -c 'trap "sleep 1; echo saved >/data/service; exit" TERM; trap "" HUP; while :; do sleep 1; done'`;
+const detached = '</dev/null >/dev/null 2>&1 &';
+
+withRealQemu(() => {
+  test("no command waits for a shutdown or a boot that needs a share's dead server", async () => {
+    const lab = openLab({ manifest }).with({ trim: true });
+    onTestFinished(() => lab.close());
+    mkdirSync(join(lab.folder, 'src'));
+    const killServer = async () => {
+      const pids = execFileSync('pgrep', ['-f', `virtiofsd.*--socket-path=${lab.folder}/`], { encoding: 'utf8' });
+      for (const pid of pids.trim().split('\n')) process.kill(Number(pid), 'SIGKILL');
+      await expect
+        .poll(async () => (await lab.json('status')).nodes[0].warningDetails)
+        .toMatchObject([{ reason: 'share_server_exited' }]);
+    };
+    await lab.check('up');
+    await lab.guest('meta', `${service} ${detached}`, rootShell);
+    await killServer();
+    await lab.guest('meta', `ls /src ${detached} echo root >/root/file; echo data >/data/file`, rootShell);
+    await lab.check('stop');
+    // A shutdown that times out ends with `quit`.
+    expect(lab.state().nodes.meta.vm.outputs.stoppedBy).toBe('powerdown');
+
+    const starting = lab.runJson('start');
+    await expect.poll(() => lab.state().nodes.meta.vm.outputs.power).toBe('running');
+    await killServer();
+    const blocked = { failures: [{ reason: 'share_blocks_boot', next: ['paddock restart meta'] }] };
+    expect((await starting).json).toMatchObject(blocked);
+    expect((await lab.runJson('up')).json).toMatchObject(blocked);
+    expect((await lab.check('restart')).stderr).not.toContain('to shut down');
+    expect(await lab.guest('meta', 'cat /root/file /data/file /data/service', rootShell)).toBe('root\ndata\nsaved');
+
+    await killServer();
+    await lab.check('purge --yes');
+    expect(lab.vms()).toEqual([]);
+  });
+});
