@@ -165,6 +165,10 @@ describe('the mini guest', needs('QEMU and the mini image', present), () => {
     expect(kib).toBeGreaterThan(1.8 * 1024 * 1024);
   });
 
+  it('mounts its root with discard, so that deleted files free their space on the host', () => {
+    expect(inGuest('awk', '$2 == "/" { print $4 }', '/proc/mounts').split(',')).toContain('discard');
+  });
+
   it('keeps time under load', () => {
     // The host's time is known only to lie between the start and the end of the command.
     const readClock = () => {
