@@ -74,7 +74,8 @@ async function claim(labs: Labs, lab: SelectedLab, { file, inherits }: LabQuery)
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
 export async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | null> {
   if (lab.selectedBy !== 'directory') return lab.selectedBy === 'name' ? lab.name : null;
-  const isPlain = query.file === null && query.opened === undefined;
+  // The name of a lab that is not registered yet selects nothing.
+  const isPlain = lab.project === null || (query.file === null && query.opened === undefined);
   return isPlain || (await selects({ ...query, file: null, opened: undefined }, lab)) ? query.lab : lab.name;
 }
 

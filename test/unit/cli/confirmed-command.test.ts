@@ -36,6 +36,7 @@ const hostChange = (planner: string): Form[] => [
 ];
 
 const forms: Record<string, readonly Form[]> = {
+  up: [{ args: '--reset-corrupt-disks', before: ['stop meta'] }],
   recreate: [{ args: '' }, { args: 'meta' }],
   destroy: [{ args: '' }, { args: 'meta' }],
   purge: [{ args: '' }],
@@ -90,10 +91,11 @@ test('every command that asks for confirmation has a form', () => {
 const tested = byTier({ default: asking.filter(({ name }) => name === 'snapshot restore'), release: asking });
 
 describe.each(tested)('$name', ({ name, options }) => {
-  // A dry run does not ask.
+  // A dry run does not ask, and `up` resets no disk without waiting for the guest.
   const added = options
     .map(({ flags }) => /(--[\w-]+)( <)?/u.exec(flags))
     .filter(([, flag]) => flag !== '--yes' && flag !== '--dry-run')
+    .filter(([, flag]) => name !== 'up' || flag !== '--no-wait')
     .map(([, flag, takesValue]) => (takesValue ? `${flag} ${values[flag] ?? 'VALUE'}` : flag));
 
   const cases = byTier({ default: ['--disk-only'], release: ['', '--home /absent', ...added] });
@@ -129,7 +131,8 @@ async function runWithoutTerminal(name: string, form: Form, option: string) {
       /paddock-[a-z-]+-\d{8}T\d{6}Z/u.exec(JSON.stringify(await succeed(saved, 'disk list')))[0],
     );
   if (line.includes('HASH')) {
-    const { planHash } = await succeed(saved, `${name === 'recreate' ? 'plan' : `${name} --dry-run`} ${form.args}`);
+    const preview = { up: 'plan', recreate: `plan ${form.args}` }[name] ?? `${name} --dry-run ${form.args}`;
+    const { planHash } = await succeed(saved, preview);
     line = line.replace('HASH', planHash);
   }
   const cli = form.prepare?.(saved) ?? saved;
