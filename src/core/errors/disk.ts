@@ -93,7 +93,7 @@ export const diskTexts = {
       ['up', node],
     ],
     explanation:
-      'A data disk is not mounted, so its data would go to the root disk. No step runs on the node, but exec and ssh work. Repair the disk, and run up again.',
+      'A data disk is not mounted, so its data would go to the root disk and no step runs on the node. Repair the disk with exec or ssh, and run up again.',
     details: [
       'A repair changes the disk. To keep a copy, first stop the node and run disk export.',
       'up --reset-corrupt-disks saves a corrupt disk as a snapshot, and reformats it.',

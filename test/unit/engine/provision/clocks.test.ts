@@ -12,8 +12,8 @@ async function run(names: readonly string[], { aheadSeconds = 0, exitStatus = 0 
   const check = vi.fn(async (target) =>
     ok({ ...(await ports.guest.check(target)).value, clockAheadSeconds: guest.aheadSeconds }),
   );
-  const runScript = async (_target, { arguments: [seconds] }) => {
-    if (exitStatus === 0) guest.aheadSeconds += Number(seconds);
+  const runScript = async (_target, { arguments: [milliseconds] }) => {
+    if (exitStatus === 0) guest.aheadSeconds += Number(milliseconds) / 1000;
     return ok({ exitStatus, stdout: '', stderr: '' });
   };
   const runStep = (target, request) => {

@@ -251,14 +251,21 @@ describe('skipping', () => {
   const text = withSteps(steps, { vars: 'vm_mtu: 9000' });
   const settings = ['meta guest settings', 'db-1 guest settings'];
 
-  test.each([
-    [{ provision: false }, settings],
-    [{ wait: 'running' }, []],
-  ])('%j runs %j, and provision runs the rest', async (options, runs) => {
+  test('--no-provision runs the settings, and provision runs the rest', async () => {
     const it = lab();
-    expect(valueOf(await apply(it.ports, text, options)).status).toBe('complete');
-    expect(it.host.steps.runs).toEqual(runs);
+    expect(valueOf(await apply(it.ports, text, { provision: false })).status).toBe('complete');
+    expect(it.host.steps.runs).toEqual(settings);
     valueOf(await provision(it.ports, text));
+    expect(it.host.steps.runs).toEqual([...settings, ...allRuns]);
+  });
+
+  test('--no-wait runs nothing, and the steps wait until up has mounted the data disks', async () => {
+    const it = lab();
+    expect(valueOf(await apply(it.ports, text, { wait: 'running' })).status).toBe('complete');
+    expect(it.host.steps.runs).toEqual([]);
+    expect(JSON.stringify(await provision(it.ports, text))).toContain('"reason":"disk_not_mounted"');
+    expect(it.host.steps.runs).toEqual(settings);
+    valueOf(await apply(it.ports, text));
     expect(it.host.steps.runs).toEqual([...settings, ...allRuns]);
   });
 
