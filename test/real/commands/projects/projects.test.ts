@@ -63,7 +63,7 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
 
   const deleteTwice = async (project: string, survivor: string) => {
     writeFileSync(manifest(project), 'all: [');
-    await run(project, ['destroy', '--yes']);
+    await run(project, ['destroy', '--yes', '--ignore-manifest']);
     rmSync(manifest(project));
     await run(project, ['purge', '--yes']);
     // Without its manifest and its lab, the directory is no project.
