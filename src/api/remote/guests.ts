@@ -76,7 +76,7 @@ export async function readSshConfig(
     : [];
   const hosts = listed.value.map((host) => {
     const [node = ''] = host.names;
-    const qualified = layout.name === undefined ? [] : [`${node}.${layout.name}`];
+    const qualified = layout.name === undefined ? [] : [qualifiedName(node, layout.name)];
     // A block for the server's own name would make its proxy command call itself.
     const names = (use === 'install' ? [qualifiedName(node, layout.name)] : [...host.names, ...qualified]).filter(
       (name) => /^[\w.-]+$/u.test(name) && name !== hostOf(lab.record.server),

@@ -55,7 +55,8 @@ export async function releaseLab(env: Env, name: string, { ifSafe = false } = {}
   const labs = await readLabs(env);
   if (!labs.ok) return labs;
   const lab = labs.value.named(name);
-  const others = new Labs(env, labs.value.all.toSpliced(labs.value.all.indexOf(lab), 1));
+  const remaining = labs.value.all.filter((each) => each !== lab);
+  const others = new Labs(env, remaining);
   const next = ifSafe && lab.project && isInPlace(lab) ? await findProject(lab.project, others) : null;
   if (next !== lab.project && others.mainOf(next) !== undefined) return ok(false);
   const kept = await labs.value.keepOthersSecondary(lab);

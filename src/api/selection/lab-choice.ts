@@ -80,7 +80,10 @@ export async function labOption(lab: SelectedLab, query: LabQuery): Promise<stri
 }
 
 /** The lab's last manifest may now be in another project, whose lab the `-f` of a suggested command would select. */
-export async function keepingLab(last: string | null, { selected, env, cwd }: Omit<LabLocation, 'home'>) {
+export async function keepingLab(
+  last: string | null,
+  { selected, env, cwd }: Omit<LabLocation, 'home'>,
+): Promise<{ readonly file: string | null; readonly lab?: string | null }> {
   if (last === null || selected?.selectedBy !== 'directory') return { file: last };
   if (await selects({ env, cwd, file: last, home: null, lab: '.' }, selected)) return { file: last };
   const own = join(selected.project ?? '/', basename(last));

@@ -6,7 +6,7 @@ import type { Project } from './project.ts';
 import { type Recording, textOf } from './recording.ts';
 import { placeholderFor } from './secrets.ts';
 
-/** Shorter text, such as the 3 of WORKERS=3, cannot be told from a counter or an option. */
+/** A shorter value, such as the 3 in WORKERS=3, would also match unrelated numbers and options in a script. */
 const minLength = 4;
 /** The start of a longer value identifies it. */
 const maxPatternLength = 1000;

@@ -114,7 +114,7 @@ export const operationSchema = z.strictObject({
   startedAt: instant,
   /** `image` is the value of `--image`. */
   manifest: z.strictObject({ path: text, sha256: text, image: text.exactOptional() }).nullable(),
-  /** Where a command that applies a manifest was run. Absent if that was the manifest's directory. */
+  /** No longer written or read. Stored operations of 0.10 and earlier have it. */
   workingDirectory: text.exactOptional(),
   /** Hash of the authorized plan, if the command has one. */
   planHash: text.nullable(),
