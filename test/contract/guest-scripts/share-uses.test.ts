@@ -23,6 +23,23 @@ test.each([
   );
 });
 
+test.each([
+  ["'share/a disk'", true],
+  ["-r 'share/a disk'", false],
+  ['outside', false],
+])('a loop device from losetup %s could overwrite a shared file: %s', { tags: ['root'] }, (operands, overwrites) => {
+  const cwd = temporaryDirectory('paddock-writers-');
+  const command = findWriterCommand.slice(2).map((word) => word.replace(' - virtiofs ', ' - tmpfs stand-in '));
+  const script = `mkdir share; mount -t tmpfs stand-in share; truncate -s 1M 'share/a disk' outside
+    loop=$(losetup -f --show ${operands}); trap 'losetup -d $loop' EXIT; "$@"`;
+  const argv = ['--mount', '--pid', '--fork', '--mount-proc', 'sh', '-ec', script, 'sh', ...command];
+  expect(spawnSync('unshare', argv, { cwd, encoding: 'utf8' })).toMatchObject(
+    overwrites
+      ? { status: writerFoundStatus, stdout: expect.stringContaining(`${cwd}/share/a disk`) }
+      : { status: 0, stdout: '' },
+  );
+});
+
 const mounts = [
   '30 1 0:30 / /src rw - virtiofs paddock-share-0 rw',
   '31 1 0:31 / /run/paddock-git/paddock-git-0 rw - virtiofs paddock-git-0 rw',

@@ -165,6 +165,15 @@ withRealQemu(() => {
       await lab.guest('meta', 'sudo kill $(cat /tmp/held); sudo rm /tmp/held');
     });
 
+    test('a loop device on a shared file prevents a save', async () => {
+      await lab.guest('meta', 'truncate -s 1M /src/disk.img && sudo modprobe loop && sudo losetup -f /src/disk.img');
+      expect((await lab.runJson('snapshot save refused')).json).toMatchObject({
+        reason: 'memory_not_savable',
+        message: expect.stringContaining('/src/disk.img'),
+      });
+      await lab.guest('meta', 'sudo losetup -d /dev/loop0 && rm /src/disk.img');
+    });
+
     test('a writable mapping prevents a save until its program ends', async () => {
       await startInGuest('/src', [...perl, mapper]);
       expect((await lab.runJson('suspend')).json).toMatchObject({
