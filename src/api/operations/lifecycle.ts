@@ -128,9 +128,7 @@ export function unprotect(
     const engine = await import('../../engine/commands/nodes/unprotect.ts');
     const { disk: path = null, yes = false } = request;
     if (path !== null) return engine.unprotectDisk(ports, { scope, path, yes, signal: context.signal });
-    const { readPendingProtection } = await import('../pending-protection.ts');
-    const pending = await readPendingProtection(ports, { scope, cwd: context.cwd });
-    const protectedNodes = pending.ok ? pending.value.protectedNodes : [];
+    const protectedNodes = await protectedByManifest(ports, context);
     return engine.unprotect(ports, { scope, protectedNodes, signal: context.signal });
   });
 }
@@ -169,6 +167,7 @@ export function restoreSnapshot(
       keepClock,
       wait,
       parallel,
+      protectedNodes: await protectedByManifest(ports, context),
       signal: context.signal,
     });
   });
@@ -191,9 +190,11 @@ export function previewSnapshotChange(
   const { command, name, diskOnly = false } = request;
   return withScope(request, context, async (ports, scope) => {
     const change = { name, scope, diskOnly, yes: false, signal: context.signal };
-    if (command === 'snapshot restore')
-      return (await import('../../engine/commands/snapshots/restore.ts')).previewSnapshotRestore(ports, change);
-    return (await import('../../engine/commands/snapshots/snapshot.ts')).previewSnapshotDeletion(ports, change);
+    if (command === 'snapshot delete')
+      return (await import('../../engine/commands/snapshots/snapshot.ts')).previewSnapshotDeletion(ports, change);
+    const snapshots = await import('../../engine/commands/snapshots/restore.ts');
+    const protectedNodes = await protectedByManifest(ports, context);
+    return snapshots.previewSnapshotRestore(ports, { ...change, protectedNodes });
   });
 }
 
@@ -204,7 +205,7 @@ export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDi
     if (!node.ok) return node;
     const disks = await import('../../engine/commands/disks/disk.ts');
     const change = { node: node.value, path, snapshot, yes, signal: context.signal };
-    const report = await withPorts(context, (ports) => disks[action](ports, change));
+    const report = await withProtection(context, change, disks[action]);
     return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
   };
 }
@@ -217,7 +218,7 @@ export async function importDisk(
   if (!node.ok) return node;
   const disks = await import('../../engine/commands/disks/import.ts');
   const change = { node: node.value, path, file, yes, signal: context.signal };
-  const report = await withPorts(context, (ports) => disks.importDisk(ports, change));
+  const report = await withProtection(context, change, disks.importDisk);
   return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
 }
 
@@ -234,7 +235,7 @@ export async function previewDiskChange(
   if (!node.ok) return node;
   const disks = await import('../../engine/commands/disks/disk.ts');
   const change = { node: node.value, path, snapshot, yes: false, signal: context.signal };
-  return withPorts(context, (ports) => disks.previewDiskCommand(ports, command, change));
+  return withProtection(context, change, (ports, asked) => disks.previewDiskCommand(ports, command, asked));
 }
 
 export async function previewDiskImport(
@@ -245,7 +246,7 @@ export async function previewDiskImport(
   if (!node.ok) return node;
   const disks = await import('../../engine/commands/disks/import.ts');
   const change = { node: node.value, path, file, yes: false, signal: context.signal };
-  return withPorts(context, (ports) => disks.previewDiskImport(ports, change));
+  return withProtection(context, change, disks.previewDiskImport);
 }
 
 export function recover(
@@ -291,6 +292,24 @@ function changeNodes(
     const report = await run(ports, scope);
     return report.ok ? ok({ report: report.value, scope }) : report;
   });
+}
+
+/** Adds the nodes that the manifest protects to a change. */
+function withProtection<Change, T>(
+  context: OperationContext,
+  change: Change,
+  run: (ports: LabPorts, change: Change) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  return withPorts(context, async (ports) =>
+    run(ports, { ...change, protectedNodes: await protectedByManifest(ports, context) }),
+  );
+}
+
+/** An invalid manifest protects no node, because it must not keep a user from repairing a lab. */
+async function protectedByManifest(ports: LabPorts, { cwd }: OperationContext): Promise<readonly string[]> {
+  const { readPendingProtection } = await import('../pending-protection.ts');
+  const pending = await readPendingProtection(ports, { scope: null, cwd });
+  return pending.ok ? pending.value.protectedNodes : [];
 }
 
 async function destroyRequest(

@@ -10,6 +10,7 @@ import { labPaths } from '../state/paths.ts';
 import type { Resource } from '../state/resources.ts';
 import type { Action, ActionOf, Authorized, Grant } from './actions.ts';
 import { suspensionFailures } from './blockers.ts';
+import { isNodeProtected, type ManifestProtection } from './authorize-state.ts';
 import { selectNodes } from './desired.ts';
 
 export type DiskCommand = 'disk restore' | 'disk delete-snapshot';
@@ -102,11 +103,13 @@ export type AuthorizedImport = Authorized<
   )
 >;
 
+interface DiskTarget extends ManifestProtection {
+  readonly node: string;
+  readonly path: string;
+}
+
 /** Authorizes replacing the contents of a data disk, or of the root disk, whose `diskUuid` is null. */
-export function authorizeImport(
-  state: LabState,
-  { node, path }: { readonly node: string; readonly path: string },
-): Result<AuthorizedImport> {
+export function authorizeImport(state: LabState, { node, path, ...pending }: DiskTarget): Result<AuthorizedImport> {
   const selected = selectNodes([node], { nodes: Object.values(state.nodes), skipped: [] });
   if (!selected.ok) return selected;
   const record = state.nodes[node];
@@ -117,7 +120,7 @@ export function authorizeImport(
     return fail(diskRefusal('not_created', { record, named, path }));
   if ('refuse' in authority) return fail(diskRefusal(authority.refuse, { record, named, path }));
   if (named === null && path !== rootDiskPath) return fail(unknownDisk(record, path));
-  if (state.lab?.applied[node]?.protect === true)
+  if (isNodeProtected(state, node, pending))
     return fail(failure('node_protected', { nodes: [record.name], command: 'disk import' }));
   const [blocker] = [...suspensionFailures(record), ...unfinishedRestores(record).map((each) => each.failure)];
   if (blocker !== undefined) return fail(blocker);
@@ -150,11 +153,11 @@ interface AuthorizedRetainedDisk {
 /** Authorizes deleting the most recently retained disk with this node name and mount path. */
 export function authorizeRetainedDisk(
   state: LabState,
-  { node, path }: { readonly node: string; readonly path: string },
+  { node, path, ...pending }: DiskTarget,
 ): Result<AuthorizedRetainedDisk> {
   const retained = retainedDisksOf(state, node);
   const disk = retained.find((each) => each.path === path);
-  if (disk !== undefined && state.lab?.applied[disk.node]?.protect === true) {
+  if (disk !== undefined && isNodeProtected(state, disk.node, pending)) {
     return fail(failure('node_protected', { nodes: [disk.node], command: 'disk delete' }));
   }
   if (disk !== undefined) return ok({ disk, grant: { kind: 'delete_retained', node: null } as DeletionGrant });

@@ -20,7 +20,7 @@ import {
   withoutMemory,
 } from '../state/snapshots.ts';
 import { type Action, type ActionOf, type Authorized, type MutatingCommand } from './actions.ts';
-import { authorizeState } from './authorize-state.ts';
+import { authorizeState, isNodeProtected, type ManifestProtection } from './authorize-state.ts';
 import { addedDiskActions, startActions, suspendCleanupActions } from './step-sequences.ts';
 
 /** Permits writing and deleting the data of one snapshot on one node. The current disk contents stay. */
@@ -102,18 +102,18 @@ export function authorizeRestore(
   state: LabState,
   name: string,
   scope: readonly string[] | null,
-  contents: 'memory' | 'disks',
+  { diskOnly, ...pending }: ManifestProtection & { readonly diskOnly?: boolean },
 ): Result<AuthorizedSnapshot<RestoreGrant>> {
   const found = findLabSnapshot(state, name);
   if (found?.complete !== true) return notFound(state, name);
-  const snapshot = contents === 'disks' ? withoutMemory(found) : found;
+  const snapshot = diskOnly === true ? withoutMemory(found) : found;
   const chosen = selectSavedNodes(state, snapshot, scope, 'restore');
   if (!chosen.ok) return chosen;
   const nodes = chosen.value;
   const names = nodes.map((saved) => saved.name);
   const selected = selectStartable(state, names);
   if (!selected.ok) return selected;
-  const protectedNodes = names.filter((node) => state.lab?.applied[node]?.protect === true);
+  const protectedNodes = names.filter((node) => isNodeProtected(state, node, pending));
   if (protectedNodes.length > 0)
     return fail(failure('node_protected', { nodes: protectedNodes, command: 'snapshot restore' }));
   const grants = nodes.map(

@@ -10,7 +10,12 @@ import { sortedNodeRecords, selectNodes } from './desired.ts';
 
 export type StateCommand = 'start' | 'stop' | 'restart' | 'suspend' | 'resume' | 'destroy' | 'purge';
 
-interface AuthorizeStateRequest {
+export interface ManifestProtection {
+  /** Protected in addition to the nodes that the state protects. */
+  readonly protectedNodes?: readonly string[];
+}
+
+interface AuthorizeStateRequest extends ManifestProtection {
   readonly command: StateCommand;
   readonly state: LabState | null;
   /** Node names from the command line, or null for the whole lab. */
@@ -18,8 +23,6 @@ interface AuthorizeStateRequest {
   readonly force: boolean;
   /** Valid only for the whole lab. `purge` implies it. */
   readonly deletePersistent: boolean;
-  /** Protected in addition to the nodes that the state protects. */
-  readonly protectedNodes?: readonly string[];
 }
 
 interface StateDecision {
@@ -110,14 +113,18 @@ function phaseFailures(decisions: readonly StateDecision[]): readonly Failure[] 
   });
 }
 
+export function isNodeProtected(state: LabState | null, node: string, { protectedNodes }: ManifestProtection): boolean {
+  return state?.lab?.applied[node]?.protect === true || protectedNodes?.includes(node) === true;
+}
+
 function destroyProtectionFailures(
   decisions: readonly StateDecision[],
-  { command, state, protectedNodes = [] }: AuthorizeStateRequest,
+  { command, state, ...pending }: AuthorizeStateRequest,
 ): readonly Failure[] {
   const nodes = decisions
     .filter(({ authority }) => 'grant' in authority && authority.grant === 'destroy')
     .map(({ record }) => record.name)
-    .filter((name) => state?.lab?.applied[name]?.protect === true || protectedNodes.includes(name));
+    .filter((name) => isNodeProtected(state, name, pending));
   return nodes.length > 0 ? [failure('node_protected', { nodes, command })] : [];
 }
 

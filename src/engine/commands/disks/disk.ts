@@ -16,6 +16,7 @@ import {
   findDataDisk,
 } from '../../../core/plan/authorize-disk.ts';
 import { requireUnusedDiskSnapshot } from '../../../core/plan/authorize-snapshot.ts';
+import type { ManifestProtection } from '../../../core/plan/authorize-state.ts';
 import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
 import { labCleanupActions } from '../../../core/plan/steps.ts';
 import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
@@ -53,7 +54,7 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../../runtime/report.ts';
 import { inspectRootDisk } from '../../steps/disks.ts';
 
-export interface DiskRequest {
+export interface DiskRequest extends ManifestProtection {
   readonly node: string;
   readonly path: string;
   readonly snapshot: string;

@@ -3,6 +3,7 @@ import { displaySize } from '../../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { DiskFileInfo, ImageInfo } from '../../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../../core/plan/authorize-disk.ts';
+import type { ManifestProtection } from '../../../core/plan/authorize-state.ts';
 import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { parseSavedManifest } from '../../../core/recovery/rebuild.ts';
@@ -22,7 +23,7 @@ import {
   runDiskChange,
 } from './disk.ts';
 
-export interface DiskImportRequest {
+export interface DiskImportRequest extends ManifestProtection {
   readonly node: string;
   /** The mount path of a data disk, or `/`. */
   readonly path: string;

@@ -70,7 +70,7 @@ function restoreMutation(
     command,
     lock: { command, signal, whenFull: 'fail' },
     review: (state) => {
-      const authorized = authorizeRestore(state, name, scope, request.diskOnly === true ? 'disks' : 'memory');
+      const authorized = authorizeRestore(state, name, scope, request);
       if (authorized.ok) return ok({ ...authorized.value, state });
       return fail(...authorized.failures.map((each) => withRestoreOfIntact(each, request)));
     },

@@ -8,6 +8,7 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
+import type { ManifestProtection } from '../../../core/plan/authorize-state.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../../core/report/snapshots.ts';
@@ -35,7 +36,7 @@ export interface SnapshotRequest extends RunOptions {
   readonly yes: boolean;
 }
 
-export interface RestoreSnapshotRequest extends SnapshotRequest {
+export interface RestoreSnapshotRequest extends SnapshotRequest, ManifestProtection {
   /** Defaults to every node of the snapshot. */
   readonly scope?: readonly string[] | null;
   /** Ignores the saved memory, so that the nodes boot. */

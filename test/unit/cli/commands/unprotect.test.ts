@@ -58,6 +58,33 @@ test.each(deletions)('%s honors a vm_protect that up has not applied, until unpr
   expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 0 });
 });
 
+const overwrites = ['snapshot restore saved', 'disk import db / /work/disk.qcow2', 'disk delete db /data'];
+
+/** The node db is stopped, and has a snapshot and a retained disk. */
+async function labWithCopies(edit: string) {
+  const withoutDisk = manifest.replace('true', 'false').replace('db }', 'db, vm_disks: [] }');
+  const cli = await labWithEdit(withoutDisk);
+  for (const line of ['reload db', 'stop', 'snapshot save saved'])
+    expect(await cli.run(line), line).toMatchObject({ exit: 0 });
+  cli.manifests.set('paddock.yml', edit);
+  return cli;
+}
+
+test.each(overwrites)('%s honors a vm_protect that up has not applied, until unprotect', async (line) => {
+  const cli = await labWithCopies(manifest);
+  const before = cli.state();
+  for (const option of ['--yes', '--dry-run'])
+    expect((await cli.run(`${line} ${option}`)).answer.reason, option).toBe('node_protected');
+  expect(cli.state()).toEqual(before);
+  await cli.run('unprotect');
+  expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 0 });
+});
+
+test.each(overwrites)('%s works with an invalid manifest', async (line) => {
+  const cli = await labWithCopies('all: [');
+  expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 0 });
+});
+
 test('unprotect does not cover the next node of that name', async () => {
   const cli = await protectedLab();
   for (const line of ['unprotect db', 'destroy db --yes']) expect(await cli.run(line)).toMatchObject({ exit: 0 });
