@@ -6,7 +6,7 @@
 #   PADDOCK_NO_PROXY                              comma-separated names, addresses and CIDR ranges
 #   PADDOCK_CA_CERTS                              concatenated PEM certificates
 #   PADDOCK_DNS                                   space-separated IPv4 addresses
-#   PADDOCK_DNS_NIC                               `private` if the servers are behind the gateway; may be unset
+#   PADDOCK_DNS_NIC                               changes when the servers must move to another NIC; may be unset
 #   PADDOCK_TIMEZONE, PADDOCK_MTU
 #   PADDOCK_PRIVATE_MAC, PADDOCK_MANAGEMENT_MAC
 # Never pass a proxy URL to printf or echo: they are not builtins in every shell, so the URL would be on a command line.
@@ -243,7 +243,7 @@ set_link_mtu() {
 
 apply_dns() {
   local network_file
-  if [ "$DNS_NIC" = private ]; then find_interface "$PRIVATE_MAC"; else find_interface "$MANAGEMENT_MAC"; fi
+  if [ -e /run/paddock-filter ] || grep -qsx paddock-filter /sys/class/dmi/id/chassis_version; then find_interface "$PRIVATE_MAC"; else find_interface "$MANAGEMENT_MAC"; fi
   network_file=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$(cat "/sys/class/net/$REPLY/ifindex")" 2>/dev/null) || true
   if [ -e "$STATE_DIR/resolv.conf.saved" ]; then
     set_static_dns

@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Adds the default route that DHCP does not provide: that of `vm_default_route: inventory`, or that of a closed node.
+# Adds the default route that DHCP does not provide: that through the gateway, or that of a closed node without it.
 # system-route.sh copies every function whose name starts with `route_` into a script that runs at each boot, so these
 # functions may call only each other and wait_until.
 
@@ -45,35 +45,59 @@ route_add() {
     # Any other default route, such as one through a peer, is more useful to a closed node.
     ip route add default via "$gateway" dev "$device" metric 30000
   elif [ "$status" -eq 0 ]; then
-    ip route add "$gateway" dev "$device" src "$source"
-    ip route add default via "$gateway" dev "$device" src "$source" metric 50
+    route_print_gateway_lines "$gateway" "$source" "$device" "169.254.${address##*.}" | route_run_lines
     route_demote_management
     ! route_is_filtered || route_name_server "$gateway" "$source" "$device"
   fi
   return "$status"
 } 2>/dev/null
 
+# route_print_gateway_lines GATEWAY SOURCE DEVICE PREFIX: logins and forwards come from 10.0.2.2, so answers to it must
+# stay on the management NIC. Only a new connection has no source yet. It gets PREFIX.4, by which these rules and the
+# switch recognize it. The local route provides that address and PREFIX.2 without showing them on an interface.
+route_print_gateway_lines() {
+  echo "route add $1 dev $3 src $2
+route add default via $1 dev $3 src $2 metric 50
+route add local $4.0/29 dev lo table local
+route add 10.0.2.2 via $1 dev $3 src $4.4 table 216
+rule add pref 32762 from 0.0.0.0/32 table 216
+rule add pref 32763 from $4.4/32 table 216"
+}
+
 route_is_filtered() {
   [ -e /run/paddock-filter ] || { read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]; }
 }
 
-# route_name_server GATEWAY ADDRESS DEVICE: DHCP names no server to a node with a list, and the switch answers for any
-# address. That of an open node also suits the containers in its saved memory.
+# route_name_server GATEWAY ADDRESS DEVICE: DHCP names no server on a restricted network. The address that it names
+# otherwise also suits the containers in saved memory.
 route_name_server() {
+  local domains='' text='nameserver 10.0.2.3'
+  read -r REPLY </sys/class/dmi/id/chassis_serial
+  case $REPLY in paddock-search:*) domains=${REPLY#*:} text="search $domains
+$text" ;; esac
   ip route replace 10.0.2.3 via "$1" dev "$3" src "$2"
-  route_link_server "$3"
+  route_link_server "$3" "$domains"
+  [ -z "$domains" ] || [ ! -e /etc/NetworkManager/conf.d/80-paddock.conf ] || route_manager_search "$domains"
   # install_name_server covers NetworkManager.
   case $(readlink /etc/resolv.conf) in
     */systemd/*) ;;
-    */resolvconf/*) echo 'nameserver 10.0.2.3' | resolvconf -a "$3.paddock" ;;
-    *) grep -qs '^nameserver' /etc/resolv.conf || echo 'nameserver 10.0.2.3' >>/etc/resolv.conf ;;
+    */resolvconf/*) echo "$text" | resolvconf -a "$3.paddock" ;;
+    *) grep -qs '^nameserver' /etc/resolv.conf || echo "$text" >>/etc/resolv.conf ;;
   esac
 }
 
-# route_link_server DEVICE: systemd-resolved keeps using a link's server after the user has added a global server. Both
-# commands need D-Bus. vm_dns replaces this server with a drop-in that sorts later.
+# route_manager_search DOMAINS: the list can change with each start, so its file is in /run.
+route_manager_search() {
+  local file=/run/NetworkManager/conf.d/80-paddock-search.conf
+  [ ! -e $file ] && mkdir -p "${file%/*}" || return 0
+  printf '[global-dns]\nsearches=%s\n' "$(echo "$1" | tr ' ' ,)" >$file
+  systemctl kill --kill-who=main --signal=HUP NetworkManager
+}
+
+# route_link_server DEVICE DOMAINS: systemd-resolved keeps using a link's server after the user has added a global
+# server. Both commands need D-Bus. vm_dns replaces this server with a drop-in that sorts later.
 route_link_server() {
-  local device="$1" index network file
+  local device="$1" domains="$2" index network directory
   [ -d /run/systemd/resolve ] && [ -e /run/dbus/system_bus_socket ] || return 0
   read -r index <"/sys/class/net/$device/ifindex"
   network=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$index")
@@ -82,11 +106,18 @@ route_link_server() {
     return
   fi
   # Here, a server from resolvectl would hide the servers that the user gives the link later.
-  file=/etc/systemd/network/${network##*/}.d/00-paddock-name-server.conf
-  [ ! -e "$file" ] || return 0
-  # Without KeepConfiguration, the reload would delete the default route and any floating address.
-  (umask 022 && mkdir -p "${file%/*}" && printf '%s\n' '[Network]' 'DNS=10.0.2.3' 'KeepConfiguration=static' >"$file") &&
-    timeout 60 networkctl reload
+  directory=systemd/network/${network##*/}.d
+  [ ! -e "/etc/$directory/00-paddock-name-server.conf" ] ||
+    { [ -n "$domains" ] && [ ! -e "/run/$directory/00-paddock-search.conf" ]; } || return 0
+  (
+    umask 022 && mkdir -p "/etc/$directory" "/run/$directory" || exit
+    # Without KeepConfiguration, the reload would delete the default route and any floating address.
+    printf '%s\n' '[Network]' 'DNS=10.0.2.3' 'KeepConfiguration=static' >"/etc/$directory/00-paddock-name-server.conf"
+    printf '%s\n' '[Network]' "${domains:+Domains=$domains}" >"/run/$directory/00-paddock-search.conf"
+    # The servers of vm_dns may still belong to the management NIC, where they no longer answer.
+    mv /etc/systemd/network/*.d/paddock-dns.conf "/etc/$directory/"
+  )
+  timeout 60 networkctl reload
 }
 
 route_demote_management() {
@@ -123,7 +154,7 @@ route_keep() {
     route_add "$@"
     while read -r event; do
       case "$event " in
-        Deleted*" $gateway "* | Deleted*' 10.0.2.15 '* | Deleted*' table 215 '*) route_add "$@" ;;
+        Deleted*" $gateway "* | Deleted*' 10.0.2.15 '* | Deleted*' table 215 '* | Deleted*' lookup 216 '*) route_add "$@" ;;
         Deleted*' metric 50 '* | Deleted*' metric 40000 '* | Deleted*' scope global '*) [ -n "$family" ] || route_add "$@" ;;
         Deleted* | *' table 215 '*) ;;
         *" inet $address/"* | *"scope link src $address "* | 'default via 10.0.2.2 '*) route_add "$@" ;;

@@ -10,7 +10,7 @@
 #   list COMMAND         optional; prints `CHECKSUM FILE` for each of them, so that setup can print `rewrote FILE`
 #   recorded             optional; only the seed and the clock are due, so their success leaves the marker as it is
 #   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
-#   closed               optional; the node has no internet access, and its memory was loaded
+#   restricted ROUTE     optional; the argument of leave_management_nic, which runs after the stages
 #   key LINE             optional; the input of replace_keys, which runs next and prints `rekeyed` if it succeeds
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
@@ -24,7 +24,7 @@ WORK_DIR=${0%/*}
 
 main() {
   local header keyword value uuid spec_hash user checksum_command='' seed='' kept_stages='' stage_input=/dev/null
-  local list_command='' files_before='' is_recorded='' stage_lines
+  local list_command='' files_before='' is_recorded='' route='' stage_lines
   read -r header
   [ "$header" = 'paddock-set-up 1' ] || {
     echo 'the setup input has an invalid header' >&2
@@ -42,7 +42,7 @@ main() {
       # Releasing the host name changes the checksum.
       recorded) [ ! -e /var/lib/paddock/hostname-released ] || is_recorded=yes ;;
       seed) seed=$value ;;
-      closed) forget_gateway </dev/null ;;
+      restricted) route=$value ;;
       key) printf '%s\n' "$value" >>"$WORK_DIR/keys" ;;
       keep) kept_stages="${kept_stages}stage $value ok$NL" ;;
       stage)
@@ -60,6 +60,7 @@ main() {
   for value in /etc/subuid /etc/subgid; do grant_subordinate_ids "$user" "$value" 2>/dev/null; done
   run_stages "$user"
   stage_lines=$REPLY
+  [ -z "$route" ] || leave_management_nic "$route" </dev/null
   if [ -n "$is_recorded" ] && [ ! -e "$WORK_DIR/time.limited" ]; then return 0; fi
   [ -z "$list_command" ] || run_in_home "$user" "$list_command" | print_rewritten_files "$files_before"
   write_marker "$uuid" "$spec_hash" "$kept_stages$stage_lines" "$user" "$checksum_command" 2>"$WORK_DIR/output" || {

@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Installs boot-route.sh and the DNS settings, and corrects the network of a node that was closed after its memory was saved.
+# Installs boot-route.sh and the DNS settings, and corrects the network of a guest whose saved memory used the management NIC.
 
 ROUTE_SCRIPT=/etc/paddock/route.sh
 
@@ -57,6 +57,10 @@ install_route_entry() {
 ::once:/bin/sh $ROUTE_SCRIPT poll
 # paddock route end
 " || return 1
+  start_route_poll
+}
+
+start_route_poll() {
   (cd / && exec setsid /bin/sh "$ROUTE_SCRIPT" poll) >/dev/null 2>&1 &
 }
 
@@ -65,7 +69,7 @@ install_route_entry() {
 install_name_server() {
   local resolved=/etc/systemd/resolved.conf.d/paddock.conf manager=/etc/NetworkManager/conf.d/80-paddock.conf
   has_systemd || return 0
-  if find_setting "$1" filter; then
+  if find_setting "$1" name-server; then
     install_link_server_unit || return 1
     [ ! -e "$resolved" ] || return 0
     [ ! -d /etc/NetworkManager ] ||
@@ -125,7 +129,21 @@ install_search_list() {
   return 0
 }
 
-# A guest whose memory was saved while the node was open still has QEMU's IPv6 router and name server. Neither answers
+# leave_management_nic ROUTE: the guest runs from saved memory, and its management NIC leads nowhere. ROUTE is
+# `GATEWAY:ADDRESS`, or `none` for `vm_internet: false`. The chassis tags are still those of the guest's boot.
+leave_management_nic() {
+  if [ "$1" = none ]; then
+    forget_gateway
+    return
+  fi
+  if read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]; then return; fi
+  forget_gateway
+  echo "$1" >/run/paddock-filter
+  route_main add
+  if has_systemd; then systemctl --no-block restart paddock-route.service; else start_route_poll; fi
+} >/dev/null 2>&1 9>&-
+
+# A guest that booted with an open management NIC still has QEMU's IPv6 router and name server. Neither answers
 # now, so connections would time out instead of failing at once. The next boot undoes these changes.
 forget_gateway() {
   local device

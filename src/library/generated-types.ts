@@ -178,7 +178,9 @@ export interface ManifestVariables {
   readonly vm_cache?: boolean | string;
   /** With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else. Default: true. */
   readonly vm_internet?: readonly (string)[] | boolean | string;
-  /** The NIC that has the default route, by which Ansible and cluster software choose a node's address. Default: management. */
+  /** Ports of the host's loopback interface that the node reaches at host.paddock.internal and 10.0.2.2, or all. Default: none. */
+  readonly vm_host_ports?: readonly (number | string)[] | string | number;
+  /** The NIC that has the default route, by which Ansible and cluster software choose a node's address. Default: inventory. */
   readonly vm_default_route?: string;
   /** Port to which a step moves the guest's SSH server. Logins use whichever of that port and 22 answers with the node's host key. Default: 22. */
   readonly vm_ssh_port?: number | string;

@@ -34,8 +34,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * its result is reused.
    */
   checkNameServer(pace?: 'quick'): Promise<Result<string | null>>;
-  /** The VMs of all labs on this host. Omits processes that cannot be read. */
-  listVms(): readonly ListedVm[];
+  /** The VMs of all labs on this host, or the one with this pid. Omits processes that cannot be read. */
+  listVms(pid?: number): readonly ListedVm[];
   /** Reads an image's metadata without locking it. */
   inspectImage(file: string): Promise<Result<ImageInfo>>;
   /** True if the qcow2 file on the host, and its layer if it has one, show that no data was ever written to it. */
@@ -295,7 +295,8 @@ export interface ListedVm {
   /** The disk paths that the VM was launched with. */
   readonly disks: readonly string[];
   readonly accelerator: MachineRecord['accelerator'] | null;
-  readonly hasInternet: boolean;
+  /** Its management NIC reaches neither the host nor the outside. */
+  readonly isRestricted: boolean;
 }
 
 /** The capabilities of the installed QEMU. They are queried, never inferred from its version. */

@@ -2,6 +2,7 @@
 import type { Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { HostNetworkState } from '../core/network/bridge.ts';
+import type { LoopbackPorts } from '../core/network/loopback-ports.ts';
 import type { RefusedDestination } from '../core/network/refusals.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
 import type { LinkConditions } from '../core/state/network-faults.ts';
@@ -49,7 +50,7 @@ export interface SwitchConfig {
   readonly members: readonly SwitchMember[];
   /** The lab's subnet if the host is to be connected to it, or else null. */
   readonly hostSubnet: string | null;
-  /** For the DNS queries of the nodes with a `vm_internet` list. */
+  /** The names for which the switch itself answers DNS queries. */
   readonly hosts?: HostRecords;
   /** The gateway carries no traffic to these addresses. */
   readonly serverAddresses?: readonly string[];
@@ -82,12 +83,15 @@ export interface SwitchMember {
   readonly conditionsOn: (network: string) => LinkConditions;
   /** The VM has just been launched, so it was not connected to an earlier switch. */
   readonly isStarting: boolean;
-  readonly filter?: OutboundFilter;
+  /** Applies if the VM's management NIC is restricted. */
+  readonly filter: OutboundFilter;
 }
 
-/** The `vm_internet` list of a node. */
+/** What a node reaches through the gateway. */
 export interface OutboundFilter {
-  readonly destinations: readonly string[];
+  /** The `vm_internet` list. Absent for an open node. */
+  readonly destinations?: readonly string[];
+  readonly loopbackPorts: LoopbackPorts;
   /** The file in which the switch counts the refusals. */
   readonly log: string;
 }

@@ -54,6 +54,7 @@ export async function findSubject(
     name: spec.name,
     hostKey,
     ...accessOf(spec),
+    ...(spec.loopbackPorts && { loopbackPorts: spec.loopbackPorts }),
     ...(spec.serverAddresses && !onlyLists(args) && { serverAddresses: spec.serverAddresses }),
   }));
   const targets = await lab.findTargets({ command: program, nodes: wanted });

@@ -1,6 +1,7 @@
-// Operations that read the destinations that `vm_internet` lists have refused.
+// Operations that read the destinations that the gateway has refused.
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type Refusal, refusalLine } from '../../core/network/refusals.ts';
+import { isFiltered } from '../../core/spec/nics.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { type NodesRequest, selectNodes } from './nodes.ts';
 
@@ -12,7 +13,7 @@ interface NetworkLogRequest extends NodesRequest {
 export interface NetworkLog {
   readonly refused: readonly Refusal[];
   readonly text: string;
-  /** The selected nodes that have no list, so that nothing is logged for them. */
+  /** The selected nodes that bypass the gateway, so that nothing is logged for them. */
   readonly unfiltered: readonly string[];
 }
 
@@ -31,7 +32,9 @@ export async function readNetworkLog(
     const lab = await findNodes(ports, { scope: scope.value, command: 'logs' });
     if (!lab.ok) return lab;
     const refused = latest(await readRefusals(ports, lab.value.state, lab.value.records), request.lines);
-    const unfiltered = lab.value.records.filter(({ spec }) => spec.destinations === undefined).map(({ name }) => name);
+    const unfiltered = lab.value.records
+      .filter(({ spec, labSettings }) => !isFiltered(spec, labSettings.runtime))
+      .map(({ name }) => name);
     return ok({ refused, unfiltered, text: refused.map(refusalLine).join('') });
   });
 }

@@ -39,7 +39,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     cachedAccelerator: (arch) => readCachedAccelerator(arch, host),
     hotplugLimits,
     checkNameServer: createNameServerCheck(),
-    listVms: () => listVms(host.processes),
+    listVms: (pid) => listVms(host.processes, pid),
     inspectImage: (file) => inspectImage(file, host),
     isBlank: isBlankImage,
     isTruncated: isTruncatedImage,

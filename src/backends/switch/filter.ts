@@ -1,14 +1,17 @@
-// Enforces the `vm_internet` list of one node on the frames that it sends to the gateway.
+// Enforces the `vm_internet` and `vm_host_ports` of one node on the frames that it sends to the gateway.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
-import { AllowList } from '../../core/network/destinations.ts';
+import { AllowList, isPublic } from '../../core/network/destinations.ts';
+import { gatewayAddress, isHostAlias, nameServerAddress } from '../../core/network/gateway.ts';
 import type { OutboundFilter } from '../../ports/network.ts';
 import {
   datagramOf,
   datagramReply,
   isArp,
+  isLaterFragment,
   type Packet,
   prohibitionOf,
+  readDestination,
   readPacket,
   withPrefix,
 } from './gateway-frames.ts';
@@ -47,7 +50,7 @@ export class Filter {
   constructor(config: OutboundFilter, names: NameTable, link: FilterLink) {
     this.config = config;
     this.log = new RefusalLog(config.log);
-    this.#list = new AllowList(config.destinations);
+    this.#list = new AllowList(config.destinations ?? []);
     this.#names = names;
     this.#link = link;
   }
@@ -55,8 +58,16 @@ export class Filter {
   /** Answers a frame that does not pass, now or after a lookup. */
   passes(frame: Buffer): boolean {
     if (isArp(frame)) return true;
+    const address = readDestination(frame);
+    const { destinations, loopbackPorts } = this.config;
+    if (address !== null && destinations === undefined && this.#isPublic(address)) return true;
+    const isForHost = address !== null && isHostAlias(address);
+    // The gateway delivers nothing without the first fragment, which has the port.
+    if (isForHost && isLaterFragment(frame)) return loopbackPorts.length > 0;
     const packet = readPacket(frame);
     if (packet === null) return false;
+    if (isForHost && this.#opensHost(packet)) return true;
+    if (destinations === undefined) return this.#passesLocally(frame, packet);
     if (!packet.isPlain) this.#refuse(frame, packet);
     else if (packet.protocol === 'udp' && packet.port === dnsPort) this.#answerQuery(frame, packet);
     else if (this.#allows(packet)) return true;
@@ -69,6 +80,30 @@ export class Filter {
     if (!this.#list.allowsAnyPort(address, this.#names.of(address))) return;
     if (this.#soughtNeighbors.has(address)) this.log.add('ip', address, { inSubnet: true });
     this.#soughtNeighbors.set(address, true);
+  }
+
+  #isPublic(address: string): boolean {
+    if (!this.#passed.get(address) && isPublic(address)) this.#passed.set(address, true);
+    return this.#passed.has(address);
+  }
+
+  /** The gateway itself answers a ping. A list can also name the gateway's address. */
+  #opensHost({ protocol, port }: Packet): boolean {
+    const { destinations, loopbackPorts } = this.config;
+    if (port === null) return protocol === 'icmp' && (destinations === undefined || loopbackPorts.length > 0);
+    return loopbackPorts === 'all' || loopbackPorts.includes(port) || this.#list.allowsAddress(gatewayAddress, port);
+  }
+
+  /** Of the addresses that are not public, an open node reaches only its name server. */
+  #passesLocally(frame: Buffer, packet: Packet): boolean {
+    if (packet.address !== nameServerAddress || packet.port !== dnsPort) {
+      this.#refuse(frame, packet);
+      return false;
+    }
+    const query = packet.protocol === 'udp' && packet.isPlain ? readQuery(datagramOf(frame)) : null;
+    const inLab = query && this.#names.resolveInLab(query);
+    if (query && inLab) this.#link.reply(datagramReply(frame, encodeAnswer(query, inLab)));
+    return inLab === null;
   }
 
   #allows({ address, protocol, port }: Packet): boolean {

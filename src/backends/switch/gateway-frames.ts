@@ -1,6 +1,6 @@
 // Recognizes the frames that concern the gateway, reads their headers, and answers in the gateway's place.
 import ipaddr from 'ipaddr.js';
-import { gatewayAddress } from '../../core/network/gateway.ts';
+import { gatewayAddress, hostAlias } from '../../core/network/gateway.ts';
 import { prefixBytes } from './port.ts';
 
 const gatewayIp = Buffer.from(gatewayAddress.split('.').map(Number));
@@ -61,6 +61,34 @@ export function refusalOf(frame: Buffer, cause: keyof typeof unreachableCodes = 
 export function readDestination(frame: Buffer): string | null {
   const isIpv4 = frame.length >= ipv4.end && frame.readUInt16BE(ethernet.type) === etherTypes.ipv4;
   return isIpv4 ? destinationOf(frame).join('.') : null;
+}
+
+/** A fragment other than the first, which has no ports. The frame must be IPv4. */
+export function isLaterFragment(frame: Buffer): boolean {
+  return (frame.readUInt16BE(ipv4.fragment) & 0x1f_ff) !== 0;
+}
+
+const hostAliasIp = Buffer.from(hostAlias.split('.').map(Number));
+
+/**
+ * Guests reach `hostAlias` from the address 169.254.N.4 (see qemu/guest/boot-route.sh), but the gateway leads only its
+ * own address to the host. Exchanging the last bytes of both addresses translates either direction, and changes no
+ * checksum. Returns false, and leaves the frame as it is, unless it belongs to such a connection.
+ */
+export function translateHostAlias(frame: Buffer, sender: 'guest' | 'gateway'): boolean {
+  const [guest, host] = sender === 'guest' ? [ipv4.source, ipv4.destination] : [ipv4.destination, ipv4.source];
+  const [from, to] = sender === 'guest' ? [hostAliasIp, gatewayIp] : [gatewayIp, hostAliasIp];
+  const belongs =
+    frame.length >= ipv4.end &&
+    frame.readUInt16BE(guest) === 0xa9_fe &&
+    frame.readUInt16BE(ethernet.type) === etherTypes.ipv4 &&
+    frame[guest + 3] === to[3] &&
+    frame.readUInt32BE(host) === from.readUInt32BE();
+  if (belongs) {
+    from.copy(frame, guest + 3, 3);
+    to.copy(frame, host + 3, 3);
+  }
+  return belongs;
 }
 
 /** Makes the connection of a forbidden packet fail at once. Null if the frame gets no answer. */

@@ -1,6 +1,7 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
 import { isDeepStrictEqual } from 'node:util';
 import { LRUCache } from 'lru-cache';
+import { hostAlias } from '../../core/network/gateway.ts';
 import type { Capture } from './capture.ts';
 import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
 import { Filter } from './filter.ts';
@@ -12,6 +13,7 @@ import {
   readArp,
   readDestination,
   refusalOf,
+  translateHostAlias,
 } from './gateway-frames.ts';
 import { LoginLink } from './login-link.ts';
 import { NameTable } from './names.ts';
@@ -129,7 +131,10 @@ export class LearningSwitch {
     const { lossPercent, partition } = from.config;
     if (lossPercent > 0 && this.#random() * 100 < lossPercent) return 'drop';
     const header = offset + prefixBytes;
-    if (from === this.#gateway) return segment.find(0, frames.readUIntBE(header, macBytes)) ?? 'flood';
+    if (from === this.#gateway) {
+      translateHostAlias(frames.subarray(header, header + frames.readUInt32BE(offset)), 'gateway');
+      return segment.find(0, frames.readUIntBE(header, macBytes)) ?? 'flood';
+    }
     const vlan = vlanOf(frames, offset);
     if (from.config.gateway !== undefined && vlan === 0) {
       const frame = frames.subarray(header, header + frames.readUInt32BE(offset));
@@ -169,7 +174,8 @@ export class LearningSwitch {
       return this.#refuse(from, prohibitionOf(frame));
     const filter = this.#filters.get(from);
     if (filter?.passes(frame) === false) return 'drop';
-    if (usesGateway(from.config)) {
+    // From another source, the gateway would look for the alias on the host's network.
+    if (usesGateway(from.config) && (translateHostAlias(frame, 'guest') || readDestination(frame) !== hostAlias)) {
       this.#gatewayClients.learn(0, frame.readUIntBE(macBytes, macBytes), from);
       return this.#gateway ?? 'drop';
     }

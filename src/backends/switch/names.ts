@@ -1,4 +1,4 @@
-// The name server of nodes with a `vm_internet` list. It knows the lab's names, and asks the host's resolver for others.
+// The switch's name server. It knows the lab's names, and asks the host's resolver for those of `vm_internet` lists.
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import dns from 'dns-packet';

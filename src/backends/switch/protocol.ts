@@ -14,7 +14,7 @@ export function controlSocket(directory: string): string {
  * A switch can outlive an upgrade of Paddock, and is replaced if it has another number. Increase the number with every
  * change to the messages, to the uplinks or to what the switch does, which includes an edit of `packageHosts`.
  */
-export const protocolNumber = 7;
+export const protocolNumber = 8;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   /** The Unix socket on which the VM listens. */
@@ -25,9 +25,8 @@ export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   readonly node?: string;
   /** Marks an uplink, which does not keep the switch alive. The switch ends the link through this monitor. */
   readonly hostMonitor?: string;
-  /** Marks the gateway's own port, and the NICs that route through it. Those of closed nodes are `refused`. */
+  /** Marks the gateway's own port, and the NICs that route through it. A `refused` NIC gets only what its filter passes. */
   readonly gateway?: 'self' | 'allowed' | 'refused';
-  /** The exceptions of a `refused` NIC. */
   readonly filter?: OutboundFilter;
   /** On the gateway's own port: the IPv4 addresses that no node may reach through it. */
   readonly blocked?: readonly string[];
@@ -66,7 +65,10 @@ export interface Message {
 }
 
 export function usesGateway({ gateway, filter }: PortConfig): boolean {
-  return gateway === 'allowed' || (filter !== undefined && filter.destinations.length > 0);
+  return (
+    gateway === 'allowed' ||
+    (filter !== undefined && (filter.destinations?.length !== 0 || filter.loopbackPorts.length > 0))
+  );
 }
 
 export function parseMessage(value: unknown): Message | null {
@@ -99,7 +101,7 @@ function isPortFilter(value: unknown): value is PortFilter {
 }
 
 function isOutboundFilter(value: unknown): value is OutboundFilter {
-  const { destinations, log } = (value ?? {}) as Record<string, unknown>;
+  const { destinations = [], log } = (value ?? {}) as Record<string, unknown>;
   return (
     typeof log === 'string' && Array.isArray(destinations) && destinations.every((each) => typeof each === 'string')
   );

@@ -99,7 +99,7 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
 
 function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readonly Link[] {
   return members.flatMap((member) =>
-    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator, gateway, hasList }) => ({
+    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator, gateway }) => ({
       ...member,
       netdev,
       network,
@@ -107,7 +107,7 @@ function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readon
       port: {
         socket,
         ...(network === inventoryNetwork ? gateway && { gateway } : { network }),
-        ...(network === inventoryNetwork && hasList && member.filter && { filter: member.filter }),
+        ...(network === inventoryNetwork && gateway === 'refused' && { filter: member.filter }),
         ...member.conditionsOn(network),
       },
     })),
@@ -154,7 +154,12 @@ function blockedAddresses({ serverAddresses = [] }: SwitchConfig): readonly stri
 
 function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
   const connected = new Map(reply?.ports?.map(({ node: _, ...port }) => [port.socket, port]));
-  const pending = links.filter(({ port }) => !isDeepStrictEqual(connected.get(port.socket), port));
+  // A switch of another protocol describes its ports differently, and counts as stale.
+  const pending = links.filter(({ port }) =>
+    reply?.level === protocolNumber
+      ? !isDeepStrictEqual(connected.get(port.socket), port)
+      : !connected.has(port.socket),
+  );
   return [...new Set(pending.map(({ vm }) => vm.name))];
 }
 

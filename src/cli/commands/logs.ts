@@ -93,7 +93,7 @@ async function networkLog({ node, source, lines, follow }: LogRequest, invocatio
   const note =
     json.unfiltered.length === 0
       ? ''
-      : `note: nothing is logged without a vm_internet list: ${json.unfiltered.join(', ')}`;
+      : `note: nothing is logged for nodes that bypass the gateway: ${json.unfiltered.join(', ')}`;
   return success({ json: { source, ...json }, text: (text + note).trimEnd(), verbatim: true });
 }
 

@@ -34,7 +34,6 @@ export function machineVariables(sizing: Sizing, count: number): Options {
     vm_mem: formatSize(nodeMemoryBytes(sizing, count)),
     ...(needsDiskSize && { vm_disk: formatSize(usual.rootDiskBytes) }),
     vm_disks: [],
-    vm_default_route: 'inventory',
   };
 }
 

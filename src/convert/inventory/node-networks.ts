@@ -56,7 +56,7 @@ function interfacesOf(spec: ResolvedNode['spec']): readonly string[] {
   return [spec.interface, ...(spec.nics ?? []).map(({ name }) => name)].filter((name) => name !== undefined);
 }
 
-/** The manifest may then have an explicit `management`, which conflicts with server addresses. */
+/** That route conflicts with server addresses. */
 function hasManagementRoute(spec: ResolvedNode['spec']): boolean {
-  return spec.defaultRoute !== 'inventory';
+  return spec.defaultRoute === 'management';
 }

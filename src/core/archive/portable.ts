@@ -11,8 +11,8 @@ import type { ArchiveDescription } from './description.ts';
 
 type PortableLab = Pick<ArchiveDescription, 'lab' | 'omittedShares'>;
 
-/** Removes everything that refers to a host: shared directories, chosen ports, the accelerator and the history of repairs. */
-export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
+/** Removes everything that refers to a host: shares, ports, the accelerator and the history of repairs. */
+export function withoutHost({ loopbackPorts: _, ...lab }: FrozenLab, sha256: Sha256): PortableLab {
   const specs = lab.nodes.map(({ applied }) => applied.spec);
   const omittedShares = specs.flatMap(({ name, shares }) =>
     shares.filter(({ gitDirectoryOf }) => gitDirectoryOf === undefined).map(({ guest }) => ({ node: name, guest })),
@@ -23,11 +23,13 @@ export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
 
 function nodeWithoutHost({ bootTimeoutSeconds: _, ...node }: FrozenNode): FrozenNode {
   const { machine, disks } = node;
-  // An archive must not gain access to the SSH agent of the user who imports it.
+  // An archive must not gain access to the SSH agent or the private services of the user who imports it.
   const { sessions: _sessions, ...applied } = node.applied;
+  const { loopbackPorts: _ports, defaultRoute, ...spec } = applied.spec;
+  const route = defaultRoute === 'inventory' && { defaultRoute };
   return {
     ...node,
-    applied: { ...withHostPorts(applied, {}), spec: { ...applied.spec, shares: [] } },
+    applied: { ...withHostPorts(applied, {}), spec: { ...spec, ...route, shares: [] } },
     // The guest's mount table still has the old tags, so later shares must not reuse them.
     firstShareTag: node.firstShareTag + applied.spec.shares.length,
     // The first start selects the accelerator.

@@ -33,6 +33,7 @@ export function describeFrozenLab(inputs: FreezeInputs, uuids: readonly Uuid[]):
     control: isCopied(lab.control) ? lab.control : null,
     ...(lab.groups && { groups: lab.groups.map(({ name, nodes }) => ({ name, nodes: nodes.filter(isCopied) })) }),
     ...(lab.serverAddresses && { serverAddresses: lab.serverAddresses }),
+    ...(lab.loopbackPorts && { loopbackPorts: lab.loopbackPorts }),
     macSeed,
     nodes: saved.map((node, index) => {
       const own = seeds[index] ?? macSeed;

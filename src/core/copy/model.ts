@@ -45,6 +45,7 @@ export const frozenLabSchema = z.strictObject({
   control: nodeName.nullable(),
   groups: labRecordSchema.shape.groups,
   serverAddresses: labRecordSchema.shape.serverAddresses,
+  loopbackPorts: labRecordSchema.shape.loopbackPorts,
   /** The MAC addresses derive from this value. */
   macSeed: uuid,
   nodes: z.array(frozenNodeSchema),

@@ -99,7 +99,7 @@ export const provisionTexts = {
     message: (f) => `${f.nodes.join(', ')}: the edit of ${f.variable} has not been applied yet`,
     next: (f) => [['up', '--no-provision', ...f.scope]],
     explanation:
-      'Steps and Ansible commands do not run until up has applied an edited vm_internet list or a new server address. No node restarts.',
+      'Steps and Ansible commands do not run until up has applied an edited vm_internet list, an edit of vm_host_ports or a new server address. No node restarts.',
     commands: ['up --no-provision <node>'],
   }),
   step_blocked: defineError<StepOnNodes & { problem: string }>({

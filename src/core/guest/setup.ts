@@ -30,6 +30,7 @@ import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
 import { withoutComment } from './ssh.ts';
+import { hostAlias, hostAliasName } from '../network/gateway.ts';
 import { serverAddressLines, systemLines } from './system-files.ts';
 
 /** The desired configuration inside one guest. */
@@ -76,11 +77,12 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const node = isResizeOpen(record) ? withSizes(spec, sizesOf(requestedSpec(record))) : spec;
   const nics = nicLines(record, { labId: context.state.lab?.id, sha256 });
   const members = labMembers(context);
+  const hosts = members.flatMap(hostLines);
   const addresses = serverAddressLines(record, members, lab.serverAddresses);
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
     system: [...systemLines(record), ...addresses],
-    names: members.flatMap(hostLines),
+    names: [...hosts, `host ${hostAlias} ${hostAliasName}`],
     address: [`address ${record.address}`, ...nics],
     time: [],
     control: [
@@ -110,7 +112,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     uuid: instanceIdOf(record),
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),
     stages: Object.fromEntries(stages) as DesiredSetup['stages'],
-    ...(addresses.length > 0 && { addresses: digest([...addresses, ...lines.names], sha256) }),
+    ...(addresses.length > 0 && { addresses: digest([...addresses, ...hosts], sha256) }),
   };
 }
 
@@ -204,7 +206,13 @@ export function guestSpecHash(
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
-  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...fixed } = withNicLayout(node, {});
+  const {
+    domain: _domain,
+    sshPort: _sshPort,
+    rootLogin: _rootLogin,
+    loopbackPorts: _ports,
+    ...fixed
+  } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,
@@ -299,8 +307,8 @@ interface RuntimeInputs {
   readonly keepsMarker?: boolean;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
-  /** The guest of a closed node runs from saved memory, which may have the routes of an open node. */
-  readonly forgetsGateway?: boolean;
+  /** Set if the guest runs from saved memory, which may route through a management NIC that is restricted now. */
+  readonly restricted?: string | undefined;
   /** Set if the guest is a copy that needs its own keys. */
   readonly keys?: OwnKeys | undefined;
 }
@@ -329,7 +337,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     ...(inputs.listsFiles === true ? [`list ${filesListCommand}`] : []),
     ...(inputs.keepsMarker === true ? ['recorded'] : []),
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
-    ...(inputs.forgetsGateway === true ? ['closed'] : []),
+    ...(inputs.restricted === undefined ? [] : [`restricted ${inputs.restricted}`]),
     ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),
     ...stages.keep.map((stage) => `keep ${stage} ${desired.stages[stage].digest}`),
     ...stages.run.flatMap((stage) => [

@@ -1,12 +1,12 @@
 // The input of set-up-system.sh, which installs Paddock's own units and boot scripts in a guest.
 import { gatewayAddress } from '../network/gateway.ts';
 import { isIpv6, serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
-import { hasInternet } from '../spec/nics.ts';
+import { hasInternet, isFiltered } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
 
 /** Raise it when the installed files change, so that existing guests get them at their next setup. */
-const revision = 4;
+const revision = 5;
 
 /** An emulated guest on a busy host can need more than systemd's default of 90 s to find a partition. */
 export const emulatedDeviceTimeoutSeconds = 300;
@@ -17,9 +17,20 @@ export function systemLines(record: NodeRecord): readonly string[] {
     `revision ${revision}`,
     ...(record.machine?.accelerator === 'tcg' ? [`device-timeout ${emulatedDeviceTimeoutSeconds}`] : []),
     `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
-    `default-route ${record.spec.defaultRoute ?? 'management'}`,
-    ...(record.spec.destinations ? [`filter ${gatewayAddress}:${record.address}`] : []),
+    ...(gatewayRoute(record) === null ? [] : ['name-server gateway']),
+    ...(record.spec.destinations ? [`filter ${gatewayRoute(record)}`] : []),
   ];
+}
+
+/** `GATEWAY:ADDRESS`, or null unless the guest sends its DNS queries and all outbound traffic through the gateway. */
+function gatewayRoute({ spec, address, labSettings }: NodeRecord): string | null {
+  const hasAccess = hasInternet(spec) || spec.destinations !== undefined;
+  return hasAccess && isFiltered(spec, labSettings.runtime) ? `${gatewayAddress}:${address}` : null;
+}
+
+/** The route of a node whose management NIC leads nowhere, which is `none` for `vm_internet: false`. */
+export function restrictedRoute(record: NodeRecord): string | undefined {
+  return gatewayRoute(record) ?? (hasInternet(record.spec) ? undefined : 'none');
 }
 
 /** Follows `systemLines`. Empty in a lab without server addresses. `declared` includes those of absent nodes. */

@@ -60,7 +60,7 @@ type FieldBinding<F extends keyof NodeSpec, T> = {
 /** The changes that the engine can apply without a recreate. */
 type InPlaceChange<F> = F extends keyof NodeSizes
   ? 'resize' | 'grow'
-  : F extends 'aliases' | 'sshPort' | 'rootLogin'
+  : F extends 'aliases' | 'sshPort' | 'rootLogin' | 'loopbackPorts'
     ? 'record'
     : F extends 'interface' | 'defaultRoute'
       ? 'restart'

@@ -2,7 +2,16 @@
 import { isScalar, isSeq, parseDocument, visit } from 'yaml';
 import { failure } from '../errors/result.ts';
 import { packagesEntry, parseDestination, type ParsedDestination } from '../network/destinations.ts';
-import { falseWords, locateValue, type ReadContext, readList, readScalar, trueWords } from './value-readers.ts';
+import { type LoopbackPorts, sortedPorts } from '../network/loopback-ports.ts';
+import {
+  falseWords,
+  locateValue,
+  type ReadContext,
+  readInteger,
+  readList,
+  readScalar,
+  trueWords,
+} from './value-readers.ts';
 import { isNull, type YamlNode } from './yaml-tree.ts';
 
 export const internetExample = '[packages, download.example.org]';
@@ -21,6 +30,13 @@ export function readInternet(node: YamlNode, context: ReadContext): boolean | re
   }
   const entries = readList(node, context, { example: internetExample, item: readEntry });
   return entries && [...new Set(entries)].sort();
+}
+
+export function readHostPorts(node: YamlNode, context: ReadContext): LoopbackPorts | undefined {
+  if (node.kind === 'scalar' && node.text.toLowerCase() === 'all') return 'all';
+  const range = { min: 1, max: 65_535, example: '5432, or all in place of the list' };
+  const ports = readList(node, context, { example: '[5432]', item: (item, at) => readInteger(item, at, range) });
+  return ports && sortedPorts(ports);
 }
 
 function isBoolean(word: string): boolean {

@@ -2,7 +2,8 @@
 import { nearestName } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { AllowList, packagesEntry } from '../network/destinations.ts';
-import { gatewayAddress } from '../network/gateway.ts';
+import { isHostAlias } from '../network/gateway.ts';
+import { parseProxy } from '../network/loopback-ports.ts';
 import { adviseOnOverlap, listedInSubnet } from '../network/subnet-overlap.ts';
 import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
 import { hasInternet, type NicLayout } from '../spec/nics.ts';
@@ -15,7 +16,10 @@ import type { ResolvedNode } from './model.ts';
 /** A list is enforced at the gateway. An empty list also holds without one. */
 export function resolveInternet(subject: string, vars: HostVariables, report: (failure: Failure) => void): NicLayout {
   const destinations = vars.get('vm_internet')?.value ?? true;
-  if (typeof destinations === 'boolean') return destinations ? {} : { internet: false };
+  // The spec hashes of existing labs include an explicit `inventory`.
+  const defaultRoute = vars.get('vm_default_route')?.value;
+  const route = defaultRoute && { defaultRoute };
+  if (typeof destinations === 'boolean') return { ...route, ...(!destinations && { internet: false }) };
   for (const [variable, needed] of [
     ['vm_default_route', 'inventory'],
     ['vm_network', 'user'],
@@ -25,7 +29,7 @@ export function resolveInternet(subject: string, vars: HostVariables, report: (f
     const rule = `a list in vm_internet needs the lab's gateway. Remove ${variable}, or set it to ${needed}`;
     if (destinations.length > 0)
       report(failure('bad_setting', { at: given.at, subject, variable, shown: given.shown, rule }));
-    return { internet: false };
+    return { ...route, internet: false };
   }
   return { internet: false, destinations, defaultRoute: 'inventory' };
 }
@@ -75,25 +79,17 @@ export function checkClosedProxies(
     const { at, shown } = proxy;
     const { destinations, name: subject } = node.spec;
     if (destinations !== undefined) {
-      const host = /^(?:localhost|127(?:\.\d+){3}|::1|10\.0\.2\.2)$/u.test(server) ? gatewayAddress : server;
+      const isOnHost = isHostAlias(server) || /^(?:localhost|127(?:\.\d+){3}|::1)$/u.test(server);
       // The host's proxy is unknown here. The log of refusals names it.
-      if (proxy.value === 'host' || new AllowList(destinations).allowsServer(host, port))
+      if (proxy.value === 'host' || isOnHost || new AllowList(destinations).allowsServer(server, port))
         notify({ level: 'warning', reason: 'way_out_proxy', at, message: proxyWarning });
       else
         failures.push(
-          failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy', entry: `${host}:${port}` }),
+          failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy', entry: `${server}:${port}` }),
         );
       continue;
     }
     failures.push(failure('proxy_unreachable', { at, shown, subject, variable: 'vm_proxy' }));
   }
   return failures;
-}
-
-/** A proxy can lack its scheme. */
-function parseProxy(text: string): { readonly server: string; readonly port: number } {
-  const url = text.includes('://') ? text : `http://${text}`;
-  const { hostname, port } = URL.canParse(url) ? new URL(url) : { hostname: text, port: '' };
-  const server = hostname.toLowerCase().replaceAll(/[[\]]/gu, '');
-  return { server, port: Number(port || (/^https:/iu.test(url) ? 443 : 80)) };
 }

@@ -121,7 +121,6 @@ function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings
     commented(`vm_mem: ${formatSize(memoryBytes)}`, 'a plain number is MiB'),
     commented(`vm_disk: ${rootDiskBytes / GiB}`, 'root disk; a plain number is GiB'),
     commented('vm_disks: []', 'data disks, for example [{ path: /data, size: 10, persistent: true }]'),
-    commented('vm_default_route: inventory', "software that looks up the node's address finds the one below"),
   ].join('\n    ');
 }
 
@@ -134,7 +133,6 @@ all:
     vm_mem: ${formatSize(memoryBytes)}
     ${commented(`vm_disk: ${formatSize(rootDiskBytes)}`, 'the root disk, which takes space only as it fills')}
     ${commented('vm_disks: []', 'no data disk, unless a node lists its own')}
-    ${commented('vm_default_route: inventory', "software that looks up a node's address finds the one below")}
     ${commented('node_admin_username: dev', 'the login user, who can use sudo')}
   hosts:
     ${network}.10: { nodename: web }

@@ -25,7 +25,7 @@ import {
   writeDisk,
 } from './device-readers.ts';
 import { sharesLimit } from '../spec/devices.ts';
-import { internetExample, readInternet } from './internet-readers.ts';
+import { internetExample, readHostPorts, readInternet } from './internet-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { readServerAddresses, serverAddressesExample } from './server-address-readers.ts';
 import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
@@ -346,7 +346,8 @@ export const variables = {
     {
       help: "HTTP proxy of the guest: a URL, host for this host's proxy variables, or none.",
       details: [
-        "host also adds the host's no_proxy. A proxy on the host's loopback interface gets the address 10.0.2.2.",
+        "host also adds the host's no_proxy.",
+        "A proxy on the host's loopback interface opens its own port. The guest has it at 10.0.2.2, or with a vm_internet list at 10.0.2.4, and both addresses work.",
         'apt gets a socks5:// proxy as socks5h://, so the proxy resolves host names.',
         'In /etc, the variables go into environment, sudoers.d/paddock-proxy and systemd/system.conf.d/paddock-proxy.conf, or on local-mini into profile, bash.bashrc and sudoers.',
         'The package proxy goes into /etc/apt/apt.conf.d/90paddock-proxy or /etc/dnf/dnf.conf.',
@@ -435,7 +436,7 @@ export const variables = {
       details: [
         "The first address of each family is the node's default address and the source of its traffic. Its names resolve to them in the lab.",
         'A prefix length, as in 203.0.113.11/24, sets the netmask and adds no route.',
-        'The variable implies vm_default_route: inventory. Ansible on the host then requires vm_ansible.local_tasks.',
+        'With this variable, Ansible on the host requires vm_ansible.local_tasks.',
       ],
       example: serverAddressesExample,
       default: [],
@@ -464,7 +465,7 @@ export const variables = {
       help: 'With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else.',
       details: [
         "A name, a pattern such as '*.example.org' or a URL allows TCP ports 80 and 443. An IPv4 address or network allows all ports.",
-        'An entry that ends in :PORT allows only that port. A name never allows UDP. A list implies vm_default_route: inventory.',
+        'An entry that ends in :PORT allows only that port. A name never allows UDP.',
         'The entry packages stands for the following download hosts. This list is untested against the real hosts.',
         ...packageHosts.map(({ name, hosts }) => `${name}: ${hosts.join(', ')}`),
       ],
@@ -475,10 +476,25 @@ export const variables = {
         'up applies an edit of a list; reload NODE applies any other change with a restart, and keeps all disks',
     },
   ),
+  vm_host_ports: variable(
+    valueType(readHostPorts, (s) => s.choice(['all']).or(s.oneOrMany(s.integer(1, 65_535)))),
+    {
+      help: "Ports of the host's loopback interface that the node reaches at host.paddock.internal and 10.0.2.2, or all.",
+      details: ['An entry opens TCP and UDP, also for a closed node.'],
+      example: '[5432]',
+      default: [],
+      change: 'record',
+      field: 'loopbackPorts',
+      omitDefault: true,
+    },
+  ),
   vm_default_route: variable(choice(['management', 'inventory']), {
     help: "The NIC that has the default route, by which Ansible and cluster software choose a node's address.",
-    example: 'inventory',
-    default: 'management',
+    details: [
+      "management bypasses the lab's gateway. The node then has outbound IPv6, but also reaches every port of the host's loopback interface, and link-local addresses such as a cloud host's metadata service.",
+    ],
+    example: 'management',
+    default: 'inventory',
     change: 'restart',
     field: 'defaultRoute',
     omitDefault: true,

@@ -44,7 +44,8 @@ export function parseDestination(written: string): ParsedDestination {
 }
 
 const hostLoopback = {
-  problem: `this is not an outside address. For a server on the host's loopback interface, list and use ${gatewayAddress}:PORT`,
+  problem:
+    "this is not an outside address. For a server on the host's loopback interface, add its port to vm_host_ports",
 };
 
 function parseNetwork(text: string): ParsedDestination {
@@ -81,6 +82,12 @@ const managementNetwork = ipaddr.IPv4.parseCIDR(`${gatewayAddress}/24`);
 function isOutside(address: ipaddr.IPv4): boolean {
   const isLocal = ['unspecified', 'loopback', 'multicast', 'broadcast'].includes(address.range());
   return !isLocal && !address.match(managementNetwork);
+}
+
+/** Whether an open node reaches this address. A cloud host hands out its credentials at a link-local one. */
+export function isPublic(text: string): boolean {
+  const address = ipaddr.IPv4.parse(text);
+  return isOutside(address) && address.range() !== 'linkLocal';
 }
 
 interface Rule {
@@ -147,7 +154,7 @@ export class AllowList {
     const networks = this.#networks.filter((rule) => address.match(rule.range) && (rule.port ?? port) === port);
     if (!isOutside(address)) return networks.some(({ host }) => host === gatewayAddress);
     if (networks.length > 0) return true;
-    return port !== null && address.range() !== 'linkLocal' && names.some((name) => this.allowsName(name, port));
+    return port !== null && isPublic(text) && names.some((name) => this.allowsName(name, port));
   }
 
   /** `names` have resolved to the address. */

@@ -1,7 +1,9 @@
-// The destinations that `vm_internet` lists have refused, and how they are shown.
+// The destinations that the gateway has refused, and how they are shown.
 import { aliasPattern } from '../base/primitives.ts';
 import { listFirst } from '../base/text.ts';
-import { AllowList, packagesEntry } from './destinations.ts';
+import { ipv4Octets } from '../spec/units.ts';
+import { AllowList, isPublic, packagesEntry } from './destinations.ts';
+import { isHostAlias } from './gateway.ts';
 import { adviseOnOverlap } from './subnet-overlap.ts';
 
 /** Field names are public JSON keys, and are stored in a node's log. */
@@ -91,22 +93,50 @@ export function liftsRefusal(
 }
 
 export function refusalLine({ lastAt, node, protocol, destination, count, inSubnet }: Refusal): string {
-  const advice = inSubnet ? `: ${adviseOnOverlap([destination])}` : '';
+  const remedy = inSubnet ? adviseOnOverlap([destination]) : adviseOnHost([destination]);
+  const advice = remedy === null ? '' : `: ${remedy}`;
   return `${lastAt}  ${node}  refused ${protocol} ${destination} (${count} ${count === 1 ? 'time' : 'times'})${advice}\n`;
+}
+
+function hostPortOf(destination: string): string | undefined {
+  const [address = '', port] = destination.split(':');
+  return isHostAlias(address) ? port : undefined;
+}
+
+/** Null unless a destination is a port of the host's loopback interface. */
+function adviseOnHost(destinations: readonly string[]): string | null {
+  const ports = new Set(destinations.flatMap((each) => hostPortOf(each) ?? []));
+  return ports.size === 0
+    ? null
+    : `to open the host's port, set vm_host_ports: [${[...ports].slice(0, maxNamed).join(', ')}]`;
 }
 
 export function countRefusals(refused: readonly Refusal[]): string {
   const { size } = new Set(refused.map(({ destination }) => destination));
-  return `vm_internet refused ${size} ${size === 1 ? 'destination' : 'destinations'}`;
+  return `the gateway refused ${size} ${size === 1 ? 'destination' : 'destinations'}`;
 }
 
 const maxNamed = 10;
 
+/** The gateway refuses these addresses to open nodes too. */
+function isLocal(destination: string): boolean {
+  const [host = ''] = destination.split(':');
+  return ipv4Octets(host) !== null && !isPublic(host);
+}
+
 /** `command` applies the edit. The advice proposes no entry for the list, because any may be a real server. */
 export function adviseOnRefusals(refused: readonly Refusal[], command: string): string {
   const [unlisted, overlapping] = [new Set<string>(), new Set<string>()];
-  for (const { destination, inSubnet } of refused) (inSubnet ? overlapping : unlisted).add(destination);
   const advice: string[] = [];
+  const local = new Set(refused.map(({ destination }) => destination).filter(isLocal));
+  for (const { destination, inSubnet } of refused)
+    if (!local.has(destination)) (inSubnet ? overlapping : unlisted).add(destination);
+  if (local.size > 0) {
+    const remedy = adviseOnHost([...local]);
+    advice.push(
+      `the gateway refused ${listFirst([...local], maxNamed)}${remedy === null ? '' : `; ${remedy}, and run ${command}`}`,
+    );
+  }
   if (overlapping.size > 0) advice.push(adviseOnOverlap([...overlapping].slice(0, maxNamed)));
   if (unlisted.size === 0) return advice.join('. ');
   advice.push(`vm_internet refused ${listFirst([...unlisted], maxNamed)}`);

@@ -11,6 +11,7 @@ import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
 import { recordGroups } from '../state/groups.ts';
 import { inheritHostPorts } from '../state/host-ports.ts';
+import { plannedLoopbackPorts } from '../state/loopback-ports.ts';
 import type { AppliedNode, LabRecord, NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
@@ -182,6 +183,7 @@ export function appliedDiffers(state: LabState, plan: Plan): boolean {
   if (lab.controlKey === null && lab.control !== null) return true;
   if (plan.drift.length === 0 && compareEnvelope(lab, plan).length > 0) return true;
   if (lab.serverAddresses?.join() !== plan.serverAddresses?.join()) return true;
+  if (stringify(lab.loopbackPorts) !== stringify(plannedLoopbackPorts(lab, plan))) return true;
   if (stringify(lab.groups) !== stringify(withPlannedGroups(lab, state, plan).groups)) return true;
   return plan.nodes.some((node) => {
     const applied = lab.applied[node.name];

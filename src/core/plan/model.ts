@@ -7,7 +7,7 @@ import type { Failure } from '../errors/result.ts';
 import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { WithSessions } from '../spec/sessions.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
-import type { NodeRecord } from '../state/model.ts';
+import type { LabRecord, NodeRecord } from '../state/model.ts';
 import type { Change, NodeChange } from './changes.ts';
 import type { Blocker, HeldName, TakenAddress } from './conflicts.ts';
 
@@ -137,6 +137,7 @@ export interface LabPlan {
   readonly control: NodeName | null;
   /** The server addresses of the manifest, regardless of scope, or else those of the lab. Absent if there are none. */
   readonly serverAddresses?: readonly string[];
+  readonly loopbackPorts?: LabRecord['loopbackPorts'];
   /** The manifest's groups, regardless of scope. Not hashed. Null without a manifest. */
   readonly groups: readonly (readonly [name: string, nodes: readonly NodeName[]])[] | null;
   /** Describes the steps that the nodes name. Absent if there are none. */

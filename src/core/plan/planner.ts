@@ -6,6 +6,7 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { Provisioning } from '../provision/model.ts';
 import { describeStep, planNodeSteps, hasOpenSteps } from '../provision/status.ts';
+import { loopbackPortsByNode } from '../network/loopback-ports.ts';
 import { serverAddressesOf } from '../spec/addresses.ts';
 import { compareAddresses } from '../spec/units.ts';
 import type { LabState } from '../state/model.ts';
@@ -119,6 +120,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     drift: changes,
     control: desired.control,
     ...(serverAddresses.length > 0 && { serverAddresses }),
+    loopbackPorts: request.provisioning ? loopbackPortsByNode(request.provisioning) : state?.lab?.loopbackPorts,
     groups: request.desired?.groups === undefined ? null : [...request.desired.groups],
     ...(inScope.some(({ steps }) => steps) && { steps: request.provisioning?.steps.map(describeStep) ?? [] }),
     scope,

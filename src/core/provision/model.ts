@@ -1,5 +1,6 @@
 // Provisioning steps, as the manifest defines them and as they are after their files have been read.
 import type { NodeName, Position } from '../base/primitives.ts';
+import type { LoopbackPorts } from '../network/loopback-ports.ts';
 import type { InternetAccess } from '../spec/nics.ts';
 import type { Part } from './parts.ts';
 
@@ -187,6 +188,7 @@ export interface ProvisionedHost extends InternetAccess {
   readonly address: string;
   /** As in the node's spec. */
   readonly serverAddresses?: readonly string[];
+  readonly loopbackPorts?: LoopbackPorts;
   /** The standard proxy variables. Empty without a proxy. */
   readonly proxyVariables: Variables;
 }

@@ -62,6 +62,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
       ...accessOf(node.spec),
       address: node.spec.address,
       ...(node.spec.serverAddresses && { serverAddresses: node.spec.serverAddresses }),
+      ...(node.spec.loopbackPorts && { loopbackPorts: node.spec.loopbackPorts }),
       proxyVariables: proxyVariables(lab, node, env),
     })),
     groups: lab.groups,

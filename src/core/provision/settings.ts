@@ -1,8 +1,9 @@
 // Turns the guest settings of the nodes into the built-in first step.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
-import { gatewayAddress } from '../network/gateway.ts';
+import { gatewayAddress, hostAlias } from '../network/gateway.ts';
 import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
+import { hasInventoryRoute } from '../spec/nics.ts';
 import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
 import { byVariable, partsOf } from './parts.ts';
@@ -10,8 +11,6 @@ import { byVariable, partsOf } from './parts.ts';
 /** The digest of a node without settings. The step then runs only to remove earlier settings. */
 export const noSettings = 'none';
 
-/** QEMU connects this address to the host's loopback interface. */
-const hostAlias = '10.0.2.2';
 /** Rebuilding the trust store takes minutes under software emulation. */
 const timeoutSeconds = 1800;
 
@@ -38,7 +37,9 @@ export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: Se
       PADDOCK_NO_PROXY: proxy['no_proxy'] ?? '',
       PADDOCK_CA_CERTS: caCerts.map((path) => certificates.get(path)).join(''),
       PADDOCK_DNS: dns.join(' '),
+      // The guest finds the NIC by itself. This value runs the step again when the servers must move.
       ...(dns.length > 0 && node.spec.destinations && { PADDOCK_DNS_NIC: 'private' }),
+      ...(dns.length > 0 && !hasInventoryRoute(node.spec) && { PADDOCK_DNS_NIC: 'management' }),
       PADDOCK_TIMEZONE: timezone,
       PADDOCK_MTU: String(mtu),
     };

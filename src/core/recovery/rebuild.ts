@@ -312,9 +312,10 @@ function isDone({ steps }: Operation, name: NodeName): boolean {
  * other way was meant for another instance.
  */
 function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode): NodeSpec {
-  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort, rootLogin } = requested;
+  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort, rootLogin, loopbackPorts } = requested;
   const { serverAddresses } = withNicLayout(requested, spec);
-  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, serverAddresses: _addresses, ...kept } = spec;
+  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...withAddresses } = spec;
+  const { serverAddresses: _addresses, loopbackPorts: _ports, ...kept } = withAddresses;
   const disks = withMountOptions(spec.disks, requested.disks).map((disk) => {
     const { sizeBytes, persistent } = requested.disks.find(({ id }) => id === disk.id) ?? disk;
     return { ...disk, sizeBytes, persistent: disk.persistent || persistent };
@@ -327,6 +328,7 @@ function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode):
     aliases,
     disks,
     ...(serverAddresses && { serverAddresses }),
+    ...(loopbackPorts && { loopbackPorts }),
     ...(domain !== undefined && { domain }),
     ...(sshPort !== undefined && { sshPort }),
     ...(rootLogin !== undefined && { rootLogin }),

@@ -80,7 +80,7 @@ export interface SwitchStatus {
   readonly pending: readonly string[];
   /** Present after `network connect`. */
   readonly hostConnected?: boolean;
-  /** Present while open nodes with `vm_default_route: inventory` run. */
+  /** Present while nodes run that use the gateway. */
   readonly gateway?: { readonly connected: boolean; readonly pid: number | null; readonly nodes: readonly string[] };
 }
 

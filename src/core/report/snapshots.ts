@@ -8,7 +8,7 @@ import {
   type RestoreGrant,
 } from '../plan/authorize-snapshot.ts';
 import { diskTitle } from '../plan/describe.ts';
-import { hasInternet, type NicLayout, restoredNicLayout } from '../spec/nics.ts';
+import { hasInternet, hasInventoryRoute, type NicLayout, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type LabState } from '../state/model.ts';
@@ -98,8 +98,7 @@ function nicLines({ record: { spec }, saved }: RestoreGrant): readonly string[] 
   const devices = ({ nics = [], interface: name = '' }: NicLayout): string => canonicalJson({ nics, name });
   if (devices(spec) !== devices(saved)) lines.push('  rewinds  vm_nics and vm_interface');
   const restored = restoredNicLayout(spec, saved);
-  if (spec.defaultRoute !== restored.defaultRoute)
-    lines.push(`  rewinds  vm_default_route to ${restored.defaultRoute ?? 'management'}`);
+  if (hasInventoryRoute(spec) !== hasInventoryRoute(restored)) lines.push('  rewinds  vm_default_route to inventory');
   const access = (layout: NicLayout): string =>
     layout.destinations ? `[${layout.destinations.join(', ')}]` : String(hasInternet(layout));
   if (access(restored) !== access(spec)) lines.push(`  rewinds  vm_internet to ${access(restored)}`);

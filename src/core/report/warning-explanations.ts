@@ -244,7 +244,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   way_out_peer:
     'A closed node can get out through a peer that has internet access. Set the same vm_internet on that peer.',
   way_out_server:
-    'The switch cannot block the server addresses for an open node whose default route uses the management NIC. Set vm_default_route: inventory.',
+    'The switch cannot block the server addresses for an open node whose default route uses the management NIC. Remove vm_default_route: management.',
   way_out_share:
     'A closed node can change files on the host through a writable share. To prevent that, make the share read-only.',
   way_out_bridge:
@@ -255,6 +255,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'With ssh -A, vm_forward_agent or ssh -R, a closed node reaches your SSH agent or the outside. That path closes with the connection, which exec keeps for ten minutes.',
   udp_replies_dropped:
     'A closed node receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
+  host_unfiltered:
+    "A VM gets the filter for the host's loopback interface and for link-local addresses when it starts. List the ports that the node needs in vm_host_ports, run up, and restart the node.",
   closed_node_open:
     'The state has vm_internet: false, but the running VM has internet access. To close the node, run paddock restart NODE.',
   node_opened:

@@ -26,11 +26,11 @@ export const nicLayoutShape = {
   nics: z.array(nicSpecSchema).exactOptional(),
   /** The name of the interface that has the inventory address. */
   interface: text.exactOptional(),
-  /** False if the management NIC reaches neither the host nor the outside. Otherwise absent. */
+  /** False if the node is closed. Otherwise absent. */
   internet: flag.exactOptional(),
   /** The sorted entries of a `vm_internet` list. Such a node is closed, and the switch passes only these through the gateway. */
   destinations: z.array(text).exactOptional(),
-  /** The NIC that has the default route. Absent for `management`. */
+  /** The NIC that has the default route. Absent means `inventory`, but has another spec hash. */
   defaultRoute: z.enum(['management', 'inventory']).exactOptional(),
 };
 
@@ -42,8 +42,18 @@ export function nicLayoutOf({ nics, interface: name, internet, destinations, def
     ...(name !== undefined && { interface: name }),
     ...(internet === false && { internet }),
     ...(destinations && { destinations }),
-    ...(defaultRoute === 'inventory' && { defaultRoute }),
+    ...(defaultRoute && { defaultRoute }),
   };
+}
+
+/** Only a lab with a switch has the gateway to which this route leads. */
+export function hasInventoryRoute({ defaultRoute }: Pick<NicLayout, 'defaultRoute'>): boolean {
+  return defaultRoute !== 'management';
+}
+
+/** The node's outbound traffic passes the gateway's filter, and its management NIC leads nowhere. */
+export function isFiltered(layout: NicLayout, { network }: { readonly network: 'user' | 'bridge' }): boolean {
+  return network === 'user' && hasInventoryRoute(layout);
 }
 
 export function hasInternet({ internet }: Pick<NicLayout, 'internet'>): boolean {
@@ -77,11 +87,16 @@ export function withoutAccess<Layout extends NicLayout>({ destinations: _, ...la
   return { ...layout, internet: false } as Layout;
 }
 
-/** The layout after a return to saved data. The narrower kind of access wins, and of two lists the current one. */
+/**
+ * The layout after a return to saved data. The narrower kind of access wins, and of two lists the current one. A
+ * filtered node stays filtered.
+ */
 export function restoredNicLayout(current: NicLayout, saved: NicLayout): NicLayout {
-  if (hasInternet(current) || compareAccess(current, saved) > 0) return nicLayoutOf(saved);
-  const { destinations } = current;
-  return nicLayoutOf({ ...withoutAccess(saved), ...(destinations && { destinations, defaultRoute: 'inventory' }) });
+  const keepsAccess = !hasInternet(current) && compareAccess(current, saved) <= 0;
+  const { destinations } = keepsAccess ? current : saved;
+  const { defaultRoute: savedRoute, ...layout } = keepsAccess ? withoutAccess(saved) : saved;
+  const defaultRoute = destinations ? 'inventory' : hasInventoryRoute(current) ? current.defaultRoute : savedRoute;
+  return nicLayoutOf({ ...layout, ...(destinations && { destinations }), ...(defaultRoute && { defaultRoute }) });
 }
 
 /** Replaces the whole layout, so a field that `layout` lacks is removed. Server addresses go with their default route. */
@@ -98,7 +113,7 @@ export function withNicLayout<Spec extends NicLayout & { readonly serverAddresse
     serverAddresses,
     ...rest
   } = spec;
-  const kept = layout.defaultRoute === 'inventory' && serverAddresses && { serverAddresses };
+  const kept = hasInventoryRoute(layout) && serverAddresses && { serverAddresses };
   return { ...rest, ...kept, ...nicLayoutOf(layout) } as Spec;
 }
 

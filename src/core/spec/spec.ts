@@ -4,6 +4,7 @@ import * as z from 'zod';
 import type { Sha256, SpecHash } from '../base/primitives.ts';
 import { flag, type Infer, nodeName, nonNegativeInt, positiveInt, text } from '../base/schema.ts';
 import { shareTransports } from './devices.ts';
+import { loopbackPortsSchema } from '../network/loopback-ports.ts';
 import { nicLayoutShape } from './nics.ts';
 
 /** A data disk. */
@@ -74,6 +75,8 @@ export const nodeSpecSchema = z.strictObject({
   domain: text.exactOptional(),
   /** The guest port to which a step moves the SSH server. Absent for 22. */
   sshPort: positiveInt.exactOptional(),
+  /** `vm_host_ports`. Absent if there are none. */
+  loopbackPorts: loopbackPortsSchema.exactOptional(),
   /** True if root accepts the lab's keys. Otherwise absent. */
   rootLogin: flag.exactOptional(),
 });

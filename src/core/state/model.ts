@@ -17,6 +17,7 @@ import {
   text,
   uuid,
 } from '../base/schema.ts';
+import { loopbackPortsSchema } from '../network/loopback-ports.ts';
 import { stateFormat } from '../migrations/state.ts';
 import { actionSchema, mutatingCommandSchema } from '../plan/actions.ts';
 import { sessionOptionsSchema } from '../spec/sessions.ts';
@@ -263,6 +264,8 @@ export const labRecordSchema = z.strictObject({
   applied: recordOf(nodeNamePattern, memoized(appliedNodeSchema)),
   /** All server addresses of the last applied manifest, without prefixes. They stay in the lab even if their node is absent. */
   serverAddresses: z.array(text).exactOptional(),
+  /** By node: `vm_host_ports` and the port of a proxy on the host, which no spec hash covers. Absent if there are none. */
+  loopbackPorts: recordOf(nodeNamePattern, loopbackPortsSchema).exactOptional(),
   /** The inventory groups of the last applied manifest. Absent if it declares none. */
   groups: z.lazy(() => z.array(z.strictObject({ name: text, nodes: z.array(nodeName) }))).exactOptional(),
   networkFaults: z.array(networkFaultSchema).exactOptional(),

@@ -1,7 +1,7 @@
 // The addresses of real servers that a lab stands in for. No traffic to them may leave the lab.
 import type { NodeName } from '../base/primitives.ts';
 import { serverAddressesOf } from '../spec/addresses.ts';
-import { hasInternet } from '../spec/nics.ts';
+import { hasInternet, hasInventoryRoute } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import type { LabState } from './model.ts';
 
@@ -27,7 +27,7 @@ export function gainsServerAddresses(before: LabState | null, after: LabState): 
 
 /** The nodes whose outbound traffic uses the management NIC, where the switch cannot block it. */
 export function nodesBypassingGateway(specs: readonly NodeSpec[]): readonly NodeName[] {
-  return specs.filter((spec) => hasInternet(spec) && spec.defaultRoute !== 'inventory').map(({ name }) => name);
+  return specs.filter((spec) => hasInternet(spec) && !hasInventoryRoute(spec)).map(({ name }) => name);
 }
 
 function union(a: readonly string[], b: readonly string[]): readonly string[] {

@@ -13,7 +13,7 @@ export const internetWarningTexts = {
   way_out_peer: (f: OnNodes) =>
     `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set the same vm_internet there`,
   way_out_server: (f: OnNodes, run: CommandFormatter) =>
-    `${f.nodes.join(', ')} can reach the real servers of vm_server_addresses while the guest lacks its routes, as after a restore. Set vm_default_route: inventory there, and run ${run(['reload', ...f.nodes])}`,
+    `${f.nodes.join(', ')} can reach the real servers of vm_server_addresses while the guest lacks its routes, as after a restore. Remove vm_default_route there, and run ${run(['reload', ...f.nodes])}`,
   way_out_share: (f: OnNodes) =>
     `${f.nodes.join(', ')} can change files on the host through a writable share, despite vm_internet`,
   way_out_bridge: () => "closed nodes reach the host, and any network that it routes to, through the lab's bridge",
@@ -27,6 +27,8 @@ export const internetWarningTexts = {
     `the UDP forwards of ${f.nodes.join(', ')} deliver datagrams, but a closed node cannot send replies through them`,
   closed_node_open: (f: OnNode, run: CommandFormatter) =>
     `the state has vm_internet: false, but this VM runs with internet access. To close it, run ${run(['restart', f.node])}`,
+  host_unfiltered: (f: OnNode, run: CommandFormatter) =>
+    `this VM has run since before an upgrade, so it still reaches the host's private services. To close them, run ${run(['restart', f.node])}`,
   node_opened: () =>
     'the node was closed and gets internet access, because its vm_internet in the manifest has changed',
   destinations_refused: (f: { refused: readonly Refusal[]; hasFailed: boolean }, run: CommandFormatter) =>

@@ -3,6 +3,7 @@ import { listListenersCommand, loopbackEntry, loopbackOnlyPorts } from '../../co
 import { withoutComment } from '../../core/guest/ssh.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
 import { isIpv6, serverAddressesOf } from '../../core/spec/addresses.ts';
+import { isFiltered } from '../../core/spec/nics.ts';
 import { ipv6Loopback, leadsToLoopback, type NodeSpec } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
@@ -100,7 +101,7 @@ export function wantedSshRoute({ lab, session }: NodeContext, record: NodeRecord
 function sshRouteOf(record: NodeRecord, specs: readonly (NodeSpec | undefined)[]): SshRoute | undefined {
   const { spec, sshPort } = record;
   const guestPorts = guestSshPorts(record);
-  const hasFallback = spec.defaultRoute === 'inventory';
+  const hasFallback = isFiltered(spec, record.labSettings.runtime);
   if ((guestPorts.length === 0 && !hasFallback) || sshPort === null) return undefined;
   const keys = [record.hostKey.outputs.publicKey, inheritedKeys(record)?.hostKey];
   const others = specs.flatMap(serverAddressesOf).filter((each) => !isIpv6(each) && each !== spec.address);

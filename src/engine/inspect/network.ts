@@ -1,5 +1,7 @@
 // Read-only checks of the lab's networks.
 import { appliedLab, namedAddresses } from '../../core/guest/setup.ts';
+import { gatewayAddress, hostAliasName } from '../../core/network/gateway.ts';
+import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
 import { namesOf } from '../../core/spec/spec.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
@@ -75,15 +77,17 @@ export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: Lab
       vm: vmTarget(layout, record),
       conditionsOn: (network) => linkConditions(activeFaults(lab), record.name, network),
       isStarting: recordedPower(record) === 'launched',
-      ...(record.spec.destinations && {
-        filter: { destinations: record.spec.destinations, log: layout.absolute(labPaths.networkLog(record.folder)) },
-      }),
+      filter: {
+        ...(!hasInternet(record.spec) && { destinations: record.spec.destinations ?? [] }),
+        loopbackPorts: lab?.loopbackPorts?.[record.name] ?? [],
+        log: layout.absolute(labPaths.networkLog(record.folder)),
+      },
     }),
   );
   return {
     members,
     hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
-    ...(lab !== null && nodesWithList(state).length > 0 && { hosts: hostRecords(state) }),
+    ...(lab !== null && { hosts: hostRecords(state) }),
     serverAddresses: labServerAddresses(state),
   };
 }
@@ -94,9 +98,13 @@ function hostRecords(state: LabState): HostRecords {
       .filter((name) => name.includes('.'))
       .map((name) => [name, namedAddresses(spec)] as const),
   );
-  return Object.fromEntries(records);
+  // A container does not read the guest's /etc/hosts, and has no route to the address in it.
+  return { ...Object.fromEntries(records), [hostAliasName]: [gatewayAddress] };
 }
 
-export function nodesWithList({ nodes }: LabState): readonly NodeRecord[] {
-  return Object.values(nodes).filter(({ spec, phase }) => spec.destinations !== undefined && phase !== 'destroyed');
+/** The nodes whose refusals are logged. */
+export function filteredNodes({ nodes }: LabState): readonly NodeRecord[] {
+  return Object.values(nodes).filter(
+    ({ spec, phase, labSettings }) => isFiltered(spec, labSettings.runtime) && phase !== 'destroyed',
+  );
 }

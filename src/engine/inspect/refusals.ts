@@ -1,4 +1,4 @@
-// Reads the destinations that the nodes' `vm_internet` lists have refused.
+// Reads the destinations that the gateway has refused to the nodes.
 import { combineServices, type Refusal, searchSuffixes } from '../../core/network/refusals.ts';
 import { parseResolverConfig } from '../../core/network/resolver-config.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';

@@ -4,6 +4,7 @@ import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { vmRefusals, type VmWork } from '../../core/plan/vm-conditions.ts';
 import { type Evidence, findMonitorProblem } from '../../core/recovery/evidence.ts';
+import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
@@ -90,8 +91,16 @@ export async function isRecordedProcess(
 export async function runningVmWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
   return [
     ...deletedDiskWarnings(ports, record, findDeletedDisks(ports, record)),
+    ...openVmWarnings(ports, record),
     ...(await shareWarnings(ports, record)),
   ];
+}
+
+/** Reads the VM's command line. The VM may predate an upgrade, or the state may have been restored from a copy. */
+export function openVmWarnings({ hypervisor }: EnginePorts, { spec, ...record }: NodeRecord): readonly Warning[] {
+  if (hasInternet(spec) && !isFiltered(spec, record.labSettings.runtime)) return [];
+  const isOpen = hypervisor.listVms(record.process?.pid).some((vm) => vm.uuid === record.uuid && !vm.isRestricted);
+  return isOpen ? [warning(hasInternet(spec) ? 'host_unfiltered' : 'closed_node_open', { node: record.name })] : [];
 }
 
 export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {

@@ -19,7 +19,7 @@ import type { Transition, StateSession } from './state-session.ts';
 import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
-import { blockNewAddresses, warnAboutBypass } from './server-addresses.ts';
+import { updateGateway, warnAboutBypass } from './server-addresses.ts';
 import { holdWatchers, startWatchers } from '../shares/watchers.ts';
 
 export interface OperationPlan {
@@ -83,7 +83,7 @@ export async function executeOperation(
     command: header.command,
     nodes: header.scope,
   });
-  await blockNewAddresses(ports, session, before);
+  await updateGateway(ports, session, before);
   if (savedManifest !== null) {
     const saved = await ports.store.saveManifest(operation, { manifestText: savedManifest, owner: session.token });
     if (!saved.ok && !isFenced(saved))

@@ -1,4 +1,5 @@
-// Keeps the lab's server addresses inside the lab while an operation runs.
+// Gives the gateway its new rules before an operation runs, and keeps the lab's server addresses inside the lab.
+import { isDeepStrictEqual } from 'node:util';
 import type { LabState } from '../../core/state/model.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { gainsServerAddresses, labServerAddresses, nodesBypassingGateway } from '../../core/state/server-addresses.ts';
@@ -8,8 +9,9 @@ import type { EnginePorts } from './ports.ts';
 import type { StateSession } from './state-session.ts';
 
 /** Precedes the first step. A failure leaves no working gateway, and `withSwitchRepair` retries and reports it. */
-export async function blockNewAddresses(ports: EnginePorts, session: StateSession, before: LabState): Promise<void> {
-  if (before.lab !== null && gainsServerAddresses(before, session.state))
+export async function updateGateway(ports: EnginePorts, session: StateSession, before: LabState): Promise<void> {
+  const hasOtherPorts = !isDeepStrictEqual(before.lab?.loopbackPorts, session.state.lab?.loopbackPorts);
+  if (before.lab !== null && (hasOtherPorts || gainsServerAddresses(before, session.state)))
     await ports.labSwitch.connect(session, switchConfig(ports, session.state));
 }
 

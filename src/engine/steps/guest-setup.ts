@@ -26,7 +26,7 @@ import {
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isRemountDue, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
-import { hasInternet } from '../../core/spec/nics.ts';
+import { restrictedRoute } from '../../core/guest/system-files.ts';
 import {
   type GuestRecord,
   type GuestStage,
@@ -260,7 +260,7 @@ async function prepareSetup(
     {
       user,
       seed,
-      forgetsGateway: seed !== undefined && !hasInternet(getNodeRecord(context).spec),
+      restricted: seed === undefined ? undefined : restrictedRoute(getNodeRecord(context)),
       keys,
       loginKey: loginKey.value,
       keepsMarker: keys === undefined && !remounts && isSetupComplete(desired, { ...observed, clockAheadSeconds: 0 }),

@@ -1,11 +1,11 @@
 // The lab NICs of running VMs: the transport that they use, their carrier, and their recovery from a dead switch.
 import { ok, type Result } from '../../../core/errors/result.ts';
-import { filterTag, gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
+import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
-import { isClosedVm } from '../process/process-table.ts';
+import { isRestrictedVm } from '../process/process-table.ts';
 import { withMonitor } from '../monitor/monitor.ts';
 import { withVm } from '../monitor/qmp.ts';
 import { readStatus } from '../monitor/replies.ts';
@@ -21,10 +21,8 @@ interface SwitchNic {
   readonly socket: string;
   /** The QEMU program that runs the VM. */
   readonly emulator: string;
-  /** Absent unless the VM's default route leads to the gateway. */
+  /** Absent unless the VM's default route leads to the gateway. A VM with an open management NIC is `allowed`. */
   readonly gateway?: 'allowed' | 'refused';
-  /** The VM was launched with a `vm_internet` list. */
-  readonly hasList: boolean;
 }
 
 /** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
@@ -37,8 +35,7 @@ export function findSwitchNics(target: VmTarget, processes: Processes): readonly
     network,
     socket: String(JSON.parse(quoted)),
     emulator: argv[0] ?? '',
-    hasList: argv.some((arg) => arg.includes(`version=${filterTag}`)),
-    ...(usesGateway && { gateway: isClosedVm(argv) ? 'refused' : 'allowed' }),
+    ...(usesGateway && { gateway: isRestrictedVm(argv) ? 'refused' : 'allowed' }),
   }));
 }
 

@@ -3,8 +3,8 @@ import type { Uuid } from '../../../core/base/primitives.ts';
 import { emulatedDeviceTimeoutSeconds } from '../../../core/guest/system-files.ts';
 import { findCatalogImage } from '../../../core/image/catalog.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
-import { filterTag, gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
-import { hasInternet } from '../../../core/spec/nics.ts';
+import { filterTag, gatewayAddress, hostAlias, routeTag, searchTag } from '../../../core/network/gateway.ts';
+import { hasInternet, hasInventoryRoute } from '../../../core/spec/nics.ts';
 import { managementAddress } from '../../../core/spec/spec.ts';
 import { relaySockets, rootShellSocket, type VmSockets } from '../../../core/spec/vm.ts';
 import type {
@@ -166,8 +166,8 @@ function systemdArgv(config: VmConfig): readonly string[] {
     if (config.machine.accelerator === 'tcg')
       dropIns.set('dev-.device', `[Unit]\nJobRunningTimeoutSec=${emulatedDeviceTimeoutSeconds}\n`);
   }
-  // On recent Ubuntu releases, netplan makes the boot wait for a name server, which a closed node never gets.
-  if (!hasInternet(config)) {
+  // On recent Ubuntu releases, netplan makes the boot wait for a name server, which a restricted network never names.
+  if (isRestricted(config)) {
     const command = '/usr/lib/systemd/systemd-networkd-wait-online --any';
     dropIns.set('systemd-networkd-wait-online.service', `[Service]\nExecStart=\nExecStart=${command}\n`);
   }
@@ -296,26 +296,37 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   const hostfwd = [ssh, ...udp].map((forward) => ({ str: forwardRule(forward) }));
   const search = searchDomains.length === 0 ? {} : { dnssearch: searchDomains.map((str) => ({ str })) };
   // A restricted network still advertises an IPv6 router, through which connections would hang instead of failing.
-  const access = hasInternet(config)
-    ? { ...search, ...(management.blocksIpv6 === true && { ipv6: false }) }
-    : { restrict: true, ipv6: false };
+  const access = isRestricted(config)
+    ? { restrict: true, ipv6: false }
+    : { ...search, ...(management.blocksIpv6 === true && { ipv6: false }) };
   return [
     ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...access }),
     ...nicArgv('management', management.mac),
     ...labNicArgv(nics[0]),
-    ...routeArgv(config),
+    ...routeArgv(config, searchDomains),
   ];
 }
 
-/** Tells the guest about a default route that DHCP does not provide. A restricted user network names no router. */
-function routeArgv(config: VmConfig): readonly string[] {
-  const tag = (gateway: string, address: string) => ['-smbios', `type=3,asset=${routeTag}${gateway}:${address}`];
-  if (config.defaultRoute === 'inventory' && config.nics[0].transport === 'switch')
-    return [
-      ...tag(gatewayAddress, config.address),
-      ...(config.destinations ? ['-smbios', `type=3,version=${filterTag}`] : []),
-    ];
-  return hasInternet(config) ? [] : tag('10.0.2.2', managementAddress);
+function usesGateway(config: VmConfig): boolean {
+  return hasInventoryRoute(config) && config.nics[0].transport === 'switch';
+}
+
+/** No filter sees the management NIC, so root in the guest must find no way out there. */
+function isRestricted(config: VmConfig): boolean {
+  return usesGateway(config) || !hasInternet(config);
+}
+
+/** Tells the guest what DHCP does not. A restricted user network names neither a router nor a name server. */
+function routeArgv(config: VmConfig, searchDomains: readonly string[]): readonly string[] {
+  const chassis = (field: string, value: string): readonly string[] => ['-smbios', `type=3,${field}=${value}`];
+  if (!usesGateway(config))
+    return hasInternet(config) ? [] : chassis('asset', `${routeTag}${hostAlias}:${managementAddress}`);
+  const hasSearchList = hasInternet(config) && searchDomains.length > 0;
+  return [
+    ...chassis('asset', `${routeTag}${gatewayAddress}:${config.address}`),
+    ...(hasInternet(config) || config.destinations ? chassis('version', filterTag) : []),
+    ...(hasSearchList ? chassis('serial', `${searchTag}${escapeOption(searchDomains.join(' '))}`) : []),
+  ];
 }
 
 /** Running VMs on a switch are recognized by this JSON text, so the keys must keep their order. */

@@ -8,18 +8,22 @@ import type { Processes } from '../../../ports/host.ts';
 const accelerators: readonly MachineRecord['accelerator'][] = ['kvm', 'hvf', 'tcg'];
 
 /** Finds QEMU processes in the process table and describes each from its arguments. */
-export function listVms(processes: Processes): readonly ListedVm[] {
-  return processes.findByArguments(['-uuid']).flatMap(({ identity, argv }) => {
+export function listVms(processes: Processes, pid?: number): readonly ListedVm[] {
+  const found =
+    pid === undefined
+      ? processes.findByArguments(['-uuid'])
+      : [processes.inspect(pid)].filter((each) => each.kind === 'present');
+  return found.flatMap(({ identity, argv }) => {
     const option = (name: string): string => argv[argv.indexOf(name) + 1] ?? '';
     const uuid = option('-uuid') as Uuid;
     if (!isVmProcess({ executable: identity.executable, argv }, uuid)) return [];
     const name = option('-name').replace(/^guest=/u, '') as NodeName;
-    const hasInternet = !isClosedVm(argv);
-    return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv), hasInternet }];
+    const isRestricted = isRestrictedVm(argv);
+    return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv), isRestricted }];
   });
 }
 
-export function isClosedVm(argv: readonly string[]): boolean {
+export function isRestrictedVm(argv: readonly string[]): boolean {
   return argv.some((arg) => arg.startsWith('{"type":"user",') && arg.includes('"restrict":true'));
 }
 

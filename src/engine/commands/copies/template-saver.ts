@@ -21,7 +21,7 @@ import { warning } from '../../../core/warnings/catalog.ts';
 import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
 import { findRefusal } from '../../inspect/lockout.ts';
-import { nodesWithList } from '../../inspect/network.ts';
+import { filteredNodes } from '../../inspect/network.ts';
 import { readAllRefusals } from '../../inspect/refusals.ts';
 import { settleShares } from '../../shares/saved-memory.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
@@ -282,7 +282,7 @@ export class TemplateSaver {
   async #readRefusals(): Promise<Result<NonNullable<TemplateRecord['refused']>>> {
     const state = await this.#ports.store.read();
     if (!state.ok) return state;
-    const own = await readAllRefusals(this.#ports, state.value === null ? [] : nodesWithList(state.value));
+    const own = await readAllRefusals(this.#ports, state.value === null ? [] : filteredNodes(state.value));
     return ok([...(this.#earlierRefusals ?? []), ...own.map(({ node, destination }) => ({ node, destination }))]);
   }
 

@@ -13,7 +13,7 @@ import { guestSshPorts } from '../../../core/state/ssh-ports.ts';
 import type { AnsibleTargets } from '../../../ports/provision.ts';
 import { catchUpClock } from '../../inspect/clocks.ts';
 import { checkAfterRun } from '../../inspect/failed-units.ts';
-import { nodesWithList } from '../../inspect/network.ts';
+import { filteredNodes } from '../../inspect/network.ts';
 import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { sshEndpoint } from '../../runtime/context.ts';
@@ -83,7 +83,7 @@ export async function findTargets(
     hosts,
     facts: commandFacts(created, ports.identifiers.sha256),
     vms: created.map(({ record }) => playedVm(record)),
-    ...(nodesWithList(state).length > 0 && { filteredAt: ports.clock.now() }),
+    ...(filteredNodes(state).length > 0 && { filteredAt: ports.clock.now() }),
   });
 }
 

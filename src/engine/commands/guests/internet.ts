@@ -10,7 +10,7 @@ import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { labServerAddresses } from '../../../core/state/server-addresses.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { nodesWithList } from '../../inspect/network.ts';
+import { filteredNodes } from '../../inspect/network.ts';
 import { readRefusals } from '../../inspect/refusals.ts';
 import type { StepRunResult } from '../../provision/run.ts';
 import type { LockRequest } from '../../runtime/lock.ts';
@@ -18,7 +18,10 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 import { repairSwitch } from '../network/faults.ts';
 
 /** The settings of a manifest's node that keep traffic inside the lab. */
-export type Containment = Pick<ProvisionedHost, 'name' | 'internet' | 'destinations' | 'serverAddresses'>;
+export type Containment = Pick<
+  ProvisionedHost,
+  'name' | 'internet' | 'destinations' | 'serverAddresses' | 'loopbackPorts'
+>;
 
 interface Run extends LockRequest {
   /** All nodes of the manifest. */
@@ -29,10 +32,11 @@ interface Run extends LockRequest {
 
 /** The user's code must not reach a destination that the manifest denies, or the real server of a server address. */
 export async function requireContained(ports: EnginePorts, state: LabState, run: Run): Promise<Result<unknown>> {
-  const problem = findUnappliedAccess(state, run) ?? findUnappliedAddresses(state, run);
+  const problem =
+    findUnappliedAccess(state, run) ?? findUnappliedPorts(state, run) ?? findUnappliedAddresses(state, run);
   if (problem !== null) return fail(problem);
   // After an interrupted `up`, the switch can still have the previous settings.
-  const usesSwitch = nodesWithList(state).length > 0 || labServerAddresses(state).length > 0;
+  const usesSwitch = filteredNodes(state).length > 0 || labServerAddresses(state).length > 0;
   return usesSwitch ? repairSwitch(ports, { command: run.command, signal: run.signal }) : ok(undefined);
 }
 
@@ -54,6 +58,14 @@ function findUnappliedAccess(state: LabState, { nodes, targets }: Run): Failure 
   return edited.length > 0 ? failure('up_required', { nodes: edited, variable: 'vm_internet', scope: edited }) : null;
 }
 
+function findUnappliedPorts({ lab }: LabState, { nodes, targets }: Run): Failure | null {
+  const edited = nodes
+    .filter(({ name }) => targets.includes(name))
+    .filter(({ name, loopbackPorts }) => String(loopbackPorts) !== String(lab?.applied[name]?.spec.loopbackPorts))
+    .map(({ name }) => name);
+  return edited.length > 0 ? failure('up_required', { nodes: edited, variable: 'vm_host_ports', scope: edited }) : null;
+}
+
 /** Any node can send to an address, so its holder need not be a target. An unapplied removal lets nothing out. */
 function findUnappliedAddresses(state: LabState, { nodes, targets }: Run): Failure | null {
   const existing = existingNodeNames(state);
@@ -65,7 +77,7 @@ function findUnappliedAddresses(state: LabState, { nodes, targets }: Run): Failu
   });
   if (unapplied.length === 0) return null;
   const holders = unapplied.filter(({ name }) => existing.includes(name));
-  const unrouted = holders.filter(({ name }) => state.nodes[name]?.spec.defaultRoute !== 'inventory');
+  const unrouted = holders.filter(({ name }) => state.nodes[name]?.spec.defaultRoute === 'management');
   if (unrouted.length > 0)
     return reloadRequired(unrouted, ({ serverAddresses }) => ({
       kind: 'nic',
@@ -93,7 +105,7 @@ export async function withRefusals(
   result: StepRunResult,
   startedAt: string,
 ): Promise<StepRunResult> {
-  const refused = refusedSince(await readRefusals(ports, result.state, nodesWithList(result.state)), startedAt);
+  const refused = refusedSince(await readRefusals(ports, result.state, filteredNodes(result.state)), startedAt);
   if (refused.length === 0) return result;
   const recent = refusedSince(refused, result.lastRoundAt ?? startedAt);
   const failures = result.failures.map(

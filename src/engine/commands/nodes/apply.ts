@@ -29,6 +29,7 @@ import { recordedPower } from '../../../core/state/power.ts';
 import { allInstances } from '../../../core/state/queries.ts';
 import { commitResize } from '../../../core/state/resize.ts';
 import { allDisks } from '../../../core/state/resources.ts';
+import { acceptLoopbackPorts } from '../../../core/state/loopback-ports.ts';
 import { acceptServerAddresses } from '../../../core/state/server-addresses.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../../ports/host.ts';
@@ -450,7 +451,7 @@ function initialUpdate(
     for (const { name, need, desired: node } of needs) {
       if (node !== null && need !== 'resize') next = updateNode(name, (record) => withSshPort(record, node.spec))(next);
     }
-    if (command !== 'resize') next = acceptServerAddresses(next, plan.serverAddresses);
+    if (command !== 'resize') next = acceptLoopbackPorts(acceptServerAddresses(next, plan.serverAddresses), plan);
     const names = needs.map(({ name }) => name);
     return recordBootTimeouts(recordImageOverride(next, desired, names), desired);
   };

@@ -41,7 +41,7 @@ import {
   findOrphanedNodes,
 } from '../../inspect/orphans.ts';
 import { readBestEffortState, type BestEffortState } from '../../inspect/state.ts';
-import { observeNodes, shareWarnings } from '../../inspect/vms.ts';
+import { observeNodes, openVmWarnings, shareWarnings } from '../../inspect/vms.ts';
 import { vmTarget } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { vmFaults } from '../../../core/plan/vm-faults.ts';
@@ -77,9 +77,8 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const instances = records.flatMap((record) => instancesToProbe(labState, record));
   const evidence = await observeNodes(ports, instances);
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
-  const openVms = records.every(({ spec }) => hasInternet(spec)) ? [] : findOpenVms(ports);
   const nodes = await Promise.all(
-    records.map((record) => nodeStatus(ports, labState, selectInstance(labState, record, evidence), openVms)),
+    records.map((record) => nodeStatus(ports, labState, selectInstance(labState, record, evidence))),
   );
   // State from a newer Paddock cannot be read, but it presumably tracks these nodes, so they are not orphans.
   const isInNewerState = (uuid: string | undefined): boolean =>
@@ -181,12 +180,7 @@ function selectInstance(
   return { record, instance, evidence: evidence.get(instance.uuid) ?? notProbed };
 }
 
-async function nodeStatus(
-  ports: EnginePorts,
-  state: LabState | null,
-  node: ObservedNode,
-  openVms: readonly Uuid[],
-): Promise<NodeStatus> {
+async function nodeStatus(ports: EnginePorts, state: LabState | null, node: ObservedNode): Promise<NodeStatus> {
   const { record, instance, evidence } = node;
   const { machine, spec, sshPort } = record;
   const live = evidence.kind === 'running' ? await inspectRunningVm(ports, instance) : null;
@@ -194,8 +188,8 @@ async function nodeStatus(
   const diskWarnings = await diskFileWarnings(ports, record, evidence.kind);
   const stopRequested = isBeingStopped(state, record) || record.vm.outputs.isShuttingDown === true;
   const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
-  const isClosed = !hasInternet(spec) && !openVms.includes(instance.uuid);
-  const openWarnings = hasInternet(spec) || isClosed ? [] : [warning('closed_node_open', { node: record.name })];
+  const openWarnings = evidence.kind === 'running' ? openVmWarnings(ports, instance) : [];
+  const isClosed = !hasInternet(spec) && openWarnings.length === 0;
   const failedSteps = failedStepNames(record.provisioning);
   const faults = vmFaults(instance, evidence);
   const isPausedByFault = observedState(evidence) === 'paused' && faults.some(({ kind }) => kind === 'pause');
@@ -224,11 +218,6 @@ async function nodeStatus(
     guest: null,
     warnings: [...openWarnings, ...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };
-}
-
-/** Reads the VMs' command lines, because a state that was restored from a copy can disagree with them. */
-function findOpenVms({ hypervisor }: EnginePorts): readonly Uuid[] {
-  return hypervisor.listVms().flatMap((vm) => (vm.hasInternet ? [vm.uuid] : []));
 }
 
 function observedNodeState({ record, evidence }: ObservedNode): NodeStatus['observed'] {

@@ -1,0 +1,33 @@
+// The ports of the host's loopback interface that a node may reach: those of `vm_host_ports`, and that of its proxy.
+import * as z from 'zod';
+import { type Infer, positiveInt } from '../base/schema.ts';
+import type { Provisioning } from '../provision/model.ts';
+import { isHostAlias } from './gateway.ts';
+
+/** A list is sorted. */
+export type LoopbackPorts = Infer<typeof loopbackPortsSchema>;
+export const loopbackPortsSchema = z.union([z.literal('all'), z.array(positiveInt)]);
+
+export function sortedPorts(ports: readonly number[]): readonly number[] {
+  return [...new Set(ports)].sort((a, b) => a - b);
+}
+
+/** Omits the nodes without a port. Undefined if that leaves none. */
+export function loopbackPortsByNode({ nodes }: Provisioning): Readonly<Record<string, LoopbackPorts>> | undefined {
+  const entries = nodes.flatMap(({ name, loopbackPorts = [], proxyVariables }) => {
+    const proxies = ['http_proxy', 'https_proxy'].map((variable) => parseProxy(proxyVariables[variable] ?? ''));
+    const own = proxies.filter(({ server }) => isHostAlias(server)).map(({ port }) => port);
+    const ports = loopbackPorts === 'all' ? loopbackPorts : sortedPorts([...loopbackPorts, ...own]);
+    return ports.length === 0 ? [] : [[name, ports] as const];
+  });
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+}
+
+/** A proxy can lack its scheme. */
+export function parseProxy(text: string): { readonly server: string; readonly port: number } {
+  const url = text.includes('://') ? text : `http://${text}`;
+  const { hostname, port } = URL.canParse(url) ? new URL(url) : { hostname: text, port: '' };
+  const server = hostname.toLowerCase().replaceAll(/[[\]]/gu, '');
+  const usualPort = /^socks/iu.test(url) ? 1080 : /^https:/iu.test(url) ? 443 : 80;
+  return { server, port: Number(port || usualPort) };
+}
