@@ -24,7 +24,7 @@ export const logsCommand: Command = {
   name: 'logs',
   summary: 'Show the console, QEMU, step, network or event log',
   details:
-    'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, network for the destinations that vm_internet refused, and events for the changes to the lab.',
+    'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, network for the destinations that the gateway refused, and events for the changes to the lab.',
   arguments: [
     {
       name: 'node',

@@ -240,7 +240,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   default_route_ignored:
     'A bridged lab has no gateway on its inventory network. Remove vm_default_route, or use vm_network: user with paddock network connect.',
   destinations_refused:
-    'During this run, a node tried to reach destinations that its vm_internet list lacks. paddock logs --source network names them.',
+    'During this run, a node tried to reach destinations that its vm_internet list or vm_host_ports lacks, or a link-local address. paddock logs --source network names them.',
   way_out_peer:
     'A closed node can get out through a peer that has internet access. Set the same vm_internet on that peer.',
   way_out_server:
