@@ -83,6 +83,7 @@ function otherPaths({ networkGuests, guestRounds }: Options): Measurement {
 }
 
 function gateway({ guestRounds }: Options): Measurement {
+  const manifest = miniManifest(2).replace('nodename: n1', 'nodename: n1, vm_default_route: management');
   return {
     groups: ['gateway'],
     rounds: 3 * guestRounds,
@@ -97,9 +98,9 @@ function gateway({ guestRounds }: Options): Measurement {
       },
     ],
     async open(subject) {
-      const lab = await openGatewayLab(subject, miniManifest(1));
+      const lab = await openGatewayLab(subject, manifest);
       return async () => {
-        subject.record('management', await hostToNode(lab, 'n0', '10.0.2.2'));
+        subject.record('management', await hostToNode(lab, 'n1', '192.0.2.9'));
         subject.record('gateway', await hostToNode(lab, 'n0', '192.0.2.9'));
       };
     },
@@ -139,7 +140,7 @@ async function openGatewayLab(subject: Subject, nodes: string): Promise<Lab> {
   const [enter, ...network] = lab.enterNetwork;
   execFileSync(enter, [...network, 'ip', 'address', 'add', '192.0.2.9', 'dev', 'lo']);
   const program = join(checkout, 'test/lab/network/outside-servers.program.ts');
-  const server = await startServer(lab, program, ['127.0.0.1', '192.0.2.9']);
+  const server = await startServer(lab, program, ['192.0.2.9']);
   subject.defer(() => server.stop());
   const hosts = join(lab.folder, 'hosts');
   writeFileSync(hosts, '192.0.2.9 files.test\n');

@@ -401,6 +401,7 @@ export type ReasonCode =
   | 'image_too_large'
   | 'image_unknown'
   | 'image_unreadable'
+  | 'include_unreachable'
   | 'internal_error'
   | 'interrupted'
   | 'inventory_refused'

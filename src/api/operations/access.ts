@@ -128,7 +128,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
     );
     for (const option of guest.internet === false ? outwardOptions(forwarded.forwarding, guest) : [])
       ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });
-    const startMs = ports.clock.monotonicMs();
+    const [startMs, startedAt] = [ports.clock.monotonicMs(), ports.clock.now()];
     const terminal = command === 'ssh' ? 'auto' : 'never';
     const login = { isExplained: false };
     const onFailedLogin = (lockout: Lockout | undefined): void => {
@@ -140,6 +140,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
     const exit = await ports.guest.run(guest, argv, { ...session, ...forwarded, terminal, signal, onFailedLogin });
     if (exit.ok && exit.value === notFoundStatus && request.showsHints === true && guest.login === undefined)
       ports.events.emit({ kind: 'note', text: loginShellHint });
+    if (exit.ok && exit.value !== 0 && !signal.aborted) await ports.explainRefusals?.(guest.name, startedAt);
     if (!exit.ok || login.isExplained || exit.value !== sshErrorStatus) return exit;
     const checked = await checkFailedLogin(ports, guest, { startMs, signal });
     return checked.ok ? exit : checked;

@@ -193,6 +193,13 @@ export const engineTexts = {
     explanation: 'The root disk is smaller than its image. Increase vm_disk.',
   }),
   /** Only the manifest has the file's path. Either there is no manifest, or the file changed after creation began. */
+  include_unreachable: defineError<{ node: NodeName }>({
+    class: 'conflict',
+    message: (f) =>
+      `${f.node}: cloud-init would fetch the #include of vm_user_data before the node has its route, and then create no login user. Put the included text into the file, or set vm_default_route: management`,
+    explanation:
+      "A guest gets its route to the lab's gateway only after cloud-init has read the user data. With vm_default_route: management, it has a route from the start, but no filter.",
+  }),
   user_data_absent: defineError<{ nodes: readonly NodeName[] }>({
     class: 'conflict',
     message: (f) =>

@@ -1,6 +1,7 @@
 // Generates the cloud-init NoCloud files for a guest's first boot, and validates and merges the user's `vm_user_data`.
 import { isMap, isScalar, isSeq, parseDocument } from 'yaml';
 import type { Uuid } from '../base/primitives.ts';
+import { subnetOf } from '../spec/units.ts';
 import { resemblesCloudConfig } from './cloud-config.ts';
 
 /** One file in the root directory of a seed volume. */
@@ -449,4 +450,14 @@ const knownHeaders: readonly (readonly [string, UserDataKind])[] = [
 export function userDataKind(text: string): UserDataKind | null {
   const start = text.trimStart().slice(0, 64).toLowerCase();
   return knownHeaders.find(([header]) => start.startsWith(header))?.[1] ?? null;
+}
+
+/** Whether cloud-init would download a part of this user data from outside the subnet of the node's address. */
+export function includesFromOutside(
+  userData: Uint8Array | undefined,
+  { address }: { readonly address: string },
+): boolean {
+  const text = new TextDecoder().decode(userData).trimStart();
+  const hosts = /^#include/iu.test(text) ? text.matchAll(/^(?:#include(?:-once)?)?\s*https?:\/\/([^\s/:]+)/gimu) : [];
+  return Array.from(hosts).some(([, host = '']) => subnetOf(host) !== subnetOf(address));
 }

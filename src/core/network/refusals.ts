@@ -98,7 +98,8 @@ export function refusalLine({ lastAt, node, protocol, destination, count, inSubn
   return `${lastAt}  ${node}  refused ${protocol} ${destination} (${count} ${count === 1 ? 'time' : 'times'})${advice}\n`;
 }
 
-function hostPortOf(destination: string): string | undefined {
+/** Undefined unless the destination is a port of the host's loopback interface. */
+export function hostPortOf(destination: string): string | undefined {
   const [address = '', port] = destination.split(':');
   return isHostAlias(address) ? port : undefined;
 }

@@ -1,9 +1,17 @@
 // Reads the destinations that the gateway has refused to the nodes.
-import { combineServices, type Refusal, searchSuffixes } from '../../core/network/refusals.ts';
+import type { NodeName } from '../../core/base/primitives.ts';
+import {
+  combineServices,
+  hostPortOf,
+  type Refusal,
+  refusedSince,
+  searchSuffixes,
+} from '../../core/network/refusals.ts';
 import { parseResolverConfig } from '../../core/network/resolver-config.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -29,6 +37,20 @@ export async function readRefusals(
     ),
   );
   return logs.flat().sort((a, b) => Date.parse(a.lastAt) - Date.parse(b.lastAt));
+}
+
+/** A program sees a refused port of the host only as "No route to host". */
+export async function warnAboutHostPorts(ports: EnginePorts, node: NodeName, since: string): Promise<void> {
+  const state = await ports.store.read();
+  const record = state.ok ? state.value?.nodes[node] : undefined;
+  const recent = refusedSince(await readAllRefusals(ports, record === undefined ? [] : [record]), since);
+  const refused = recent.filter(({ destination }) => hostPortOf(destination) !== undefined);
+  if (refused.length > 0)
+    ports.events.emit({
+      kind: 'warning',
+      node,
+      warning: warning('destinations_refused', { refused, hasFailed: true }),
+    });
 }
 
 /** The logs as the switch has written them. */

@@ -2,7 +2,8 @@
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
-import { hasInternet } from '../../core/spec/nics.ts';
+import { includesFromOutside } from '../../core/guest/cloud-init.ts';
+import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
 import { shareOverlaps } from '../../core/shares/model.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
@@ -240,7 +241,14 @@ const checkUserData: Check = {
       ({ userDataSha256 }) => userDataSha256 !== null && !needs.userData.has(userDataSha256),
     );
     const nodes = missing.map(({ name }) => name);
-    return Promise.resolve(nodes.length === 0 ? [] : [failure('user_data_absent', { nodes })]);
+    const stranded = needs.creates.filter(
+      (spec) =>
+        isFiltered(spec, needs.runtime) && includesFromOutside(needs.userData.get(spec.userDataSha256 ?? ''), spec),
+    );
+    return Promise.resolve([
+      ...(nodes.length === 0 ? [] : [failure('user_data_absent', { nodes })]),
+      ...stranded.map(({ name }) => failure('include_unreachable', { node: name })),
+    ]);
   },
 };
 

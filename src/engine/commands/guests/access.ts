@@ -1,4 +1,5 @@
 // Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
+import type { NodeName } from '../../../core/base/primitives.ts';
 // Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -47,6 +48,8 @@ export interface GuestAccess extends Pick<EnginePorts, 'guest' | 'events' | 'clo
   findGuest(query: NodeQuery & { readonly signal: AbortSignal }): Promise<Result<GuestTarget>>;
   /** A lab that cannot be read has no nodes. */
   overview(): Promise<LabOverview>;
+  /** Warns about the ports of the host that the node was refused since this time. Absent for a remote lab. */
+  explainRefusals?(node: NodeName, since: string): Promise<void>;
 }
 
 export interface LabOverview {
@@ -61,6 +64,10 @@ export function localGuestAccess(ports: EnginePorts): GuestAccess {
   return {
     ...ports,
     findGuest: (query) => findGuest(ports, query),
+    async explainRefusals(node, since) {
+      const { warnAboutHostPorts } = await import('../../inspect/refusals.ts');
+      await warnAboutHostPorts(ports, node, since);
+    },
     async overview() {
       const read = await readBestEffortState(ports);
       const state = read.ok ? read.value.state : null;

@@ -52,3 +52,24 @@ it('a login failure mentions the user data of the guest', async () => {
     { failure: { lastError: 'refused; its user data may have prevented cloud-init from creating the login user' } },
   ]);
 });
+
+it.each([
+  ['#include\nhttps://example.org/a.yml\n', '', ['include_unreachable']],
+  ['#include-once http://10.0.2.2:8000/a.yml\n', '', ['include_unreachable']],
+  ['#include\nhttps://example.org/a.yml\n', 'vm_default_route: management', []],
+  ['#include\nhttp://10.10.10.20/a.yml\nfile:///etc/a.yml\n', '', []],
+  ['#!/bin/sh\nhttps://example.org/\n', '', []],
+])('user data %j with "%s" is refused with %j', async (text, setting, reasons) => {
+  const data = Buffer.from(text);
+  const digest = createHash('sha256').update(data).digest('hex');
+  const manifest = oneNode.replace('nodename: meta', `nodename: meta\n      vm_user_data: data\n      ${setting}`);
+  const desired = withUserData(resolved(manifest), new Map([['data', { bytes: data, sha256: digest }]]));
+  const fixture = lab();
+  const result = await converge(fixture.ports, {
+    ...upRequest(manifest),
+    desired,
+    userData: new Map([[digest, data]]),
+  });
+  expect(result.ok ? [] : reasonsOf(result)).toEqual(reasons);
+  expect(seeds(fixture)).toHaveLength(result.ok ? 1 : 0);
+});
