@@ -84,7 +84,8 @@ class UserNetwork extends GuestDialer {
   }
 }
 
-async function requestLink({ switchSocket, login }: InventoryAccess): Promise<Socket | null> {
+/** Null if the switch or the NIC is down. */
+export async function requestLink({ switchSocket, login }: InventoryAccess): Promise<Socket | null> {
   const server = createServer().on('error', (error) => {
     logProblem(error.message);
   });

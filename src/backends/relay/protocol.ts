@@ -20,7 +20,12 @@ export type InventoryAccess = z.infer<typeof inventoryAccessSchema>;
 const inventoryAccessSchema = z.object({
   emulator: z.string(),
   switchSocket: z.string(),
-  login: z.object({ nic: z.string(), address: z.string(), socket: z.string() }),
+  login: z.object({
+    nic: z.string(),
+    address: z.string(),
+    socket: z.string(),
+    protocol: z.literal('udp').exactOptional(),
+  }),
 });
 
 /** A request with `forwards` replaces the configuration. Every reply lists the forwards whose ports are open. */
@@ -38,6 +43,8 @@ const messageSchema = z.object({
     .nullable()
     .optional(),
   inventory: inventoryAccessSchema.optional(),
+  /** For UDP forwards. A reply repeats it, unless the relay is of Paddock 0.10 or older. */
+  datagrams: inventoryAccessSchema.optional(),
   /** For the forwards to the guest's loopback interface. A reply repeats it, unless the relay is of Paddock 0.8 or older. */
   login: z
     .object({

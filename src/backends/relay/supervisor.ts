@@ -11,6 +11,7 @@ import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { ForwardLogin, ForwardProblems, SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
+import { isTcp } from '../qemu/monitor/replies.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
 import { sendSignal, waitForProcessExit } from '../process/signals.ts';
@@ -71,13 +72,17 @@ export async function configureRelay(
   host: QemuHost,
 ): Promise<Result<RelayConfig>> {
   const isUnused = config.forwards.length === 0 && !config.ssh;
-  const message = {
+  const { tunnel, datagrams: socket } = relaySockets(target.sockets);
+  const inventory = inventoryAccess(target, config, host);
+  const udpAccess = config.forwards.every(isTcp) ? undefined : inventory;
+  const message: RelayMessage = {
     ...config,
-    inventory: inventoryAccess(target, config, host),
-    tunnelSocket: relaySockets(target.sockets).tunnel,
+    inventory,
+    datagrams: udpAccess && { ...udpAccess, login: { ...udpAccess.login, socket, protocol: 'udp' } },
+    tunnelSocket: tunnel,
   };
   const served = isUnused ? null : await request(target, message);
-  const isTooOld = (['ssh', 'login'] as const).some((key) => config[key] && served?.[key] === undefined);
+  const isTooOld = (['ssh', 'login', 'datagrams'] as const).some((key) => message[key] && served?.[key] === undefined);
   if (served !== null && !isTooOld) return ok(served);
   const stopped = await killRelays(target, lock, host);
   if (!stopped.ok) return stopped;
@@ -135,7 +140,7 @@ async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Resu
 
 /** Returns the number of relays that were running. */
 async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<number>> {
-  const { control, login, tunnel } = relaySockets(target.sockets);
+  const { control, login, datagrams, tunnel } = relaySockets(target.sockets);
   const found = processes
     .findByArguments([relayFlag, control])
     .filter(({ argv }) => argv.some((arg) => basename(arg) === relayScript));
@@ -154,7 +159,7 @@ async function killRelays(target: VmTarget, lock: LockCheck, { processes }: Qemu
     .filter((name) => name.startsWith(basename(tunnel)))
     .map((name) => join(dirname(tunnel), name));
   // A socket that cannot be deleted matters only to the next launch, which reports it.
-  await Promise.allSettled([login, ...logins, control].map((path) => rm(path)));
+  await Promise.allSettled([login, datagrams, ...logins, control].map((path) => rm(path)));
   return ok(found.length);
 }
 

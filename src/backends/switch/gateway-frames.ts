@@ -9,14 +9,14 @@ const gatewayMacNumber = gatewayMac.readUIntBE(0, 6);
 
 export const etherTypes = { ipv4: 0x08_00, arp: 0x08_06, ipv6: 0x86_dd };
 /** Offsets in an untagged frame. */
-const ethernet = { source: 6, type: 12, end: 14 };
+export const ethernet = { source: 6, type: 12, end: 14 };
 const arp = { operation: 20, senderMac: 22, senderIp: 28, targetIp: 38, end: 42 };
-const ipv4 = { length: 16, fragment: 20, protocol: 23, source: 26, destination: 30, end: 34 };
+export const ipv4 = { length: 16, fragment: 20, protocol: 23, source: 26, destination: 30, end: 34 };
 const ipv6 = { protocol: 20, destination: 38, end: 54 };
 
 /** Offsets in a segment. */
 const tcp = { protocol: 6, acknowledgment: 8, flags: 13, end: 20 };
-const udp = { protocol: 17, end: 8 };
+export const udp = { protocol: 17, end: 8 };
 const tcpFlags = { reset: 4, ack: 16 };
 
 const arpOperations = { request: 1, reply: 2 };

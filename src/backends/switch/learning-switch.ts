@@ -36,7 +36,7 @@ export class LearningSwitch {
   #gateway: Port | undefined;
   #blocked = new Set<string | null>();
   readonly #filters = new Map<Port, Filter>();
-  readonly #loginLinks = new Map<Port, LoginLink>();
+  readonly #loginLinks = new WeakMap<Port, readonly LoginLink[]>();
   /** The addresses that have been in use on the inventory network, including floating addresses. */
   readonly #labAddresses = new LRUCache<string, true>({ max: maxAddresses });
   readonly #names: NameTable;
@@ -69,7 +69,7 @@ export class LearningSwitch {
     this.#gatewayClients.setPorts(this.ports.filter(({ config }) => usesGateway(config)));
     this.#configureFilters();
     // The sessions end instead of hanging, so that their clients try the management NIC again.
-    for (const [port, link] of this.#loginLinks) if (port.config.carrier === 'down') link.close();
+    for (const port of this.ports) if (port.config.carrier === 'down') this.#closeLinks(port);
     this.reconnect();
   }
 
@@ -81,14 +81,23 @@ export class LearningSwitch {
   openLoginLink(request: LoginRequest): void {
     const port = this.ports.find(({ config }) => config.socket === request.nic);
     if (port?.config.gateway === undefined) return;
-    this.#loginLinks.get(port)?.close();
+    for (const old of this.#linksOf(port)) if (old.protocol === request.protocol) old.close();
     const link: LoginLink = new LoginLink(request, {
       sendToGuest: this.#send.bind(this, port),
       onClose: () => {
-        if (this.#loginLinks.get(port) === link) this.#loginLinks.delete(port);
+        const others = this.#linksOf(port).filter((each) => each !== link);
+        this.#loginLinks.set(port, others);
       },
     });
-    this.#loginLinks.set(port, link);
+    this.#loginLinks.set(port, [...this.#linksOf(port), link]);
+  }
+
+  #linksOf(port: Port): readonly LoginLink[] {
+    return this.#loginLinks.get(port) ?? [];
+  }
+
+  #closeLinks(port: Port): void {
+    for (const link of this.#linksOf(port)) link.close();
   }
 
   saveLogs(): void {
@@ -168,7 +177,7 @@ export class LearningSwitch {
   }
 
   #routeToGateway(from: Port, frame: Buffer): Route {
-    if (this.#loginLinks.get(from)?.isAnswer(frame) === true) return 'drop';
+    if (this.#linksOf(from).some((link) => link.isAnswer(frame))) return 'drop';
     // This precedes the filter, whose log would advise adding the address to the list.
     if (this.#blocked.size > 0 && this.#blocked.has(readDestination(frame)))
       return this.#refuse(from, prohibitionOf(frame));
@@ -204,12 +213,12 @@ export class LearningSwitch {
   }
 
   #noteSent(from: Port, frames: Buffer): void {
-    this.#loginLinks.get(from)?.passAnswers(frames);
+    for (const link of this.#linksOf(from)) link.passAnswers(frames);
     for (const capture of this.captures) capture.copy(from.config, 'sent', frames);
   }
 
   #forget(port: Port): void {
-    this.#loginLinks.get(port)?.close();
+    this.#closeLinks(port);
     this.#filters.get(port)?.log.save();
     this.#segmentOf(port).forget((owner) => owner === port);
   }

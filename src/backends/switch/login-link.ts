@@ -1,13 +1,15 @@
 // Joins the relay of a VM to that VM's inventory NIC, for logins that the management NIC does not admit. The relay uses the
 // gateway's address. It receives only ARP and the answers to its own connections, so the link opens nothing for the guest.
+// A second link carries UDP forwards. There, the relay itself drops each datagram that answers no client.
 import { LRUCache } from 'lru-cache';
+import { readAnswer } from './datagram-frames.ts';
 import { arpRequest, isArp, isForGateway, readGatewayConnection } from './gateway-frames.ts';
 import { Port, prefixBytes } from './port.ts';
 import { loginLinkTimeoutMs, type LoginRequest } from './protocol.ts';
 
 const maxConnections = 65_536;
-/** The length of an ARP frame, which is shorter than any TCP frame. */
-const minFrameBytes = 42;
+/** The length of the Ethernet and IPv4 headers. The last fragment of a datagram may add only one byte. */
+const minFrameBytes = 34;
 
 interface LinkEvents {
   /** Takes frames with their length prefixes. */
@@ -16,13 +18,15 @@ interface LinkEvents {
 }
 
 export class LoginLink {
+  readonly protocol: LoginRequest['protocol'];
   readonly #relay: Port;
   readonly #events: LinkEvents;
   readonly #connections = new LRUCache<string, true>({ maxSize: maxConnections, sizeCalculation: () => 1 });
   readonly #timer: NodeJS.Timeout;
 
   /** Connects to the relay once the guest has answered ARP, so that no connections pile up before its network starts. */
-  constructor({ socket, address }: LoginRequest, events: LinkEvents) {
+  constructor({ socket, address, protocol }: LoginRequest, events: LinkEvents) {
+    this.protocol = protocol;
     this.#events = events;
     const close = this.close.bind(this);
     this.#relay = new Port(
@@ -45,6 +49,7 @@ export class LoginLink {
   }
 
   isAnswer(frame: Buffer): boolean {
+    if (this.protocol === 'udp') return readAnswer(frame) !== null;
     const segment = isForGateway(frame) ? readGatewayConnection(frame, 'guest') : null;
     return segment?.isFollowUp === true && this.#connections.get(segment.id) === true;
   }
@@ -64,10 +69,13 @@ export class LoginLink {
   }
 }
 
-function* splitFrames(frames: Buffer): Generator<{ readonly frame: Buffer; readonly prefixed: Buffer }> {
-  for (let offset = 0; offset < frames.length; ) {
-    const prefixed = frames.subarray(offset, offset + prefixBytes + frames.readUInt32BE(offset));
+/** Stops at an incomplete frame. */
+export function* splitFrames(frames: Buffer): Generator<{ readonly frame: Buffer; readonly prefixed: Buffer }> {
+  for (let offset = 0; offset + prefixBytes <= frames.length; ) {
+    const end = offset + prefixBytes + frames.readUInt32BE(offset);
+    if (end > frames.length) return;
+    const prefixed = frames.subarray(offset, end);
     if (prefixed.length >= prefixBytes + minFrameBytes) yield { frame: prefixed.subarray(prefixBytes), prefixed };
-    offset += prefixed.length;
+    offset = end;
   }
 }

@@ -40,7 +40,7 @@ export interface PortFilter {
   readonly network: string | null;
 }
 
-/** Asks for a login link, which replaces the NIC's previous link. */
+/** Asks for a login link, which replaces the NIC's previous link for the same protocol. */
 export interface LoginRequest {
   /** The socket of the NIC's port. */
   readonly nic: string;
@@ -48,6 +48,8 @@ export interface LoginRequest {
   readonly address: string;
   /** The relay listens here. */
   readonly socket: string;
+  /** Asks for a link that carries UDP forwards instead. */
+  readonly protocol?: 'udp';
 }
 
 /** The switch connects to the relay within this time, or not at all. */

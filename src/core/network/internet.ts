@@ -1,7 +1,7 @@
 // Warnings about outbound traffic. A closed node has `vm_internet: false` or a list, and reaches nothing else outside.
 import type { NodeName } from '../base/primitives.ts';
 import type { Plan } from '../plan/model.ts';
-import { compareAccess, hasInternet } from '../spec/nics.ts';
+import { compareAccess, hasInternet, hasInventoryRoute } from '../spec/nics.ts';
 import { hasWritableShare } from '../shares/access.ts';
 import type { NodeSpec, PortForward } from '../spec/spec.ts';
 import type { LabState } from '../state/model.ts';
@@ -42,11 +42,13 @@ function closedNodeWarnings(state: LabState | null, { selected, plan }: Selectio
     ({ spec }) => spec.destinations?.length !== 0 && closed.some((node) => compareAccess(spec, node.spec) > 0),
   );
   const writers = closed.filter(({ spec }) => hasWritableShare(spec));
-  const withUdp = closed.filter(({ ports }) => ports.some(({ protocol }) => protocol === 'udp'));
+  const isBridged = (plan ?? state?.lab)?.runtime.network === 'bridge';
+  const withoutGateway = closed.filter(({ spec }) => isBridged || !hasInventoryRoute(spec));
+  const withUdp = withoutGateway.filter(({ ports }) => ports.some(({ protocol }) => protocol === 'udp'));
   const warnings: Warning[] = [];
   if (open.length > 0) warnings.push(warning('way_out_peer', { nodes: names(open) }));
   if (writers.length > 0) warnings.push(warning('way_out_share', { nodes: names(writers) }));
-  if ((plan ?? state?.lab)?.runtime.network === 'bridge') warnings.push(warning('way_out_bridge', {}));
+  if (isBridged) warnings.push(warning('way_out_bridge', {}));
   else if (state?.lab?.hostLink === true) warnings.push(warning('way_out_host_link', {}));
   if (withUdp.length > 0) warnings.push(warning('udp_replies_dropped', { nodes: names(withUdp) }));
   return warnings;

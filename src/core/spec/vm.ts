@@ -15,8 +15,14 @@ export interface VmSockets {
 /** The sockets of a VM's port relay. They are no longer than its other socket paths, which preflight has checked. */
 export function relaySockets({
   monitor,
-}: VmSockets): Readonly<Record<'control' | 'monitor' | 'login' | 'tunnel', string>> {
-  return { control: `${monitor}.c`, monitor: `${monitor}.r`, login: `${monitor}.l`, tunnel: `${monitor}.t` };
+}: VmSockets): Readonly<Record<'control' | 'monitor' | 'login' | 'datagrams' | 'tunnel', string>> {
+  return {
+    control: `${monitor}.c`,
+    monitor: `${monitor}.r`,
+    login: `${monitor}.l`,
+    datagrams: `${monitor}.u`,
+    tunnel: `${monitor}.t`,
+  };
 }
 
 /** The control socket of the watcher of a VM's shares. It is no longer than the VM's other socket paths. */

@@ -24,7 +24,7 @@ export const internetWarningTexts = {
       ? 'ssh -A or vm_forward_agent lets this closed node reach your SSH agent until the connection ends'
       : 'ssh -R lets this closed node reach the outside until the session ends',
   udp_replies_dropped: (f: OnNodes) =>
-    `the UDP forwards of ${f.nodes.join(', ')} deliver datagrams, but a closed node cannot send replies through them`,
+    `the UDP forwards of ${f.nodes.join(', ')} deliver datagrams, but a closed node cannot reply with vm_default_route: management, or in a bridged lab`,
   closed_node_open: (f: OnNode, run: CommandFormatter) =>
     `the state has vm_internet: false, but this VM runs with internet access. To close it, run ${run(['restart', f.node])}`,
   host_unfiltered: (f: OnNode, run: CommandFormatter) =>

@@ -105,7 +105,9 @@ test('status trusts the VM over the state', async () => {
 test.each([
   [closed, []],
   [manifest('vm_internet: false', '    10.10.10.11: { nodename: web }'), ['way_out_peer']],
-  [manifest('vm_internet: false, vm_ports: [53/udp]'), ['udp_replies_dropped']],
+  [manifest('vm_internet: false, vm_default_route: management, vm_ports: [53/udp]'), ['udp_replies_dropped']],
+  [manifest('vm_internet: false, vm_ports: [53/udp]'), []],
+  [manifest('vm_internet: [example.org], vm_ports: [53/udp]'), []],
   [manifest('vm_ports: [53/udp]'), []],
 ])('plan and status name the same ways out: %#', async (text, expected) => {
   expect(reasons(await succeed(edit(modelCli(), text), 'plan'))).toEqual(expected);

@@ -1,5 +1,5 @@
 // The port forwards of a running VM. TCP forwards go through the VM's relay, and QEMU listens for UDP and SSH itself.
-// The relay takes over the SSH port of a VM that has an SSH route.
+// The relay takes over the SSH port of a VM that has an SSH route, and the UDP ports of a restricted VM with a gateway.
 // A VM that Paddock 0.2 or earlier launched has no monitor for a relay, so QEMU serves all of its forwards.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -26,6 +26,7 @@ import {
   readForwards,
   relayChardev,
 } from '../monitor/replies.ts';
+import { findSwitchNics } from './private-network.ts';
 
 const qmpTimeoutMs = 5_000;
 const maxRetries = 20;
@@ -45,7 +46,9 @@ export function forwardPorts(
     const direct = [...listed.value.direct, ...listed.value.ssh];
     const ssh = usesRelay ? sshRoute : undefined;
     const routed = ssh?.guestPorts.map((port) => sshForward(sshPort, port)) ?? [];
-    const relayed = usesRelay ? ports.filter(isTcp) : [];
+    const isRestricted = findSwitchNics(target, host.processes).some(({ gateway }) => gateway === 'refused');
+    const relaysUdp = isRestricted && ssh?.fallbackAddresses !== undefined;
+    const relayed = usesRelay ? ports.filter((forward) => relaysUdp || isTcp(forward)) : [];
     const wanted = [...without(ports, relayed), ...(ssh ? [] : [sshForward(sshPort)])];
     const guestPorts = new Set([...relayed, ...routed].map(guestEndpoint));
     const unused = internal.filter((forward) => !guestPorts.has(guestEndpoint(forward)));
@@ -78,7 +81,7 @@ export function closeForwards(target: VmTarget, lock: LockCheck, host: QemuHost)
   });
 }
 
-/** Makes the VM's relay serve exactly these TCP forwards. */
+/** Makes the VM's relay serve exactly these forwards. */
 export function relayPorts(
   target: VmTarget,
   config: RelayConfig,

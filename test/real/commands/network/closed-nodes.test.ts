@@ -141,7 +141,7 @@ withRealQemu(() => {
     await expectGateway((script) => lab.guest('peer', script), '10.10.10.11');
     await expectClosed();
     const { warningDetails } = await lab.json('status');
-    expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer', 'udp_replies_dropped']);
+    expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer']);
     await lab.check('destroy peer --yes');
   });
 
