@@ -103,7 +103,8 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     ],
     user_data: record.spec.userDataSha256 === null ? [] : [`user-data ${record.spec.userDataSha256}`],
   };
-  const hashed = { ...lines };
+  // The host's name comes with the system files, so that an upgrade reports no outdated names.
+  const hashed = { ...lines, names: hosts };
   if (nics.length > 0) hashed.address = [...lines.address, nicFilesRevision];
   if (lines.disks.length > 0) hashed.disks = [...lines.disks, mountFilesRevision];
   if (lines.shares.length > 0) hashed.shares = [...lines.shares, mountFilesRevision, shareOptionsRevision];
@@ -230,6 +231,7 @@ export function unfinishedStages(desired: DesiredSetup, observed: ObservedGuest)
   return guestStages.filter((stage) => {
     if (stage === 'time' && isClockOff(observed)) return true;
     if (isChanged && checksummedStages.includes(stage)) return true;
+    if (stage === 'names' && !isStageCurrent('system', desired, observed)) return true;
     if (stage === 'disks' && observed.hasRepeatedDiskId === true) return true;
     const isMounting = stage === 'disks' || stage === 'shares';
     if (isMounting && missingMounts(desired.stages[stage].lines, observed).length > 0) return true;
