@@ -7,7 +7,9 @@ import { defineError, type NextCommand } from './classes.ts';
 const diskRepairs = {
   // Exit status 1 means that e2fsck has corrected the errors.
   e2fsck: (device: string) => `e2fsck -fy ${device} || test $? = 1`,
-  xfs_repair: (device: string) => `xfs_repair ${device}`,
+  // Exit status 2 means that the log has changes, which only a mount replays. -L discards whatever that leaves.
+  xfs_repair: (device: string) =>
+    `d=${device}; xfs_repair $d || { test $? = 2 && { mount -t xfs -o nouuid $d $(mktemp -d) && umount $d; xfs_repair -L $d; }; }`,
   'apt-get': () => 'apt-get update && apt-get install -y xfsprogs',
   dnf: () => 'dnf install -y xfsprogs',
   // The disk may have data by the time that the user runs this. Exit status 2 means that blkid found no signature.
@@ -95,7 +97,7 @@ export const diskTexts = {
     explanation:
       'A data disk is not mounted, so its data would go to the root disk and no step runs on the node. Repair the disk with exec or ssh, and run up again.',
     details: [
-      'A repair changes the disk. To keep a copy, first stop the node and run disk export.',
+      'A repair changes the disk, and discards an XFS log that cannot be replayed. To keep a copy, first stop the node and run disk export.',
       'up --reset-corrupt-disks saves a corrupt disk as a snapshot, and reformats it.',
       'For fs: xfs, the guest needs xfsprogs. Without them, create ext4 on the empty disk, which up then mounts.',
       'To manage the contents of a disk yourself, declare it with a name and fs: none.',
