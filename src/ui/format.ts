@@ -88,7 +88,7 @@ export function describeShare(share: ShareSpec): string {
     readonly ? 'read-only' : 'writable',
     transport,
     transport === '9p' ? undefined : cache && 'cached',
-    watch && 'watched',
+    transport === '9p' || readonly ? undefined : watch && 'watched',
     guestDirs && `with ${guestDirs.join(', ')} on the root disk`,
   ];
   return `shares ${host} ${place}, ${options.filter((option) => option !== undefined).join(', ')}`;
