@@ -53,6 +53,14 @@ withRealQemu(() => {
       expect(serverFiles()).toEqual([]);
     });
 
+    test('purge leaves no file of a server in the runtime directory', async () => {
+      const lab = openLabWith({ vm_shares: [{ host: 'src', guest: '/src' }] }, host);
+      await lab.check('up');
+      await lab.check('purge --yes');
+      const entries = readdirSync(join(lab.folder, 'run'), { recursive: true, withFileTypes: true });
+      expect(entries.filter((entry) => !entry.isDirectory()).map(({ name }) => name)).toEqual([]);
+    });
+
     test('with node_admin_uid: host, a node and its clone see the IDs of the host', async () => {
       const vm_shares = [{ host: 'src', guest: '/src', readonly: false }];
       const lab = openLabWith({ node_admin_uid: 'host', vm_shares }, { ...host, groupId: 100 });
