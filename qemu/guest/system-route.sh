@@ -8,7 +8,8 @@ install_route() {
   # The asset tag is outdated if the guest continues from the memory of an open node.
   if find_setting "$1" internet && [ "$REPLY" = no ]; then : >/run/paddock-closed; fi
   if find_setting "$1" filter; then echo "$REPLY" >/run/paddock-filter; fi
-  has_systemd || route_find || return 0
+  # A VM that booted before an upgrade has no asset tag yet, but needs the route at its next boot.
+  has_systemd || route_find || find_setting "$1" name-server || return 0
   install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route, vm_internet and vm_server_addresses.
 PATH=\$PATH:/usr/sbin:/sbin
 $(print_wait_function)
