@@ -17,7 +17,7 @@ const journals = join(checkout, '.cache', 'bench');
 
 /** The delay loops of the firmware take minutes on this clock. */
 const manifest = (image: string, sizes = 'vm_cpu: 1, vm_mem: 1GiB') => `all:
-  vars: { vm_image: ${image}, ${sizes}, vm_default_route: inventory, vm_boot_timeout: 30m }
+  vars: { vm_image: ${image}, ${sizes}, vm_boot_timeout: 30m }
   hosts:
     10.10.10.10: { nodename: ${node} }
 `;

@@ -111,10 +111,7 @@ function idleNode(): Measurement {
 /** A build without `workdir` runs its commands at home, and needs the node's name. */
 async function openProject(subject: Subject): Promise<Project> {
   const manifest = (fields: string): string =>
-    debianManifest.replace(
-      'vm_mem: 1GiB',
-      `vm_mem: 2GiB, vm_default_route: inventory, vm_shares: [{ host: src, guest: /src, ${fields} }]`,
-    );
+    debianManifest.replace('vm_mem: 1GiB', `vm_mem: 2GiB, vm_shares: [{ host: src, guest: /src, ${fields} }]`);
   const lab = await openDebianLab(subject, manifest('readonly: false, workdir: true'));
   const cwd = join(lab.folder, 'src', 'api');
   mkdirSync(cwd, { recursive: true });

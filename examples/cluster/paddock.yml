@@ -9,7 +9,6 @@ all:
     vm_mem: 256MiB
     vm_disk: 1GiB
     vm_disks: []
-    vm_default_route: inventory
     pg_version: 17
   children:
     infra:

@@ -8,7 +8,6 @@ all:
     vm_disk: 16GiB
     vm_disks: []
     vm_cache: true
-    # A list also moves the default route to the inventory network, from which Kubernetes takes a node's address.
     vm_internet: [packages]
     vm_env:
       KUBERNETES_URL: https://dl.k8s.io/release

@@ -7,7 +7,6 @@ all:
     vm_mem: 768MiB
     vm_disk: 8GiB
     vm_disks: []
-    vm_default_route: inventory
     vm_provision:
       - sudo: true
         steps:

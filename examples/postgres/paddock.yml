@@ -7,7 +7,6 @@ all:
     vm_mem: 1GiB
     vm_disk: 8GiB
     vm_disks: [{ path: /data, size: 8GiB, persistent: true }]
-    vm_default_route: inventory
     vm_provision:
       - { name: install, script: setup/install.sh, sudo: true }
       - { name: configure, script: setup/configure.sh, sudo: true }

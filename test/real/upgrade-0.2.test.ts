@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { readSshBanner } from '../lab/ssh/ssh-banner.ts';
-import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
+import { openUpgradeLab, unfilteredNode } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 
@@ -42,7 +42,7 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
 
   await expectWorking('before');
   expect(lab.state()).toEqual(state);
-  const unchanged = { nodes: names.map(() => ({ warnings: [] })) };
+  const unchanged = { nodes: names.map(() => unfilteredNode) };
   expect(JSON.parse(await current('status', '--check', '--json'))).toMatchObject(unchanged);
   // Each guest is set up once, for the current boot scripts and mount helper. No forward is replaced.
   expect(JSON.parse(await current('up', '--json'))).toMatchObject(unchanged);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { manifestPath } from '../compat/released.ts';
 import { writeStepFiles } from '../compat/step-files.ts';
-import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
+import { openUpgradeLab, unfilteredNode } from '../lab/releases/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const ranOnce = 'run\nscript\nplaybook\n';
@@ -24,7 +24,7 @@ test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repe
   await released('export', 'lab.tar.gz');
   const vms = lab.vms();
 
-  expect(await takeOver(current)).toEqual(latest);
+  expect(await takeOver(current, unfilteredNode)).toEqual(latest);
   expect(lab.vms()).toEqual(vms);
   await current('snapshot', 'restore', 'warm', '--yes');
   expect(await takeOver(current)).toEqual(saved);
@@ -74,7 +74,7 @@ test('a template of 0.3 is used or cleanly missed, and a lab that was made from 
   await released('purge', '--yes');
   expect(JSON.parse(await released('up', '--cache', '--json')).cache).toMatchObject({ template: saved });
   const cached = await mark(released, 'cached');
-  expect(await takeOver(current)).toEqual(cached);
+  expect(await takeOver(current, unfilteredNode)).toEqual(cached);
   await current('purge', '--yes');
 
   const { cache, nodes } = JSON.parse(await current('up', '--cache', '--json'));
@@ -123,12 +123,12 @@ async function readGuest(run) {
   return { bootId: await read('/proc/sys/kernel/random/boot_id'), files: await read(`ran ${markers}`) };
 }
 
-/** Requires a plan without drift or due steps and an `up` without warnings. Returns the guest's contents after that. */
-async function takeOver(run) {
+/** Requires a plan without drift or due steps and an `up` that reports `node`. Returns the guest's contents after that. */
+async function takeOver(run, node: object = { warnings: [] }) {
   const plan = JSON.parse(await run('plan', '-f', 'paddock.yml', '--json'));
   expect(plan).toMatchObject({ envelope: { drift: [] }, blocked: [], nodes: [{ outcome: 'unchanged', changes: [] }] });
   expect(new Set(plan.steps.map(({ nodes }) => nodes[0].status))).toEqual(new Set(['done']));
-  expect(JSON.parse(await run('up', '-f', 'paddock.yml', '--json')).nodes).toMatchObject([{ warnings: [] }]);
-  expect(JSON.parse(await run('status', '--check', '--json')).nodes).toMatchObject([{ warnings: [] }]);
+  expect(JSON.parse(await run('up', '-f', 'paddock.yml', '--json')).nodes).toMatchObject([node]);
+  expect(JSON.parse(await run('status', '--check', '--json')).nodes).toMatchObject([node]);
   return readGuest(run);
 }

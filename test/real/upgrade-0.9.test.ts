@@ -81,7 +81,7 @@ const twoNodes = `all:
     10.10.10.11: { nodename: suspended, vm_server_addresses: ${JSON.stringify(servers.db)} }
 `;
 
-test('running and suspended nodes of 0.9 keep their memory, forwards and switch', { timeout }, async () => {
+test('running and suspended nodes of 0.9 keep their memory and forwards', { timeout }, async () => {
   const names = ['running', 'suspended'];
   const { lab, released, current, expectTakeover } = openUpgradeLab('0.9.0', twoNodes, { isolateNetwork: true });
   const { inGuests, mark, readMarks } = guestMarks(names);
@@ -107,8 +107,11 @@ test('running and suspended nodes of 0.9 keep their memory, forwards and switch'
 
   expect(await takeOver()).toEqual(latest);
   expect(lab.vms()).toEqual(expect.arrayContaining(vms));
-  // The switch of 0.9 has the current protocol.
-  expect((await lab.json('status')).network.switch).toMatchObject({ state: 'running', pid });
+  // The switch of 0.9 has an earlier protocol.
+  expect((await lab.json('status')).network.switch).toMatchObject({
+    state: 'running',
+    pid: expect.toSatisfy((now) => now !== pid),
+  });
 
   await current('snapshot', 'restore', 'warm', '--yes');
   expect(await takeOver()).toEqual(saved);

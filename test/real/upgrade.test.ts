@@ -1,6 +1,6 @@
 import { appendFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
+import { openUpgradeLab, unfilteredNode } from '../lab/releases/upgrade-lab.ts';
 
 const names = ['running', 'stopped'];
 
@@ -35,7 +35,7 @@ test('a lab created by 0.1 has no drift and keeps its data', { timeout: 20 * 60_
     const refused = await lab.runJson(command);
     expect(refused.json, command).toMatchObject({ reason: 'network_outdated', next: ['paddock stop'] });
   }
-  expect(JSON.parse(await current('up', 'running', '--json'))).toMatchObject({ nodes: [{ warnings: [] }] });
+  expect(JSON.parse(await current('up', 'running', '--json'))).toMatchObject({ nodes: [unfilteredNode] });
   expect(lab.vms()).toEqual(vms);
 
   await current('stop');

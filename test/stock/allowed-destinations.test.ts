@@ -51,7 +51,7 @@ withRealQemu(() => {
       writeFileSync(lab.manifest, manifest('vm_internet: true'));
       await lab.check('reload');
       expect.soft(await box('getent ahostsv4 open.example.test')).toContain('192.0.2.9');
-      expect.soft(await box(printLinkServers)).toBe('');
+      expect.soft(await box(printLinkServers)).toBe('10.0.2.3');
       await lab.check('snapshot save open');
       writeFileSync(lab.manifest, manifest());
       await lab.check('reload');

@@ -28,7 +28,7 @@ withRealQemu(() => {
       onTestFinished(() => void outside.stop());
       const expectClosed = async () => {
         const errors = await lab.guest('box', connectOutside, rootShell);
-        expect(errors).toMatch(/refused\n.*unreachable\n.*No appropriate name servers/u);
+        expect(errors).toMatch(/No route to host\n.*unreachable\n.*No appropriate name servers/u);
         await outside.expectClosed((script) => lab.guest('box', script, { sudo: true }));
       };
       const reload = async (internet) => {

@@ -1,4 +1,4 @@
-// Checks `vm_default_route: inventory` on the node `router`, during the boots of another test.
+// Checks the default route and `vm_host_ports` on the node `router`, during the boots of another test.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -9,7 +9,7 @@ import type { Lab } from '../lab/open-lab.ts';
 import { openOutside } from '../lab/network/outside.ts';
 import { expectRootShell } from '../lab/guest/root-shell.ts';
 
-export const routeVars = 'vm_default_route: inventory, vm_user_data: user-data.sh';
+export const routeVars = 'vm_host_ports: [8080], vm_user_data: user-data.sh';
 
 /** Records the route that user data sees, and from the second boot on, the route that a service sees. */
 const userData = `#!/bin/sh
@@ -57,8 +57,7 @@ export async function openRouteChecks(lab: Lab, reconfigure: string) {
   async function expectRouteToReturn() {
     await shell(`nic=${await findNic()}; ${reconfigure}; sleep 5`);
     await expect.poll(() => shell(printRoute), { timeout: 120_000, interval: 2_000 }).toMatch(throughGateway());
-    expect(await shell(`${printRoute} from 10.0.2.15`)).toContain('via 10.0.2.2');
-    expect(await shell(download())).toBe('ok');
+    expect(await shell(`${download()}; ${download('10.0.2.2')}`)).toBe('ok\nok');
   }
 
   return { expectBoot, restartWithoutCloudInit, expectRouteToReturn };

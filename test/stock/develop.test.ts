@@ -78,6 +78,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
     return command;
   };
 
+  editVariables(cwd, (vars) => Object.assign(vars, { vm_host_ports: [2222, Number(new URL(proxy.url).port)] }));
   await useRepository(reader, '.', proxy);
   await followUntil('make test');
   expect(readdirSync(join(cwd, 'node_modules'))).toEqual([]);

@@ -38,14 +38,18 @@ withRealQemu(() => {
       expect.soft((await lab.json('up', { under })).nodes).toMatchObject([{ warnings: [] }]);
       expect.soft(await box(resolveShortName), 'a new node').toContain('192.0.2.7');
 
+      writeFileSync(lab.manifest, manifest('vm_dns: [10.0.2.2], vm_host_ports: [53]'));
+      await lab.check('up');
+      expect.soft(await box(`resolvectl dns; ${resolveShortName}`)).toMatch(/10\.0\.2\.2[^]*192\.0\.2\.7/u);
+
+      // Only this route takes the list from DHCP.
+      writeFileSync(lab.manifest, manifest('vm_default_route: management'));
+      await lab.check('reload', { under });
+      await lab.check('up');
       expect.soft(await box(`${imitateEarlierRelease}; ${resolveShortName}`)).toBe('unknown');
       await lab.check('up');
       expect.soft(await box(resolveShortName), 'an existing node').toContain('192.0.2.7');
       expect.soft(await box(`${reloadNetwork}; ${resolveShortName}`), 'its stored setting').toContain('192.0.2.7');
-
-      writeFileSync(lab.manifest, manifest('vm_dns: [10.0.2.2]'));
-      await lab.check('up');
-      expect.soft(await box(`resolvectl dns; ${resolveShortName}`)).toMatch(/10\.0\.2\.2[^]*192\.0\.2\.7/u);
 
       await box('echo AllowUsers other >/etc/ssh/sshd_config.d/50-test.conf; systemctl reload ssh; sleep 5');
       const { nodes } = await lab.json('status --check --exit-code', { exit: 10 });

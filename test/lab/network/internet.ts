@@ -33,6 +33,7 @@ const refusals = [
   'dns hooks.corp.test',
   'dns mail.corp.test',
   'dns vault.corp.test',
+  'tcp 10.0.2.2:8080',
   'tcp 10.0.2.4:8081',
   'tcp 192.0.2.9:22',
   'tcp files.example.test:587',
@@ -71,9 +72,10 @@ export async function openInternet(enterNetwork: readonly string[], directory: s
   return {
     lines,
     stop,
+    /** The node reaches production, except for its ports on the host's loopback interface. */
     async expectOpen(lab, host) {
-      const expected = [22, 25, 53, 443, 587, 8080, 8081, 8125].map((port) => `production ${port}`);
-      expect((await contact(lab, host)).requests).toEqual(expect.arrayContaining(expected));
+      const reached = (await contact(lab, host)).requests.filter((line) => line.startsWith('production'));
+      expect(new Set(reached)).toEqual(new Set([22, 25, 53, 443, 587, 8125].map((port) => `production ${port}`)));
     },
     /** The lab's node `box` has `downloadList`. */
     async expectFiltered(lab, moreRefusals = []) {

@@ -9,6 +9,12 @@ import { until } from '../until.ts';
 /** The address in the guest, by the address on which the servers listen. */
 const addresses = { '127.0.0.1': '10.0.2.2', '192.0.2.9': '192.0.2.9', '::1': 'fec0::2', '2001:db8::9': '2001:db8::9' };
 
+/** The addresses that QEMU would connect to the host's loopback interface. */
+export const loopbackAliases = ['10.0.2.2', '10.0.2.3', '10.0.2.4', '127.0.0.1'];
+
+/** A timeout would not show that the guest had tried. */
+const refused = expect.stringMatching(/Connection refused|No route to host|Network is unreachable/u);
+
 type Guest = (script: string) => Promise<string>;
 
 /** `enterNetwork` must lead to a namespace of the test. */
@@ -19,10 +25,10 @@ export async function openOutside(enterNetwork: readonly string[]) {
   runInNetwork(setUp);
   const program = join(import.meta.dirname, 'outside-servers.program.ts');
   const { lines, stop } = await startServer({ enterNetwork }, program, Object.keys(addresses));
-  /** Lets the guest call every server. Returns the outcome of each connection, and the requests that arrived. */
-  const probe = async (guest: Guest) => {
+  /** Lets the guest call the servers. Returns the outcome of each connection, and the requests that arrived. */
+  const probe = async (guest: Guest, script = callScript) => {
     const before = lines.length;
-    const outcomes = (await guest(callScript)).match(/^outcome .*/gmu);
+    const outcomes = (await guest(script)).match(/^outcome .*/gmu);
     // The servers log this datagram after all that the guest has sent.
     const last = 'udp 127.0.0.1 last';
     runInNetwork('echo last >/dev/udp/127.0.0.1/9000');
@@ -33,15 +39,27 @@ export async function openOutside(enterNetwork: readonly string[]) {
   return {
     lines,
     stop,
+    /** The node bypasses the gateway's filter. */
     async expectOpen(guest: Guest) {
       const requests = Object.keys(addresses).flatMap((address) =>
         ['http', 'udp', 'dns'].map((protocol) => `${protocol} ${address} probe`),
       );
       expect((await probe(guest)).requests).toEqual(expect.arrayContaining([...requests, 'dns 127.0.0.1 proxy']));
     },
-    /** Each connection must fail with a network error. A timeout would not show that the guest had tried. */
+    /** The node reaches the host's resolver, and the outside through the gateway. Every other connection must fail. */
+    async expectFiltered(guest: Guest) {
+      const { outcomes, requests } = await probe(guest, callScript + loopbackScript);
+      expect(requests.toSorted()).toEqual([
+        'dns 127.0.0.1 proxy',
+        'http 192.0.2.9 gateway',
+        'tcp 192.0.2.9 connection',
+        'udp 192.0.2.9 gateway',
+      ]);
+      const attempts = [...Object.values(addresses), ...loopbackAliases, ...loopbackAliases];
+      expect(outcomes).toEqual([expect.stringContaining('200 OK'), ...attempts.map(() => refused)]);
+    },
+    /** Each connection must fail with a network error. */
     async expectClosed(guest: Guest) {
-      const refused = expect.stringMatching(/Connection refused|No route to host|Network is unreachable/u);
       const outcomes = ['gateway', ...Object.values(addresses)].map(() => refused);
       expect(await probe(guest)).toEqual({ outcomes, requests: [] });
     },
@@ -83,4 +101,26 @@ for address in ${Object.values(addresses).join(' ')}; do
 done
 wait
 ip route del 192.0.2.9
+`;
+
+/**
+ * Follows `callScript`, and sends to each alias through each NIC. This session uses the management address, so its
+ * rule is absent while the routes lead to the gateway.
+ */
+const loopbackScript = `
+source=$(ip -o -4 address show dev $inventory | grep -o '10[.]10[.]10[.][0-9]*' | head -n 1)
+echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet
+for range in 127.0.0.1 127.0.0.0/8; do ip route del local $range dev lo table local; done
+for from in 0.0.0.0 $source; do ip rule add pref 1 from $from/32 table 99; done
+for route in "via 10.0.2.4 dev $inventory src $source" "via 10.0.2.2 dev $nic src 10.0.2.15"; do
+  case $route in *15) ip rule add pref 1 from 10.0.2.15/32 table 99 ;; esac
+  for address in ${loopbackAliases.join(' ')}; do
+    ip route replace $address $route onlink table 99 || echo outcome $address has no route
+    bash -c 'echo loopback >/dev/udp/$0/9000' $address
+    connect $address loopback
+  done
+done
+while ip rule del pref 1 2>/dev/null; do :; done
+for range in 127.0.0.1 127.0.0.0/8; do ip route add local $range dev lo table local; done
+echo 0 >/proc/sys/net/ipv4/conf/all/route_localnet
 `;

@@ -19,6 +19,9 @@ interface UpgradeOptions
   readonly directory?: string;
 }
 
+/** Matches an open node whose VM a release has started, if it has no other warning. */
+export const unfilteredNode = { warningDetails: [{ reason: 'host_unfiltered' }] };
+
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
 export function openUpgradeLab(version: Version, manifest: string, upgradeOptions: UpgradeOptions = {}) {
   const { under = [], env = {}, directory = '.', ...options } = upgradeOptions;
@@ -34,9 +37,13 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
   const node = ordinaryUser || qemu10 || qemu11 ? join(lab.folder, '.host/node') : process.execPath;
   const root = dirname(dirname(release.program));
   const program = ordinaryUser ? copyBuild(root, join(lab.folder, '.release')) : release.program;
-  const runRelease = (...args: string[]) => {
+  const startedByRelease = new Set<number>();
+  const runRelease = async (...args: string[]) => {
     const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, program, ...args];
-    return spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
+    const before = lab.vms().map(({ pid }) => pid);
+    const result = await spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
+    for (const { pid } of lab.vms()) if (!before.includes(pid)) startedByRelease.add(pid);
+    return result;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
   const current = (...args: string[]) => lab.output(args, { timeoutMs });
@@ -47,15 +54,22 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
       nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
     });
   };
-  /** `up` must make every node ready, without a repair, and with only these warnings for each node. */
+  /**
+   * `up` must make every node ready, without a repair, and with only these warnings for each node. An open node whose VM
+   * the release has started must also have `host_unfiltered`.
+   */
   const expectTakeover = async (names: readonly string[], warnings: Record<string, unknown[]> = {}) => {
     await expectNoDrift(names);
     const { nodes } = JSON.parse(await current('up', '--json'));
-    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: warnings[name] ?? [] })));
+    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true })));
     // The clock of a guest stops while its memory is saved.
     expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
     const checked = JSON.parse(await current('status', '--check', '--json'));
-    expect(checked.nodes).toMatchObject(names.map((name) => ({ warnings: warnings[name] ?? [] })));
+    const expected = checked.nodes.map(({ name, pid, internet }) => ({
+      isUnfiltered: startedByRelease.has(pid) && internet !== false,
+      others: warnings[name] ?? [],
+    }));
+    for (const report of [nodes, checked.nodes]) expect(report.map(splitWarnings)).toEqual(expected);
   };
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
@@ -67,6 +81,11 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
     expect(lab.state()).toEqual(state);
   };
   return { lab, runRelease, released, current, expectNoDrift, expectTakeover, expectNewerState };
+}
+
+function splitWarnings({ warningDetails }) {
+  const others = warningDetails.filter(({ reason }) => reason !== 'host_unfiltered').map(({ message }) => message);
+  return { isUnfiltered: others.length < warningDetails.length, others };
 }
 
 /** Identifies the boot and the data of guests that have a disk at /data, and a step that appends to the file `ran`. */

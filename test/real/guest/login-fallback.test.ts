@@ -8,14 +8,7 @@ import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 function manifest(node: object): string {
-  const vars = {
-    vm_image: 'local-mini',
-    vm_cpu: 1,
-    vm_mem: 256,
-    vm_disk: 1,
-    vm_disks: [],
-    vm_default_route: 'inventory',
-  };
+  const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
   return JSON.stringify({ all: { vars, hosts: { '10.10.10.10': { nodename: 'a', ...node } } } });
 }
 
@@ -38,7 +31,7 @@ function commandOf(pid): string {
 }
 
 withRealQemu(() => {
-  describe('logins with vm_default_route: inventory', { timeout: 600_000 }, () => {
+  describe('logins', { timeout: 600_000 }, () => {
     let lab: Lab;
     const edit = (node) => writeFileSync(lab.manifest, manifest(node));
     const asRoot = (script) => lab.guest('a', script, { sudo: true });
@@ -81,7 +74,7 @@ withRealQemu(() => {
         edit({ vm_internet: access });
         await lab.check('reload');
         expect(await newLogin()).toBe('10.0.2.4 10.10.10.10');
-        // From an open node, the gateway's address leads to the host's loopback ports.
+        // With vm_host_ports, the gateway's address leads to the host's loopback ports.
         const [, port] = /Port (\d+)/u.exec(await lab.output('ssh-config'));
         const probe = `timeout 20 bash -c ': </dev/tcp/10.0.2.4/${port}' 2>&1 || true`;
         expect(await lab.guest('a', probe)).toMatch(/unreachable|No route/u);

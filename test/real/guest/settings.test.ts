@@ -5,7 +5,13 @@ import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-const allSettings = { vm_proxy: 'http://localhost:3128', vm_dns: ['10.0.2.2'], vm_mtu: 9000, vm_timezone: 'UTC' };
+const allSettings = {
+  vm_proxy: 'http://localhost:3128',
+  vm_dns: ['10.0.2.2'],
+  vm_host_ports: [53],
+  vm_mtu: 9000,
+  vm_timezone: 'UTC',
+};
 /** Leaves out /etc/hosts, which the mini image edits at every boot. */
 const listFiles = `sudo sh -c 'find /etc -type f ! -name hosts -exec md5sum {} + | sort; find /etc -type l -exec readlink {} \\; | sort'`;
 const readMtus = 'cat /sys/class/net/mgmt0/mtu /sys/class/net/private0/mtu';

@@ -63,8 +63,8 @@ describe('vm_ssh_port', { timeout: 600_000 }, () => {
   test.each(['up', 'start'])('status reports a dead relay, and %s replaces it', async (command) => {
     const relays = createProcesses().findByArguments(['--paddock-relay']);
     const own = relays.filter(({ argv }) => argv.some((word) => word.startsWith(`${lab.folder}/`)));
-    expect(own).toHaveLength(1);
-    process.kill(own[0].identity.pid, 'SIGKILL');
+    expect(own).toHaveLength(2);
+    for (const { identity } of own) process.kill(identity.pid, 'SIGKILL');
     expect(JSON.stringify(await lab.json('status'))).toContain('forwards_closed');
     await lab.check(command);
     await expectPort(2222);

@@ -28,7 +28,7 @@ withRealQemu(() => {
   const links = () =>
     createProcesses()
       .findByArguments(['-machine', 'none'])
-      .filter(({ argv }) => argv.some((arg) => arg.includes(`${lab.folder}/`)))
+      .filter(({ argv }) => argv.some((arg) => arg.includes(`${lab.folder}/`) && arg.includes('host.mon')))
       .map(({ identity }) => identity.pid);
   const expectPages = () => expect([meta, floating].map((each) => fetchPage(each))).toEqual(['meta', 'node-1']);
 

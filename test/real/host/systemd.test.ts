@@ -87,7 +87,8 @@ withRealQemu(() => {
   test('a lab outlives the scope that ran up, and its own scopes end with it', async () => {
     await inTerminal('tester', `${paddock} up`);
     const before = await expectAllIn(ownScope);
-    expect(new Set(before.map(({ group }) => group)).size).toBe(allPrograms.length);
+    // The gateway is a second QEMU.
+    expect(new Set(before.map(({ group }) => group)).size).toBe(allPrograms.length + 1);
     await closeTerminal();
     expect(await labProcesses()).toEqual(before);
     expect(await runAs('tester', `${paddock} exec meta -- cat /shared/file`)).toBe('shared');

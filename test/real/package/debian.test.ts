@@ -51,7 +51,8 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   const readForward = ['bash', '-c', 'head -c 7 </dev/tcp/127.0.0.1/2200'];
   const started = await processes();
   const names = started.map((line) => line.split(' ')[0]);
-  expect(names).toEqual(['qemu-system', 'qemu-system', 'relay.cjs', 'switch.cjs']);
+  // The third QEMU is the gateway.
+  expect(names).toEqual(['qemu-system', 'qemu-system', 'qemu-system', 'relay.cjs', 'relay.cjs', 'switch.cjs']);
   const expectControl = async () => {
     expect(await paddock.json('status')).toMatchObject({
       nodes: [{ observed: 'running' }, { observed: 'running' }],

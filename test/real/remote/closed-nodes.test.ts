@@ -8,7 +8,7 @@ import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts
 const manifest = (internet) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_internet: ${internet} }
   hosts:
-    10.10.10.10: { nodename: box, vm_default_route: inventory }
+    10.10.10.10: { nodename: box }
 `;
 
 let hosts: RemoteHosts;
@@ -31,7 +31,7 @@ test("a node of a remote lab uses the gateway, and reaches none of the server's 
   hosts.write('paddock.yml', manifest(true));
   await check('up --remote server', slow);
   await expectGateway(box);
-  await outside.expectOpen(box);
+  await outside.expectFiltered(box);
   await check('snapshot save open', slow);
 
   hosts.write('paddock.yml', manifest(false));

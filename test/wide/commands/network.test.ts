@@ -63,7 +63,7 @@ test('another user cannot connect', () => {
   const script = `process.setgid(65534); process.setuid(65534);
     for (const path of process.argv.slice(1)) net.connect(path, process.exit).on('error', (e) => console.log(e.code));`;
   const args = ['-e', script, ...sockets];
-  expect(spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout).toBe('EACCES\n'.repeat(4));
+  expect(spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout).toBe('EACCES\n'.repeat(5));
 });
 
 test('IPv6, multicast, jumbo frames and a moving address work', async () => {
@@ -110,7 +110,12 @@ test('up replaces a switch that died in the middle of a frame, and keeps the VMs
   );
   expect(await network()).toEqual({
     transport: 'switch',
-    switch: { state: 'not_running', pid: null, pending: ['a', 'b', 'c'] },
+    switch: {
+      state: 'not_running',
+      pid: null,
+      pending: ['a', 'b', 'c'],
+      gateway: { connected: false, pid: null, nodes: ['a', 'b', 'c'] },
+    },
     faults: [{ kind: 'partition', nodes: ['c'] }],
   });
   expect((await lab.json('up')).nodes.map(({ repairs }) => repairs.length)).toEqual([1, 1, 1]);

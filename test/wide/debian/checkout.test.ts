@@ -37,7 +37,8 @@ test.skipIf(debianSkipReason !== null)(
 
     await run(`git init -q && git add . && git -c user.name=t -c user.email=t@example.test commit -qm First
 git worktree add -q ../fix && echo staged >../fix/new && git -C ../fix add new
-paddock init dev --image local-debian --cpu 1 --mem 1GiB && paddock up
+paddock init dev --image local-debian --cpu 1 --mem 1GiB
+sed -i 's/^  vars:$/&\\n    vm_host_ports: [${new URL(proxy.url).port}]/' paddock.yml && paddock up
 paddock exec -- sudo sh -e <~/prepare.sh && paddock exec -- sh -c 'echo guest >node_modules/installed'
 paddock ssh-config --install`);
 

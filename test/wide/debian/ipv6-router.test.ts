@@ -36,7 +36,7 @@ test('a node takes its address from a router in the lab, also after a restart', 
 
   await lab.check('restart peer');
   await expectAdvertised();
-  expect(await lab.guest('peer', 'ip -6 route show default')).toMatch(/proto ra.*via fe80::5054:/su);
+  expect(await lab.guest('peer', 'ip -6 route show default')).toMatch(/via fe80::5054:.* proto ra/u);
   await lab.guest('peer', 'sudo ip address add 2001:db8:5::1/64 dev private0');
   await expect.poll(addresses, { interval: 2000 }).toMatch(/2001:db8:5::1\/64 .*dadfailed/u);
 });

@@ -1,7 +1,8 @@
 // A command in a guest with OpenSSH behaves like the same command on the host, whatever the guest's login shell is.
+import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { debianSkipReason } from '../../lab/images/debian-image.ts';
-import { openDebianLab } from '../../lab/images/debian-template.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
 import { compareWithHost, inBothModes, setLoginShell } from '../../lab/jobs/compare.ts';
 import { checkDefaults, checkGuarantees } from '../../lab/jobs/guarantees.ts';
 import { inNode, onTerminal, waiting, withPipes } from '../../lab/jobs/session.ts';
@@ -166,8 +167,11 @@ withRealQemu(() => {
 
   async function install(packages) {
     const proxy = await startPackageProxy(lab, packages);
+    const { port } = new URL(proxy.url);
+    writeFileSync(lab.manifest, debianManifest({ vm_host_ports: [port] }));
+    await lab.check('up');
     const options = [
-      `Acquire::http::Proxy=http://10.0.2.2:${new URL(proxy.url).port}`,
+      `Acquire::http::Proxy=http://10.0.2.2:${port}`,
       ...['Dir::Etc::SourceList=test.list', 'Dir::Etc::SourceParts=/dev/null', 'Dpkg::Options::=--force-unsafe-io'],
     ];
     const apt = `DEBIAN_FRONTEND=noninteractive apt-get -qq ${options.map((option) => `-o ${option}`).join(' ')}`;

@@ -40,7 +40,8 @@ withRealQemu(() => {
       }).with({ timeoutMs });
       onTestFinished(() => lab.close());
       const report = `ip -4 -o address show scope global | awk '{ print $2, $4 }'
-ip route show default dev mgmt0 | cut -d ' ' -f 3`;
+ip route show dev mgmt0 | grep -o '^10.0.2.0/24'
+ip route show default | cut -d ' ' -f 3`;
       for (const [command, nics, management, inventory] of [
         ['up', '', 'enp0s1', 'enp0s2'],
         ['reload', 'vm_interface: enp0s1', 'mgmt0', 'enp0s1'],
@@ -51,7 +52,7 @@ ip route show default dev mgmt0 | cut -d ' ' -f 3`;
           .toMatchObject([{ warnings: [] }]);
         expect
           .soft(await lab.guest('router', report, rootShell))
-          .toBe(`${management} 10.0.2.15/24\n${inventory} 10.10.10.10/24\n10.0.2.2`);
+          .toBe(`${management} 10.0.2.15/24\n${inventory} 10.10.10.10/24\n10.0.2.0/24\n10.0.2.4`);
       }
     });
   });

@@ -14,6 +14,7 @@ const allSettings = {
   vm_proxy: 'host',
   vm_ca_certs: ['bundle.pem'],
   vm_dns: ['10.0.2.2'],
+  vm_host_ports: [53],
   vm_timezone: 'Asia/Tokyo',
   vm_mtu: 1400,
 };

@@ -36,10 +36,10 @@ withRealQemu(() => {
     await lab.close(() => rmSync(cache, { recursive: true, force: true }));
   });
 
-  test('reload applies a list, while an open peer reaches everything', async () => {
+  test('reload applies a list, while an open peer reaches every outside server', async () => {
     await lab.check('up');
     await lab.check('snapshot save open');
-    edit({ peer: '10.10.10.11: { nodename: peer, vm_default_route: inventory }' });
+    edit({ peer: '10.10.10.11: { nodename: peer }' });
     await lab.check('reload box');
     await lab.check('up');
     await internet.expectOpen(lab, '10.10.10.11');
@@ -49,7 +49,7 @@ withRealQemu(() => {
 
   test('DNS has the names of the nodes, and follows an edit', async () => {
     const peer = (address) =>
-      `10.10.10.11: { nodename: peer, vm_default_route: inventory, vm_alias: [db.example.com], vm_server_addresses: ${address} }`;
+      `10.10.10.11: { nodename: peer, vm_alias: [db.example.com], vm_server_addresses: ${address} }`;
     for (const address of ['192.0.2.7', '192.0.2.8']) {
       edit({ peer: peer(address) });
       expect((await lab.json('up')).nodes[0].repairs).not.toContain('reconnected to the network switch');
@@ -128,6 +128,6 @@ withRealQemu(() => {
     await internet.expectFiltered(imported);
     await imported.check('purge --yes');
     await imported.check('import lab.tar.gz --no-internet');
-    expect((await imported.runGuest('box', fetchFile('198.51.100.1'))).stderr).toContain('unreachable');
+    expect((await imported.runGuest('box', fetchFile('198.51.100.1'))).stderr).toContain('No route to host');
   });
 });

@@ -8,11 +8,14 @@ import { dial, openProduction, outside, servers } from '../../../lab/network/ser
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 const manifest = (addresses) => `all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_default_route: inventory }
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: db, vm_server_addresses: ${JSON.stringify(addresses)} }
     10.10.10.11: { nodename: web }
 `;
+
+/** The gateway carries no IPv6. */
+const unblocked = [servers.db[0]];
 
 /** Runs from every boot on. The requests to the outside address show that it runs. */
 const startLoop = `sudo tee /etc/loop >/dev/null <<'END'
@@ -55,7 +58,7 @@ withRealQemu(() => {
     production = await openProduction(lab.enterNetwork);
     await lab.check('up');
     await lab.guest('web', startLoop);
-    await expectReached(servers.db);
+    await expectReached(unblocked);
     await lab.check('snapshot save open');
   });
   afterAll(async () => {
@@ -65,8 +68,7 @@ withRealQemu(() => {
 
   test('the gateway blocks an address before any guest has it', async () => {
     await apply(servers.db, 'up --no-wait');
-    // The running VM still has IPv6 on its management NIC.
-    await expectReached([servers.db[1]]);
+    await expectReached([]);
     await apply(servers.db);
     await expectReached([]);
   });
@@ -89,7 +91,7 @@ withRealQemu(() => {
   ])('in a peer that missed the edit between %s and %s', async (leave, comeBack) => {
     await apply([]);
     await lab.check('restart web');
-    await expectReached(servers.db);
+    await expectReached(unblocked);
     await lab.check(`${leave} web`);
     await apply(servers.db, 'up db');
     await expectNoLeak(`${comeBack} web`);

@@ -4,14 +4,20 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { download, expectGateway, printRoute, throughManagement } from '../../../lab/network/default-route.ts';
+import {
+  download,
+  expectGateway,
+  printRoute,
+  throughGateway,
+  throughManagement,
+} from '../../../lab/network/default-route.ts';
 import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-const manifest = ({ internet = true, peer = '' }) => `all:
+const manifest = ({ internet = true, route = '', peer = '' }) => `all:
   vars:
     vm_image: local-mini
     vm_cpu: 1
@@ -20,7 +26,7 @@ const manifest = ({ internet = true, peer = '' }) => `all:
     vm_disks: []
     vm_provision: [{ name: mark, run: echo ran >>mark }]
   hosts:
-    10.10.10.10: { nodename: box, vm_internet: ${internet}, vm_ports: [22, 7000/udp] }
+    10.10.10.10: { nodename: box, vm_internet: ${internet}, vm_ports: [22, 7000/udp], ${route} }
     ${peer}
 `;
 
@@ -36,9 +42,9 @@ async function expectClosed(of = lab) {
   expect((await of.json('status box')).nodes[0].internet).toBe(false);
 }
 
-async function expectOnlyIpv4Route() {
-  expect(await box(lab)(printRoute)).toMatch(throughManagement);
-  expect(await box(lab)(`${download()} 2>&1 || :`)).toContain('Connection refused');
+async function expectOnlyIpv4Route(route = throughGateway(), error = 'No route to host') {
+  expect(await box(lab)(printRoute)).toMatch(route);
+  expect(await box(lab)(`${download()} 2>&1 || :`)).toContain(error);
   expect(await box(lab)('ip -6 route')).not.toContain('default');
 }
 
@@ -56,13 +62,13 @@ withRealQemu(() => {
     await lab.close(() => rmSync(cache, { recursive: true, force: true }));
   });
 
-  test('an open node reaches every server, also once the manifest closes it', async () => {
+  test('an open node reaches the outside, also once the manifest closes it', async () => {
     expect((await lab.json('up --cache')).cache.saved).not.toBeNull();
     await lab.check('snapshot save open');
     edit({ internet: false });
     expect((await lab.runJson('up')).json.reason).toBe('reload_required');
     expect((await lab.json('status')).nodes[0]).not.toHaveProperty('internet');
-    await outside.expectOpen(box(lab));
+    await outside.expectFiltered(box(lab));
   });
 
   test('reload closes it and keeps its disk', async () => {
@@ -135,7 +141,7 @@ withRealQemu(() => {
   });
 
   test('it reaches a peer, about which status warns, but not the gateway of that peer', async () => {
-    edit({ internet: false, peer: '10.10.10.11: { nodename: peer, vm_default_route: inventory }' });
+    edit({ internet: false, peer: '10.10.10.11: { nodename: peer }' });
     await lab.check('up');
     expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
     await expectGateway((script) => lab.guest('peer', script), '10.10.10.11');
@@ -148,12 +154,27 @@ withRealQemu(() => {
   test('reload opens it again, and import --no-internet closes a copy of that', async () => {
     edit({});
     await lab.check('reload');
-    await outside.expectOpen(box(lab));
+    await outside.expectFiltered(box(lab));
     await lab.check('export lab.tar.gz');
     await lab.check('stop');
     const [imported, before] = [lab.named('imported'), outside.lines.length];
     await imported.check('import lab.tar.gz --no-internet');
     await expectClosed(imported);
     expect(outside.lines.slice(before)).toEqual([]);
+    await imported.check('purge --yes');
+  });
+
+  test('with vm_default_route: management, reload and a restore of an open snapshot close it too', async () => {
+    const route = 'vm_default_route: management';
+    edit({ route });
+    await lab.check('reload');
+    await lab.check('up');
+    await lab.check('snapshot save unfiltered');
+    edit({ route, internet: false });
+    for (const command of ['reload', 'snapshot restore unfiltered --yes']) {
+      await lab.check(command);
+      await expectOnlyIpv4Route(throughManagement, 'Connection refused');
+      await expectClosed();
+    }
   });
 });

@@ -16,14 +16,14 @@ import { openOutside, withOutsideResolver } from '../../../lab/network/outside.t
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-const manifest = ({ route = 'inventory', peer = '' }) => `all:
+const manifest = ({ route = '', peer = '' }) => `all:
   vars:
     vm_image: local-mini
     vm_cpu: 1
     vm_mem: 256MiB
     vm_disk: 1GiB
     vm_disks: []
-    vm_default_route: ${route}
+    ${route}
     vm_provision: [{ name: mark, run: ${printRoute} >>mark }]
   hosts:
     10.10.10.10: { nodename: box, vm_interface: lan0, vm_ports: ['2201:22', '2202:10.10.10.10:22'] }
@@ -115,12 +115,13 @@ withRealQemu(() => {
   test('reload changes the route and keeps the disk, and a restore brings the route back', async () => {
     await lab.check('snapshot save routed');
     await box('echo kept >/kept');
-    edit({ route: 'management' });
+    edit({ route: 'vm_default_route: management' });
     expect((await lab.runJson('up')).json.reason).toBe('reload_required');
     await lab.check('reload');
     expect(await box(printRoute)).toMatch(throughManagement);
     expect(await box('cat /kept')).toBe('kept\n');
     expect(await gateway()).toBeUndefined();
+    await outside.expectOpen(box);
     await lab.check('snapshot restore routed --yes');
     await expectGateway(box);
     await lab.check('restart');
@@ -132,11 +133,11 @@ withRealQemu(() => {
     await lab.check('up');
     const closed = rootOn('closed');
     expect(await closed(printRoute)).toMatch(throughGateway('10.10.10.11'));
-    expect(await closed(`${download()} 2>&1 || :`)).toContain('Network is unreachable');
+    expect(await closed(`${download()} 2>&1 || :`)).toContain('No route to host');
     await outside.expectClosed(closed);
   });
 
-  test('forwards, DNS, the host and the gateway work beside the host link and during a partition', async () => {
+  test('forwards, DNS and the gateway work beside the host link and during a partition', async () => {
     await lab.check('network connect --yes');
     await expectSshServer('10.10.10.10/22');
     await expectGateway(box);
@@ -145,7 +146,7 @@ withRealQemu(() => {
     await expectGateway(box);
     await expectSshServer('127.0.0.1/2201');
     await expectSshServer('127.0.0.1/2202');
-    await outside.expectOpen(box);
+    await outside.expectFiltered(box);
     await lab.check('network heal');
     await lab.check('network disconnect --yes');
     await expectGateway(box);
