@@ -75,7 +75,7 @@ export const diskTexts = {
     node: NodeName;
     path: string;
     device: string;
-    /** The diagnosis of guest setup. Null if the disk was unmounted after the last setup. */
+    /** The diagnosis of guest setup. Null if setup did not reach the disk, or if it was unmounted later. */
     problem: string | null;
     repair?: DiskRepair;
     /** The file system is proven corrupt, and nothing but protection forbids a reformat. */
@@ -85,7 +85,7 @@ export const diskTexts = {
     left: 'known',
     message({ node, path, device, problem, repair, canReset }, run) {
       const summary = `node ${node}: disk ${path} is not mounted`;
-      if (problem === null) return `${summary}, so no step was started`;
+      if (problem === null) return `${summary}, so files that are written there would go to the root disk`;
       if (repair === undefined) return `${summary}: ${problem}. Fix that in the guest, where the disk is ${device}`;
       const reset = `. Repair it as shown below, or start with an empty disk: ${run(['up', '--reset-corrupt-disks', node])}`;
       return `${summary}: ${problem}${canReset ? reset : ''}`;

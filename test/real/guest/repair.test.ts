@@ -48,7 +48,9 @@ withRealQemu(() => {
   test('guests become ready despite a failed share and disk, and up clears both warnings after repair', async () => {
     const well = { state: 'running', ready: true, warnings: [] };
     const limited = { ...well, warnings: isRoot ? [badDisk, badShare] : [badDisk] };
-    expect(seen(await lab.json('start'))).toEqual([well, limited]);
+    const started = await lab.json('start', { exit: 5 });
+    expect(started.failures).toMatchObject([{ node: 'node-1', reason: 'disk_not_mounted' }]);
+    expect(seen(started)).toEqual([well, limited]);
     const before = [lab.vms(), await bootIds()];
     const { json: failed } = await lab.runJson('up');
     expect(failed.failures).toMatchObject([{ node: 'node-1', reason: 'disk_not_mounted' }]);

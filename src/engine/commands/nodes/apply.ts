@@ -4,7 +4,6 @@ import { confirmedCommandLine, storedArguments } from '../../../core/command-lin
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import { findUnmountedDisks } from '../../../core/guest/unmounted-disks.ts';
 import { imageArgument } from '../../../core/manifest/image-override.ts';
 import { defaultRouteWarnings } from '../../../core/network/internet.ts';
 import type { ActionKind } from '../../../core/plan/actions.ts';
@@ -20,7 +19,7 @@ import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import { droppedOverrideNotices, recordImageOverride } from '../../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
-import type { NodeFailure, OperationReport } from '../../../core/report/reports.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
 import { type LabState } from '../../../core/state/model.ts';
 import { recordBootTimeouts } from '../../../core/state/boot-timeout.ts';
 import { withSshPort } from '../../../core/state/ssh-ports.ts';
@@ -39,6 +38,7 @@ import { type Review, type Probing, type NodeNeed, recordWithPendingResize } fro
 import { assessedReport } from '../../assess/outcome.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbes } from '../../inspect/guests.ts';
+import { findDiskFailures } from '../../inspect/mounts.ts';
 import { requireDisksRegistered, requireRegistered } from '../../inspect/orphans.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { expectedAnswer, requireUnchanged } from '../../runtime/confirmation.ts';
@@ -84,30 +84,13 @@ export async function converge(
   const mutation = planMutation(ports, request, probes);
   const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
   if (!report.ok) return report;
-  const unmounted = await findDiskFailures(ports, request, report.value);
+  const unmounted = request.wait === 'running' ? ok([]) : await findDiskFailures(ports, report.value, request.signal);
   if (!unmounted.ok) return unmounted;
   // As after any failure of a node, no step runs. The guest settings are still applied, because a repair may need them.
   const allowed = unmounted.value.length === 0 ? request : { ...request, provision: false, betweenSteps: undefined };
   const provisioned = await provisionAfter(ports, allowed, report.value);
   if (!provisioned.ok || request.wait === 'running') return provisioned;
   return ok(withNodeFailures(await finishFirstBoots(ports, provisioned.value, request.signal), unmounted.value));
-}
-
-/** Lists the data disks that guest setup has just failed to mount. */
-async function findDiskFailures(
-  { store, identifiers }: EnginePorts,
-  { command, wait }: PlannedRequest,
-  { nodes }: OperationReport,
-): Promise<Result<readonly NodeFailure[]>> {
-  const warned = nodes.filter(({ ready, warnings }) => ready && warnings.length > 0);
-  if (command === 'resize' || wait === 'running' || warned.length === 0) return ok([]);
-  const state = await store.read();
-  if (!state.ok) return state;
-  const failures: NodeFailure[] = [];
-  for (const record of warned.flatMap(({ name }) => state.value?.nodes[name] ?? []))
-    for (const each of findUnmountedDisks(record, identifiers.sha256))
-      failures.push({ node: record.name, stage: 'set_up_guest', failure: each });
-  return ok(failures);
 }
 
 /** Implements `recreate --dry-run`. Fetches no image. */

@@ -20,6 +20,7 @@ import type { Assessment } from '../../assess/host.ts';
 import { decideNeeds, type Review, type NodeNeed, type Need } from '../../assess/needs.ts';
 import { assessedReport } from '../../assess/outcome.ts';
 import { checkLabContents } from '../../inspect/lab-contents.ts';
+import { requireMountedDisks } from '../../inspect/mounts.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
 import { checkMemorySavable } from '../../preflight/saved-vm.ts';
 import { requireUnchanged } from '../../runtime/confirmation.ts';
@@ -98,7 +99,7 @@ export async function runLifecycleCommand(
 
 /** Starts stopped nodes with their applied settings. */
 export function start(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'start', request, confirm: null });
+  return bringUp(ports, 'start', request);
 }
 
 /** Stops nodes. A VM counts as stopped only when its process is known to have exited. */
@@ -108,7 +109,7 @@ export function stop(ports: EnginePorts, request: StateRequest): Promise<Result<
 
 /** Restarts nodes with the same UUIDs and disks. The requirements for starting are checked before anything stops. */
 export function restart(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'restart', request, confirm: null });
+  return bringUp(ports, 'restart', request);
 }
 
 /** Saves the memory of running nodes and ends their VMs. */
@@ -118,7 +119,16 @@ export function suspend(ports: EnginePorts, request: StateRequest): Promise<Resu
 
 /** Continues suspended and paused nodes. Stopped nodes stay stopped. */
 export function resume(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'resume', request, confirm: null });
+  return bringUp(ports, 'resume', request);
+}
+
+async function bringUp(
+  ports: EnginePorts,
+  command: StateCommand,
+  request: StateRequest,
+): Promise<Result<OperationReport>> {
+  const report = await runLifecycleCommand(ports, { command, request, confirm: null });
+  return request.wait === 'running' ? report : requireMountedDisks(ports, report, request.signal);
 }
 
 /** Users need these commands to free space, so they may delete old state versions in order to run. */

@@ -28,6 +28,7 @@ import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
 import { asMemoryFailure, findShareLoadProblem } from '../../shares/saved-memory.ts';
 import { requireVms } from '../../inspect/vms.ts';
+import { requireMountedDisks } from '../../inspect/mounts.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
 import { type Mutation, type Preview, previewInLab } from '../../runtime/mutation.ts';
@@ -52,9 +53,13 @@ interface PreparedRestore extends HostAssessment {
 }
 
 /** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
-export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<OperationReport>> {
+export async function restoreSnapshot(
+  ports: EnginePorts,
+  request: RestoreSnapshotRequest,
+): Promise<Result<OperationReport>> {
   const mutation = restoreMutation(ports, request);
-  return withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
+  const report = await withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
+  return requireMountedDisks(ports, report, request.signal);
 }
 
 export function previewSnapshotRestore(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<Preview>> {

@@ -1,8 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { ok } from '../../../../src/core/errors/result.ts';
+import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restart, resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from '../provision/steps-lab.ts';
 
@@ -37,10 +39,51 @@ test.each(['up', 'reload', 'recreate'] as const)('%s fails with a repair, and re
   expect((await bringUp(fixture, oneNode)).status).toBe('complete');
 });
 
-test('restart reformats nothing', async () => {
-  const fixture = await damagedLab();
-  valueOf(await restart(fixture.ports, stateRequest()));
-  expect(reformats(fixture)).toEqual([]);
+const snapshot = { ...stateRequest(), name: 'saved' };
+
+test.each([
+  ['start', stop, start],
+  ['restart', start, restart],
+  ['resume', suspend, resume],
+  ['snapshot restore', saveSnapshot, restoreSnapshot],
+])('%s fails, reformats nothing and leaves the node ready', async (_command, prepare, run) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  valueOf(await prepare(fixture.ports, snapshot));
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  fixture.host.effects.length = 0;
+  const report = valueOf(await run(fixture.ports, snapshot));
+  expect([report.status, report.nodes[0].ready]).toEqual(['error', true]);
+  expect(failuresOf(report)).toMatchObject([{ reason: 'disk_not_mounted', problem: 'it is damaged' }]);
+  expect(fixture.host.effects).not.toContain('script reset-disk meta');
+  fixture.host.damaged.clear();
+  expect((await bringUp(fixture, oneNode)).status).toBe('complete');
+});
+
+const cutOff = {
+  reason: 'guest_script_cut_off',
+  node: 'meta',
+  script: 'set-up',
+  detail: 'gone',
+  connectionLost: false,
+};
+
+test('up fails if setup fails before it mounts the disk', async () => {
+  const fixture = lab();
+  fixture.host.failing.set('script set-up meta', [cutOff]);
+  const report = valueOf(await converge(fixture.ports, upRequest(oneNode)));
+  expect([report.status, report.nodes[0].ready]).toEqual(['error', true]);
+  expect(failuresOf(report)).toMatchObject([{ reason: 'disk_not_mounted', path: '/data', problem: null }]);
+  expect((await bringUp(fixture, oneNode)).status).toBe('complete');
+});
+
+test('up only warns if setup fails after it has mounted the disk', async () => {
+  const { ports } = lab();
+  const awaitReady = async (...args) =>
+    ok({ ...valueOf(await ports.guest.awaitReady(...args)), scriptResult: fail(cutOff) });
+  const report = valueOf(await converge({ ...ports, guest: { ...ports.guest, awaitReady } }, upRequest(oneNode)));
+  expect(report).toMatchObject({ status: 'complete', nodes: [{ warnings: [{ reason: 'guest_setup_failed' }] }] });
 });
 
 test('guest settings are applied, but steps stay pending until the disk mounts', async () => {
