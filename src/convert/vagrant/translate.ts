@@ -14,7 +14,7 @@ import { translateHardware } from './hardware.ts';
 import { chooseUser, hostNameSteps, isRedHatFamily, nameNodes, type NodeNames, translateTimezone } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
-import { type Machine, mergeMachine } from './machine.ts';
+import type { Machine } from './machine.ts';
 import { type Addressing, translateNetworks } from './networks.ts';
 import { PrivateValues } from './private-values.ts';
 import type { MachineContext, Overrides, Project } from './project.ts';
@@ -37,9 +37,8 @@ export interface Translation {
 export function translate(recorded: Recording, project: Project, overrides: Overrides): Result<Translation> {
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
-  const merged = recording.machines.map(mergeMachine);
-  const privateValues = new PrivateValues(project, recording, merged);
-  const machines = merged.map((machine) => privateValues.protect(machine, findings.about(machine)));
+  const privateValues = new PrivateValues(project, recording);
+  const machines = privateValues.protect(recording.machines, findings);
   const images = chooseImages(machines, overrides, findings);
   if (!images.ok) return images;
   const contexts = [...images.value.keys()].map((machine) => ({

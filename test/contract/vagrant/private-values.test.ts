@@ -107,3 +107,77 @@ test('counters, names and the values of other files stay in the steps', async ()
   expect([Object.keys(hosts), differences]).toEqual([['web1', 'web2'], []]);
   expect(steps[0].run).toContain('turquoise');
 });
+
+test.each([
+  'config.vm.hostname = "web-#{v}"',
+  'config.vm.hostname = "web.#{v.upcase}.test"',
+  'config.vm.define v',
+  'config.vm.synced_folder ".", "/srv/#{v}"',
+  'config.vm.synced_folder "data/#{[v].pack("m0")}", "/srv", create: true',
+  'config.ssh.username = v',
+  'config.timezone.value = v',
+  'config.hostmanager.aliases = ["#{v}.test"]',
+  'config.vm.disk :disk, size: "1GB", name: v',
+  'config.vm.network "forwarded_port", guest: 80, host: 8080, host_ip: v',
+  'config.vm.network "private_network", ip: v',
+  'config.vm.provider(:virtualbox) { |p| p.customize ["createhd", "--filename", v, "--size", 1024] }',
+])('the setting in %s is reported and left out', async (body) => {
+  for (const source of [fromYaml, 'ENV["GIVEN"]']) {
+    const { findings, hosts } = await convertWith(source, body);
+    expect(Object.keys(hosts)).toHaveLength(1);
+    expect(findings).toContainEqual(expect.objectContaining({ level: 'behavior', kind: 'secret' }));
+  }
+});
+
+test('a number is private in a name', async () => {
+  const { differences } = await convertWith('YAML.load_file("s.yml")["pin"]', 'config.vm.hostname = v.to_s');
+  expect(differences).toEqual(['vm.hostname:4']);
+});
+
+test('a folder keeps its other options', async () => {
+  const body = 'config.vm.synced_folder ".", "/srv", mount_options: ["ro", "password=#{v}"]';
+  const open = await convert('config.vm.synced_folder ".", "/srv", mount_options: ["ro"]', files);
+  expect((await convertWith(fromYaml, body)).hosts).toEqual(open.hosts);
+});
+
+test.each(['config.vm.hostname = "#{v}1"', shell('inline: "login #{v}"')])(
+  'a short value stays out of %s',
+  async (body) => {
+    const { text, differences } = await convert(`v = ENV["GIVEN"]\n${body}`, {}, { env: { GIVEN: 'qz' } });
+    expect([text.includes('qz'), differences.length]).toEqual([false, 1]);
+  },
+);
+
+test('counts, sizes, ports, addresses and the box shape the lab', async () => {
+  const env = { NODES: '3', MEMORY: '3072', PORT: '18080', NET: '192.168.57', DISK: '30GB', BOX: 'debian/trixie64' };
+  const body = (
+    read: (name: string) => string,
+  ) => `(1..${read('NODES')}.to_i).each { |i| config.vm.define("web#{i}") { |m|
+    m.vm.box = ${read('BOX')}
+    m.vm.hostname = "web-#{i}"
+    m.vm.network "private_network", ip: ${read('NET')} + ".#{10 + i}"
+    m.vm.network "forwarded_port", guest: 80, host: ${read('PORT')}.to_i + i
+    m.vm.disk :disk, size: ${read('DISK')}, primary: true
+    m.vm.provider(:virtualbox) { |p| p.customize ["modifyvm", :id, "--memory", ${read('MEMORY')}] } } }`;
+  const settings = ({ text }) => text.replace(/^#.*\n/gmu, '');
+  const expected = settings(await convert(body((name) => `"${env[name]}"`)));
+  expect(expected).toMatch(/192\.168\.57\.13/u);
+  expect(
+    settings(
+      await convert(
+        body((name) => `ENV["${name}"]`),
+        {},
+        { env },
+      ),
+    ),
+  ).toBe(expected);
+  const ignored = { ...files, 's.json': JSON.stringify(env) };
+  expect(
+    settings(
+      await convert(
+        body((name) => `JSON.parse(File.read("s.json"))["${name}"]`),
+        ignored,
+      ),
+    ),
+  ).toBe(expected);
+});
