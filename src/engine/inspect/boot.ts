@@ -43,6 +43,8 @@ interface LoginWait {
 const deadEndGraceMs = 30_000;
 /** A guest that was up when a share's server exited still answers, and gets this time to do so. */
 const lostShareGraceMs = 10_000;
+/** Setup skips a share that was lost earlier, but an earlier setup that hangs in its mount can still block it. */
+const setupGraceMs = 30_000;
 const silenceMs = 60_000;
 /** Output that precedes the wait is shown after this time, because a guest that is up would have answered. */
 const earlierOutputMs = 5_000;
@@ -53,6 +55,7 @@ const userDataHint = '; its user data may have prevented cloud-init from creatin
  * Runs `wait` and reports the progress of the boot meanwhile. Aborts it with `guest_not_ready` if the boot stays at a
  * dead end, or the guest has locked Paddock out. A failure with that reason names the lock-out or quotes the console.
  * Aborts it with `share_blocks_boot` if a share's server has exited, because the guest then hangs in the mount.
+ * That also applies after `stopWatching`, because guest setup mounts the shares too.
  */
 export async function watchBoot<T>(
   ports: BootPorts,
@@ -63,31 +66,38 @@ export async function watchBoot<T>(
   const finished = new AbortController();
   const isStuck = new AbortController();
   const lostShare = new AbortController();
-  let servedAtMs = ports.clock.monotonicMs();
+  const ended = new AbortController();
+  let giveUpAtMs = ports.clock.monotonicMs() + lostShareGraceMs;
   const logins = new LockoutWatch(ports, record, { signal: finished.signal, awaitsReboot });
-  const watching = ports.hypervisor.watchConsole(vmTarget(ports.layout, record), finished.signal, (log) => {
+  const watching = ports.hypervisor.watchConsole(vmTarget(ports.layout, record), ended.signal, (log) => {
+    if (shareServerWarnings(ports, record).length === 0) giveUpAtMs = ports.clock.monotonicMs() + lostShareGraceMs;
+    else if (ports.clock.monotonicMs() >= giveUpAtMs) lostShare.abort();
+    if (finished.signal.aborted) return;
     if (watch.update(log) === 'stuck') isStuck.abort();
-    if (shareServerWarnings(ports, record).length === 0) servedAtMs = ports.clock.monotonicMs();
-    else if (ports.clock.monotonicMs() - servedAtMs >= lostShareGraceMs) lostShare.abort();
     // A first boot installs the keys and the login user at a time that the console does not show.
     if (!isFirstBoot(record) && logins.update(watch.progress) === 'locked_out') isStuck.abort();
   });
   const stopWatching = (): void => {
     finished.abort();
+    giveUpAtMs = ports.clock.monotonicMs() + setupGraceMs;
   };
   const hasStopped = AbortSignal.any([isStuck.signal, lostShare.signal]);
-  const result = await wait({ signal: AbortSignal.any([signal, hasStopped]), stopWatching }).finally(stopWatching);
+  const result = await wait({ signal: AbortSignal.any([signal, hasStopped]), stopWatching }).finally(() => {
+    finished.abort();
+    ended.abort();
+  });
   const log = await watching;
   await logins.finish();
-  if (result.ok || signal.aborted) return result;
+  if (signal.aborted || (result.ok && !lostShare.signal.aborted)) return result;
   const [lost] = lostShare.signal.aborted ? shareServerWarnings(ports, record) : [];
   // The servers also exit with their VM.
   if (lost !== undefined && (await ports.hypervisor.observe(vmTarget(ports.layout, record))).kind === 'running')
     return fail(failure('share_blocks_boot', { node: record.name, guest: lost.guest }));
   const progress = readBootProgress(log);
-  const failures = hasStopped.aborted
-    ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
-    : result.failures;
+  const failures =
+    result.ok || hasStopped.aborted
+      ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
+      : result.failures;
   const lockout =
     logins.lockout && (await examineLockout(ports, record, { ...logins.lockout, mayBeBooting: false }, signal));
   return fail(...failures.map((each) => withCause(each, progress, record, lockout)));

@@ -12,6 +12,7 @@ import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { shareServerWarnings } from '../shares/inspect.ts';
 
 /** User data can install as much as a step. Only a longer `vm_boot_timeout` replaces this limit. */
 const minTimeoutMs = 3_600_000;
@@ -106,6 +107,8 @@ async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<Guest
   events.emit({ kind: 'waiting', node, what: 'cloud-init', timeoutMs });
   while (info.ok && info.value.isCloudInitRunning) {
     const waitedMs = clock.monotonicMs() - startMs;
+    const [lost] = shareServerWarnings(ports, record);
+    if (lost !== undefined) return fail(failure('share_blocks_boot', { node, guest: lost.guest }));
     if (waitedMs >= timeoutMs) return fail(failure('cloud_init_unfinished', { node, timeoutMs }));
     await pause(ports, wait, Math.min(maxPollMs, Math.max(minPollMs, waitedMs * pollFraction)));
     if (signal.aborted) return info;

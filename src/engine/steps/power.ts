@@ -374,9 +374,20 @@ export async function shutDownGuest(
   const target = guestTarget(record);
   const pinned = target.ok ? await guest.pinHostKeys(hostKeyEntries(state)) : target;
   if (!target.ok || !pinned.ok) return false;
+  if (skipsUnmount) {
+    // A setup that hangs in the share holds the lock that `runScript` waits for.
+    const status = await guest.capture(target.value, {
+      command: ['sudo', '-n', 'sh', '-s', 'skip-unmount'],
+      isInternal: true,
+      stdin: Buffer.from(await guest.readScript('shut-down')),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(shutdownRequestTimeoutMs)]),
+      onOutput: () => Promise.resolve(),
+    });
+    return status.ok && status.value === 0;
+  }
   const result = await guest.runScript(target.value, {
     script: 'shut-down',
-    arguments: skipsUnmount ? ['skip-unmount'] : [],
+    arguments: [],
     timeoutMs: shutdownRequestTimeoutMs,
     signal,
   });

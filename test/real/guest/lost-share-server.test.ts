@@ -60,4 +60,24 @@ withRealQemu(() => {
     expect((await lab.check('restart')).stderr).not.toContain('to shut down');
     await lab.guest('meta', 'touch /src/node_modules/file');
   });
+
+  test('no command waits for a guest setup that hangs in the share', async () => {
+    const lab = openLab({ manifest }).with({ trim: true });
+    onTestFinished(() => lab.close());
+    mkdirSync(join(lab.folder, 'src'));
+    await lab.check('up');
+    // Without its marker, setup runs again. This sync makes it read the share as soon as the server is gone.
+    const sync = 'touch /run/paused; until [ -e /run/continue ]; do sleep 1; done; ls /src';
+    const wrapper = `mkdir -p /usr/local/sbin; cd /usr/local/sbin; printf '#!/bin/sh\\n%s\\n' '${sync}' >sync; chmod +x sync`;
+    await lab.guest('meta', `rm /var/lib/paddock/ready; ${wrapper}`, rootShell);
+    const applying = lab.runJson('up');
+    await lab.guest('meta', 'until [ -e /run/paused ]; do sleep 1; done; rm /usr/local/sbin/sync', rootShell);
+    await killServer(lab);
+    await lab.guest('meta', 'touch /run/continue', rootShell);
+    expect((await applying).json).toMatchObject(blocked);
+    expect((await lab.runJson('up')).json).toMatchObject(blocked);
+    await lab.check('stop');
+    expect(lab.state().nodes.meta.vm.outputs.stoppedBy).toBe('powerdown');
+    expect((await lab.json('start')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
+  });
 });
