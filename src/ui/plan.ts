@@ -315,6 +315,7 @@ function summarize(nodes: readonly PlanNode[], stepCount: number): string {
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
 export function planJson(plan: Plan, view: PlanView): PlanDocument {
   const { probed, commandOptions: options, note, missingImages = [], cache, rebuild, warnings = [] } = view;
+  const [next = [], ...otherWays] = alternatives(plan, view).filter((way) => way.length > 0);
   return {
     planHash: plan.planHash,
     source: plan.source,
@@ -333,7 +334,8 @@ export function planJson(plan: Plan, view: PlanView): PlanDocument {
       message: failureJson(cause, options).message,
       next: formatSuggestions(block.next, options),
     })),
-    next: nextCommands(plan, view),
+    next,
+    ...(otherWays.length > 0 && { otherWays }),
     note,
   };
 }

@@ -30,8 +30,9 @@ export async function followPlan(world: World, inventory, marks: Marks): Promise
   const { stdout: text } = await world.run(['--lab', lab, 'plan']);
   world.log.push(text);
   // The last alternative applies the plan.
+  const commands = plan.otherWays?.at(-1) ?? plan.next;
   const lastWay = text.slice(text.lastIndexOf('\n  or: ') + 1);
-  expect(lastWay.match(/(?<=^(?:next| {2}or|then): ).*/gmu) ?? []).toEqual(plan.next);
+  expect(lastWay.match(/(?<=^(?:next| {2}or|then): ).*/gmu) ?? []).toEqual(commands);
   if (isBlocked(plan)) {
     const before = await observe(world);
     await expect(world.paddock(lab, 'up')).rejects.toHaveProperty('reason');
@@ -39,7 +40,7 @@ export async function followPlan(world: World, inventory, marks: Marks): Promise
     return false;
   }
   const before = marks.size === 0 ? [] : await listDisks(world);
-  for (const line of plan.next.map((command) => command.replace('paddock ', '')))
+  for (const line of commands.map((command) => command.replace('paddock ', '')))
     await world.paddock(null, /\b(?:recreate|destroy)\b/u.test(line) ? `${line} --yes` : line);
   const { stdout: nextPlan } = await world.run(['--lab', lab, 'plan']);
   world.log.push(nextPlan);

@@ -67,7 +67,10 @@ test('plan suggests start before the destroy of a stopped node that the manifest
   world.writeManifest(manifest());
   const advice = '\n\nnext: paddock start\n  or: paddock destroy old\nthen: paddock up\n';
   expect((await world.run(['plan'])).stdout).toContain(advice);
-  expect((await run('plan')).next).toEqual(['paddock destroy old', 'paddock up']);
+  expect(await run('plan')).toMatchObject({
+    next: ['paddock start'],
+    otherWays: [['paddock destroy old', 'paddock up']],
+  });
   await run('start');
 });
 
@@ -83,7 +86,7 @@ test('a command without the override suggests it before a recreate', async () =>
   };
   expect(await attempt('up')).toMatchObject(refusal);
   expect((await world.run(['up'])).stderr).toContain(`\nnext: ${next[0]}\n  or: ${next[1]}\n`);
-  expect((await attempt('plan')).blocked).toMatchObject([refusal]);
+  expect(await attempt('plan')).toMatchObject({ blocked: [refusal], next: [next[0]], otherWays: [[next[1]]] });
   expect((await world.run(['plan'])).stdout).toContain(`\n\nnext: ${next[0]}\n  or: ${next[1]}\n`);
   expect((await run(next[0])).operationId).toBeNull();
   expect((await attempt('up --image local-base')).next).toEqual([next[0], 'paddock recreate --image local-base db']);

@@ -354,7 +354,13 @@ export const planDocumentSchema = z.strictObject({
     .array(z.strictObject({ reason: z.string(), message: z.string(), next: z.array(z.string()) }))
     .optional(),
   blocked: z.array(blocked).describe('Reasons why up or another needed command would be refused'),
-  next: z.array(z.string()).describe('The commands that apply the plan, in the order to run them'),
+  next: z.array(z.string()).describe('The commands to run, in order. They apply the plan, unless otherWays is present'),
+  otherWays: z
+    .array(z.array(z.string()))
+    .optional()
+    .describe(
+      'Present if next avoids a loss of data. The last of these alternatives applies the plan, and erases data',
+    ),
   notices: noticesSchema,
   note: z.string().nullable().describe('Describes a running or interrupted operation'),
 });
