@@ -86,6 +86,10 @@ const printMemoryDriver =
 
 const printKernel = '{ read -r k </proc/sys/kernel/osrelease && echo "paddock-kernel $k"; } 2>/dev/null';
 
+/** The user can install a kernel with 9p in a guest whose image lacks it. Needs the release that `printKernel` has read. */
+const print9p =
+  'for f in /sys/module/9p "/lib/modules/$k"/kernel/fs/9p/9p.ko*; do [ ! -e "$f" ] || echo paddock-9p; done';
+
 /** Reads the login user's IDs without starting a program. */
 const printLoginIds =
   '{ while read -r k v _; do case $k in Uid:) u=$v ;; Gid:) echo "paddock-login $u $v"; break ;; esac; done </proc/self/status; } 2>/dev/null';
@@ -114,7 +118,7 @@ const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix
 const printSetup = `${printChecksum}; ${printDiskSerials}; ${printExt4Errors}; ${printRealMountPoints}; ${printRepeatedDiskId}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** The facts that setup records in the state. */
-const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}; ${printSubnets}`;
+const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${print9p}; ${printLoginIds}; ${printInterfaces}; ${printSubnets}`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -163,6 +167,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(kernel === undefined ? {} : { kernel }),
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
+    ...(infoLines.includes('paddock-9p') && { has9p: true }),
     ...(bootId === undefined ? {} : { bootId }),
     ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
     ...(infoLines.includes('paddock-repeated-id') && { hasRepeatedDiskId: true }),

@@ -42,6 +42,8 @@ export interface ObservedGuest {
   readonly hasMemoryDriver?: boolean;
   /** The version of the running kernel, such as `6.12`. */
   readonly kernel?: string;
+  /** Present if that kernel can mount 9p. */
+  readonly has9p?: true;
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
   /** Changes whenever the guest's kernel boots. */
   readonly bootId?: string;

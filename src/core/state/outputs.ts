@@ -123,6 +123,8 @@ const guestOutputs = {
   hasMemoryDriver: flag,
   /** The version of the guest kernel, such as `6.12`. */
   kernel: text,
+  /** The guest kernel can mount 9p. */
+  has9p: flag,
   /** The guest's primary name for its interface on the private network, such as `enp0s4`. */
   privateInterface: text,
   /** Digest of the host names that the guest was given. */

@@ -46,7 +46,8 @@ export function selectShareTransport(
 ): Result<SelectedTransport> {
   const requested = requestedShareTransport(spec) ?? (record && memoryToLoad(record)?.shares?.transport) ?? null;
   const has9p = features?.nineP === true && requested !== 'virtiofs';
-  if (requested !== null && lacksShareTransport(spec.image, requested))
+  const isInstalled = requested === '9p' && guestHas9p(record);
+  if (requested !== null && !isInstalled && lacksShareTransport(spec.image, requested))
     return fail(kernelLacksTransport(spec, requested));
   if (requested === '9p') {
     if (has9p) return ok({ kind: '9p', virtiofsFailures: [] });
@@ -70,6 +71,11 @@ export function selectShareTransport(
 /** The next start of a copy attaches the memory of its source, after the shares have been prepared. */
 export function memoryToLoad(record: NodeRecord): SavedMemory | undefined {
   return record.suspended?.memory ?? (wasNeverStarted(record) ? record.origin?.memory?.saved : undefined);
+}
+
+/** True if the guest has reported a kernel with 9p, whatever its image has. */
+export function guestHas9p(record: NodeRecord | null): boolean {
+  return record?.guestSetup.outputs.has9p === true;
 }
 
 /** Undefined for an imported image, whose support is unknown until guest setup. */

@@ -16,7 +16,13 @@ import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { UidRemedy } from '../../core/warnings/shares.ts';
-import { imageHas9p, kernelLacksTransport, type SelectedTransport, selectShareTransport } from './inspect.ts';
+import {
+  guestHas9p,
+  imageHas9p,
+  kernelLacksTransport,
+  type SelectedTransport,
+  selectShareTransport,
+} from './inspect.ts';
 import type { PlanCheckPorts, PreflightRequest } from '../preflight/findings.ts';
 
 /** A node whose login user needs the host user's IDs to write to a share. */
@@ -48,7 +54,11 @@ export async function checkShareTransport(
     const { spec } = node;
     const transport = selectShareTransport(server, features.ok ? features.value : null, node);
     if (!transport.ok) return transport.failures;
-    if (transport.value.kind === '9p' && (await imageHas9p(ports, spec.image, request.arch)) === false) {
+    if (
+      transport.value.kind === '9p' &&
+      !guestHas9p(node.record) &&
+      (await imageHas9p(ports, spec.image, request.arch)) === false
+    ) {
       failures.push(missing9pFailure(spec, transport.value.virtiofsFailures));
       continue;
     }

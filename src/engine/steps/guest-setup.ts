@@ -108,7 +108,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const recordOutcome = recordSetup(context, result.value);
-  const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
+  const { instanceId, possibleCpus, hasMemoryDriver, has9p = null, kernel, login } = ready.value.info;
   const reported = { ...login, ...(kernel !== undefined && { kernel }) };
   announceGuestReport(context.ports, record, reported);
   return ok({
@@ -117,6 +117,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...reported,
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
+      ...(has9p !== (record.guestSetup.outputs.has9p ?? null) && { has9p }),
       ...interfaceOutputs(context, ready.value.info, outcome.interfaces),
       ...setupOutputs(desired, outcome.stages, record.guestSetup.outputs),
       ...keptClockOutputs(record, ready.value.info),

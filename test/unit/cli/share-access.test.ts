@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { fail, failure, ok } from '../../../src/core/errors/result.ts';
+import { parseGuestCheck } from '../../../src/core/guest/check.ts';
 import { modelCli } from './model-cli.ts';
 
 const denied = { kind: 'none', failures: [failure('share_needs_root', { server: 'virtiofsd', problem: 'denied' })] };
@@ -217,6 +218,23 @@ it.each([
 ])('plan knows that the kernel of %s lacks %s', async (image, transport) => {
   const lab = await sharingLab(current, [writableWith(`transport: ${transport}`)], { image });
   expect((await lab.run('plan')).answer.blocked.map(({ reason }) => reason)).toContain('share_transport_unavailable');
+});
+
+it('a node takes 9p once its guest has reported a kernel with it', async () => {
+  const lab = await sharingLab(current, [writable]);
+  const { guest, images } = lab.ports;
+  const { resolve } = images;
+  images.resolve = async (...args) => ok({ ...(await resolve(...args)).value, shareTransports: ['virtiofs'] });
+  await lab.run('up');
+  lab.manifests.set('paddock.yml', lab.manifests.get('paddock.yml').replace(writable, nineP));
+  expect((await lab.run('reload --shares meta')).answer.reason).toBe('share_transport_unavailable');
+  const { awaitReady } = guest;
+  guest.awaitReady = async (...args) => {
+    const { value } = await awaitReady(...args);
+    return ok({ ...value, info: { ...value.info, has9p: parseGuestCheck('id\npaddock-9p\n1').has9p } });
+  };
+  for (const line of ['restart', 'reload --shares meta']) expect(await lab.run(line)).toMatchObject({ exit: 0 });
+  expect(lab.transport()).toBe('9p');
 });
 
 it('an existing node changes to 9p with its disks and uid, and takes the host uid when it is recreated', async () => {
