@@ -95,8 +95,7 @@ async function installConfig(invocation: Invocation): Promise<CommandResult> {
   const names = hosts.flatMap((host) => host.names);
   const [example] = names;
   return success({
-    // Released keys stay in the output, even if they are always empty.
-    json: { ...paths, outcome: included.value, installed: names, leftOut: [], conflicts: [], warnings: [] },
+    json: { ...paths, outcome: included.value, installed: names },
     text: [
       included.value === 'included'
         ? `${target.path} now includes the lab; Paddock keeps the entries up to date`

@@ -43,6 +43,7 @@ describe('ssh-config', () => {
     const installed = readFileSync(config(), 'latin1');
     const second = await runInProcess(['ssh-config', '--install', '--json'], home);
     expect(JSON.parse(second.stdout)).toMatchObject({ outcome: 'was_there' });
+    expect(Object.keys(JSON.parse(second.stdout))).toEqual(['config', 'fragment', 'outcome', 'installed']);
     expect(readFileSync(config(), 'latin1')).toBe(installed);
     expect(readFileSync(join(home, 'home', 'keys', 'ssh_config'), 'utf8')).toContain('Host meta.paddock\n');
     const out = await runInProcess(['ssh-config', '--remove'], home);
