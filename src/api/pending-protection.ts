@@ -4,12 +4,15 @@ import type { NodeName } from '../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import { type NodeDisks, withPersistenceOf } from '../core/state/disks.ts';
+import type { OperationContext } from './context.ts';
 import type { LabPorts } from './environment.ts';
 import { isAbsentManifest, lastManifest, loadManifest } from './manifest.ts';
+import { firstManifest } from './selection/project.ts';
+import { isInPlace, readLabs } from './selection/records.ts';
 
 interface Query {
   readonly scope: readonly string[] | null;
-  readonly cwd: string | null;
+  readonly context: Pick<OperationContext, 'cwd' | 'env' | 'selected'>;
 }
 
 interface PendingProtection {
@@ -20,7 +23,7 @@ interface PendingProtection {
 /** Fails if the manifest is invalid, unless no selected node has data. A lab without a manifest has nothing pending. */
 export async function readPendingProtection(
   ports: LabPorts,
-  { scope, cwd }: Query,
+  { scope, context }: Query,
 ): Promise<Result<PendingProtection>> {
   const none = ok({ manifestNodes: [], protectedNodes: [] });
   const state = await ports.store.read();
@@ -30,7 +33,7 @@ export async function readPendingProtection(
   const names = selected.filter(({ phase }) => phase === 'committed').map(({ name }) => name);
   if (names.length === 0) return none;
   const last = await lastManifest(ports.store);
-  const manifest = await loadOwnManifest(ports, last?.path ?? null, cwd);
+  const manifest = await loadOwnManifest(ports, last?.path ?? null, context);
   if (manifest === null) return none;
   if (!manifest.ok) return manifest;
   // `unprotect` overrides the manifest until a manifest is applied again. Not every operation records an event.
@@ -55,16 +58,33 @@ export async function requireNothingPending(ports: LabPorts, query: Query): Prom
   return fail(failure('usage_error', { problem }));
 }
 
-/** The manifest that last changed the lab. A copy has none and a project can move, so the default search follows. */
+/** The manifest that last changed the lab. A copy has none and a project can move, so its project's manifest follows. */
 async function loadOwnManifest(
   ports: LabPorts,
   last: string | null,
-  cwd: string | null,
+  context: Query['context'],
 ): Promise<Result<LoadedManifest> | null> {
   if (last === '-') return null;
-  for (const file of last === null ? [null] : [last, null]) {
-    const loaded = await loadManifest(ports, { file, cwd });
+  // A server does not know how its client has selected the lab.
+  const others = ports.client === undefined ? await projectManifests(last, context) : [null];
+  for (const file of last === null ? others : [last, ...others]) {
+    const loaded = await loadManifest(ports, { file, cwd: context.cwd });
     if (loaded.ok || !loaded.failures.every(isAbsentManifest)) return loaded;
   }
   return null;
+}
+
+/** Null stands for the default search, whose result can belong to another lab. */
+async function projectManifests(
+  last: string | null,
+  { selected, env }: Query['context'],
+): Promise<readonly (string | null)[]> {
+  if (selected === undefined || selected.selectedBy === 'directory') return [null];
+  const { name, project } = selected;
+  // Without a recorded project, the working directory may be where the manifest has moved.
+  if (project === null || !isInPlace(selected)) return last === null ? [] : [null];
+  const labs = await readLabs(env);
+  if (last === null && labs.ok && labs.value.mainOf(project)?.name !== name) return [];
+  const manifest = await firstManifest([project]);
+  return manifest === null ? [] : [manifest];
 }

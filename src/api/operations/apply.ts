@@ -146,7 +146,7 @@ function withManifest<T>(
       if (command === 'recreate' && manifest.value.desired === null) {
         const { requireNothingPending } = await import('../pending-protection.ts');
         const scope = await selectNodes(request, context);
-        const checked = await requireNothingPending(ports, { scope: scope.ok ? scope.value : null, cwd: context.cwd });
+        const checked = await requireNothingPending(ports, { scope: scope.ok ? scope.value : null, context });
         if (!checked.ok) return checked;
       }
       const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);

@@ -306,9 +306,9 @@ function withProtection<Change, T>(
 }
 
 /** An invalid manifest protects no node, because it must not keep a user from repairing a lab. */
-async function protectedByManifest(ports: LabPorts, { cwd }: OperationContext): Promise<readonly string[]> {
+async function protectedByManifest(ports: LabPorts, context: OperationContext): Promise<readonly string[]> {
   const { readPendingProtection } = await import('../pending-protection.ts');
-  const pending = await readPendingProtection(ports, { scope: null, cwd });
+  const pending = await readPendingProtection(ports, { scope: null, context });
   return pending.ok ? pending.value.protectedNodes : [];
 }
 
@@ -322,7 +322,7 @@ async function destroyRequest(
   const change = { ...stateRequest(request, scope, context), ignoreManifest };
   if (ignoreManifest) return ok(change);
   const { readPendingProtection } = await import('../pending-protection.ts');
-  const pending = await readPendingProtection(ports, { scope, cwd: context.cwd });
+  const pending = await readPendingProtection(ports, { scope, context });
   if (pending.ok) return ok({ ...change, ...pending.value, ...(ignoresProtection && { protectedNodes: [] }) });
   const override = commandLine(command, { ...withoutApproval(change), ignoreManifest: true });
   return fail(failure('protection_not_checked', { command, override }), ...pending.failures);

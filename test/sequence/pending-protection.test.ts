@@ -1,0 +1,47 @@
+// Which manifest's unapplied protection counts for a lab, through the whole command line on real disk files.
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { openRig } from './run-sequence.ts';
+import { World } from './world.ts';
+
+const rig = await openRig();
+afterAll(rig.close);
+
+const manifest = (variables = {}) => ({
+  vars: { vm_image: 'local-base', vm_cpu: 1, vm_mem: '256MiB', vm_disk: '16MiB', vm_disks: [], ...variables },
+  hosts: { '10.10.10.10': { nodename: 'db' } },
+});
+
+async function labWithClone() {
+  const world = new World(rig);
+  onTestFinished(() => world.remove());
+  world.writeManifest(manifest());
+  await world.paddock(null, `image import ${rig.baseImage} --name base --boot bios`);
+  for (const line of ['up', 'stop', 'clone copy']) await world.paddock('main', line);
+  const refusal = async (line: string, cwd = world.paths.project) =>
+    JSON.parse((await world.run([...line.split(' '), '--json'], { cwd })).stdout).reason;
+  return { world, refusal };
+}
+
+test.each([
+  ['node_protected', { vm_protect: true }],
+  ['protection_not_checked', { vm_cpu: 'many' }],
+])("the project's manifest causes %s for a clone only once that is its main lab", async (reason, variables) => {
+  const { world, refusal } = await labWithClone();
+  world.writeManifest(manifest(variables));
+  expect(await refusal('--lab main purge --dry-run')).toBe(reason);
+  for (const lab of ['--lab copy', `--home ${world.labDirectory('copy')}`])
+    for (const command of ['destroy', 'purge']) expect(await refusal(`${lab} ${command} --dry-run`)).toBeUndefined();
+  await world.paddock(null, 'attach copy');
+  for (const line of ['purge --yes', '--lab copy purge --yes']) expect(await refusal(line)).toBe(reason);
+});
+
+test("another project's manifest does not stand in for one that is gone", async () => {
+  const { world, refusal } = await labWithClone();
+  const other = join(world.root, 'other');
+  mkdirSync(other);
+  rmSync(join(world.paths.project, 'paddock.yml'));
+  writeFileSync(join(other, 'paddock.yml'), JSON.stringify({ all: manifest({ vm_protect: true }) }));
+  for (const lab of ['copy', 'main']) expect(await refusal(`--lab ${lab} purge --yes`, other)).toBeUndefined();
+});
