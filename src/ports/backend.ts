@@ -163,7 +163,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   unansweredPorts(target: VmTarget): Promise<readonly number[]>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
-  /** Queries the limitations of a running VM's open TCP forwards. Finds none if the VM cannot be asked. */
+  /** Queries the limitations of a running VM's open TCP forwards. A VM that cannot be asked has no limited ports. */
   forwardProblems(target: VmTarget): Promise<ForwardProblems>;
   /** Queries a running VM's SSH route. `direct`: the port leads to port 22 without a route, or the VM cannot be asked. */
   servedSshRoute(target: VmTarget, sshPort: number): Promise<SshRoute | 'direct' | 'closed'>;
@@ -202,6 +202,8 @@ export interface ForwardProblems {
   readonly retriablePorts: readonly number[];
   /** The ports on the guest's loopback interface whose further clients must wait. */
   readonly fullGuestPorts: readonly number[];
+  /** The forwards to that interface need this directory, which is not private or cannot be created. */
+  readonly unusableDirectory?: string;
 }
 
 export interface WantedForwards {

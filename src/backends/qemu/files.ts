@@ -3,6 +3,7 @@ import {
   accessSync,
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   lstatSync,
   mkdirSync,
@@ -60,6 +61,19 @@ export function ensureSocketDirectory(socket: string): Result<void> {
     return path === null ? ok(undefined) : fail(failure('foreign_file', { path, kind: 'directory of another user' }));
   } catch (error) {
     return fail(failure('file_error', { path: directory, doing: 'create', code: errorCodeOrText(error) }));
+  }
+}
+
+/** Predicts whether `ensureSocketDirectory` would succeed, and creates nothing. */
+export function canUseSocketDirectory(socket: string): boolean {
+  const own = [dirname(socket), dirname(dirname(socket))];
+  let existing = dirname(socket);
+  while (!existsSync(existing)) existing = dirname(existing);
+  try {
+    accessSync(existing, constants.W_OK);
+    return statSync(existing).isDirectory() && own.every((path) => !existsSync(path) || isPrivate(lstatSync(path)));
+  } catch {
+    return false;
   }
 }
 

@@ -10,7 +10,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { ForwardLogin, ForwardProblems, SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
-import type { QemuHost } from '../qemu/files.ts';
+import { canUseSocketDirectory, type QemuHost } from '../qemu/files.ts';
 import { isTcp } from '../qemu/monitor/replies.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
@@ -52,12 +52,14 @@ export async function relayedForwards(target: VmTarget): Promise<readonly PortFo
 
 export async function forwardProblems(target: VmTarget): Promise<ForwardProblems> {
   const { forwards = [], ipv6Ports, fullPorts = [] } = (await request(target, {})) ?? {};
+  const { tunnel } = relaySockets(target.sockets);
   const open = new Set(ipv6Ports?.open);
   const wanted = forwards.filter(wantsIpv6Loopback).map(({ hostPort }) => hostPort);
   return {
     ipv4OnlyPorts: wanted.filter((port) => !open.has(port)),
     retriablePorts: ipv6Ports?.unavailable ?? [],
     fullGuestPorts: fullPorts,
+    ...(!canUseSocketDirectory(tunnel) && { unusableDirectory: dirname(tunnel) }),
   };
 }
 

@@ -91,6 +91,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   forwards_not_open: 'The node is not running, so its port forwards are closed. To open them, run paddock start NODE.',
   forwards_closed:
     'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',
+  forwards_lack_directory:
+    "A forward to localhost keeps a socket in the lab's runtime directory, which is not private, or is gone and cannot be created. Repair that path, or set XDG_RUNTIME_DIR to another directory and run paddock restart NODE.",
   forward_full:
     'A forward to localhost serves 300 connections per guest port at a time, and further clients wait. The server may be stuck or paused in a debugger, which does not affect other ports.',
   ipv6_port_taken:

@@ -22,6 +22,8 @@ export const vmWarningTexts = {
     `not running, so its port forwards are closed. To open them, run ${run(['start', f.node])}`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
     `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
+  forwards_lack_directory: (f: OnNode & { directory: string }, run: CommandFormatter) =>
+    `its forwards to localhost reset every connection, because ${f.directory} is not private or cannot be created. Repair that path, or set XDG_RUNTIME_DIR to another directory and run ${run(['restart', f.node])}`,
   forward_full: (f: { port: number }) =>
     `the forward to localhost:${f.port} has reached its limit of connections, so further clients wait. Check that the server in the guest responds`,
   ipv6_port_taken: (f: OnNode & { ports: readonly number[] }, run: CommandFormatter) =>

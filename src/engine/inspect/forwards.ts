@@ -7,7 +7,7 @@ import { isFiltered } from '../../core/spec/nics.ts';
 import { ipv6Loopback, leadsToLoopback, type NodeSpec } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
-import { activeForwards, formatForwards } from '../../core/state/queries.ts';
+import { activeForwards, formatForwards, parseForward } from '../../core/state/queries.ts';
 import { guestSshPorts, standardSshPort } from '../../core/state/ssh-ports.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { ForwardLogin, SshRoute } from '../../ports/backend.ts';
@@ -48,8 +48,15 @@ interface ForwardCondition {
 export async function forwardCondition(ports: ConditionPorts, record: NodeRecord): Promise<ForwardCondition> {
   if (activeForwards(record).length === 0) return { warnings: [], canTakeIpv6: false };
   const { hypervisor, layout, resources } = ports;
-  const { ipv4OnlyPorts, retriablePorts, fullGuestPorts } = await hypervisor.forwardProblems(vmTarget(layout, record));
+  const {
+    ipv4OnlyPorts,
+    retriablePorts,
+    fullGuestPorts,
+    unusableDirectory: directory,
+  } = await hypervisor.forwardProblems(vmTarget(layout, record));
   const warnings = fullGuestPorts.map((port) => warning('forward_full', { port }));
+  if (directory !== undefined && activeForwards(record).map(parseForward).some(leadsToLoopback))
+    warnings.push(warning('forwards_lack_directory', { node: record.name, directory }));
   // Port 0 stands for any free port, so that check fails only on a host without IPv6.
   if (ipv4OnlyPorts.length === 0 || (await resources.checkPort(ipv6Loopback, 0)) !== null)
     return { warnings, canTakeIpv6: false };

@@ -24,6 +24,7 @@ const unhealthyReasons: ReadonlySet<WarningReason> = new Set([
   'disk_missing',
   'file_system_unwritable',
   'forwards_closed',
+  'forwards_lack_directory',
   'guest_locked_out',
   'layer_truncated',
   'share_server_exited',

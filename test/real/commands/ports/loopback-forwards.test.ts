@@ -77,6 +77,11 @@ withRealQemu(() => {
     await expectBothServers();
     const runtime = join(lab.folder, 'run');
     rmSync(runtime, { recursive: true });
+    writeFileSync(runtime, '');
+    const { nodes } = await lab.json('status --check --exit-code', { exit: 10 });
+    expect(nodes[0].warningDetails.map(({ reason }) => reason)).toContain('forwards_lack_directory');
+    rmSync(runtime);
+    await lab.check('status --check --exit-code');
     await expectBothServers();
     writeFileSync(lab.manifest, manifest(forwards.slice(0, 2)));
     const { json } = await lab.runJson('up');
