@@ -32,8 +32,9 @@ test('an error in a loaded file names that file', async () => {
 test('the file gets only the named variables, and its reads are listed', async () => {
   const body =
     'ENV["OWN"] = "c"\nconfig.vm.hostname = [ENV["NAME"], ENV.fetch("TOKEN", "b"), ENV["OWN"], *Dir.children(Dir.home)].join("-")';
-  const { hosts, variables } = await convert(body, { '~/file': '' }, { env: { NAME: 'a' } });
-  expect(hosts.default.nodename).toBe('a-b-c');
+  const { hosts, variables } = await convert(body, { '~/file': '' }, { env: { NAME: 'children' } });
+  // The value is a word of the file, so it is not private.
+  expect(hosts.default.nodename).toBe('children-b-c');
   expect(variables).toEqual([
     { name: 'NAME', line: 4, passed: true },
     { name: 'TOKEN', line: 4, passed: false },

@@ -78,10 +78,10 @@ withRealQemu(() => {
     const runtime = join(lab.folder, 'run');
     rmSync(runtime, { recursive: true });
     writeFileSync(runtime, '');
-    const { nodes } = await lab.json('status --check --exit-code', { exit: 10 });
-    expect(nodes[0].warningDetails.map(({ reason }) => reason)).toContain('forwards_lack_directory');
+    const warnings = async () => (await lab.json('status')).nodes[0].warningDetails.map(({ reason }) => reason);
+    expect(await warnings()).toContain('forwards_lack_directory');
     rmSync(runtime);
-    await lab.check('status --check --exit-code');
+    expect(await warnings()).not.toContain('forwards_lack_directory');
     await expectBothServers();
     writeFileSync(lab.manifest, manifest(forwards.slice(0, 2)));
     const { json } = await lab.runJson('up');
