@@ -66,12 +66,11 @@ withRealQemu(() => {
     onTestFinished(() => lab.close());
     mkdirSync(join(lab.folder, 'src'));
     await lab.check('up');
-    // Without its marker, setup runs again. This sync makes it read the share as soon as the server is gone.
-    const sync = 'touch /run/paused; until [ -e /run/continue ]; do sleep 1; done; ls /src';
-    const wrapper = `mkdir -p /usr/local/sbin; cd /usr/local/sbin; printf '#!/bin/sh\\n%s\\n' '${sync}' >sync; chmod +x sync`;
-    await lab.guest('meta', `rm /var/lib/paddock/ready; ${wrapper}`, rootShell);
+    // Like a script of setup, this holds the guest's script lock and reads the share once the server is gone.
+    const reader = "flock /run/paddock.lock sh -c 'until [ -e /run/continue ]; do sleep 1; done; ls /src'";
+    await lab.guest('meta', `rm /var/lib/paddock/ready; setsid ${reader} ${detached}`, rootShell);
     const applying = lab.runJson('up');
-    await lab.guest('meta', 'until [ -e /run/paused ]; do sleep 1; done; rm /usr/local/sbin/sync', rootShell);
+    await lab.guest('meta', 'until grep -qs ^paddock-set-up /run/paddock.*/input; do sleep 1; done', rootShell);
     await killServer(lab);
     await lab.guest('meta', 'touch /run/continue', rootShell);
     expect((await applying).json).toMatchObject(blocked);
