@@ -4,6 +4,7 @@ import type { StepEnd } from '../../src/core/provision/launch.ts';
 import type { LinkConditions } from '../../src/core/state/network-faults.ts';
 import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import type { VmConfig } from '../../src/ports/backend.ts';
+import type { OutboundFilter } from '../../src/ports/network.ts';
 
 export interface ModelVm {
   readonly identity: ProcessIdentity;
@@ -18,6 +19,8 @@ export interface ModelVm {
   diskFaults?: ReadonlyMap<string, object>;
   /** Absent until the switch applies a fault to the inventory NIC. */
   link?: LinkConditions;
+  /** The rules that the switch last got for the VM's traffic to the gateway. */
+  filter?: OutboundFilter;
   /** Stands for the contents of the guest's memory. */
   memory?: string;
   /** The host ports that the VM listens on. */

@@ -38,7 +38,8 @@ export function modelHypervisor(host: ModelHost): Hypervisor {
         identity,
         disks: [config.rootDisk, ...config.dataDisks.map(({ file }) => file)],
         accelerator: config.machine.accelerator,
-        hasInternet: config.internet !== false,
+        isRestricted:
+          config.internet === false || (config.defaultRoute !== 'management' && config.nics[0].transport === 'switch'),
       })),
     setFaults: async (_lock, target, { disks, runState }) => {
       const failures = recordEffect(host, `faults ${target.name}`);

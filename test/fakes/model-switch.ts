@@ -1,4 +1,5 @@
-// The switch of a model host. Each VM keeps the conditions that its inventory NIC was last given, as `link`.
+// The switch of a model host. Each VM keeps the conditions that its inventory NIC was last given, as `link`, and
+// its rules for the gateway as `filter`.
 import { isDeepStrictEqual } from 'node:util';
 import { ok } from '../../src/core/errors/result.ts';
 import type { LabSwitch, SwitchConfig } from '../../src/ports/network.ts';
@@ -22,6 +23,7 @@ export function modelSwitch(host: ModelHost): LabSwitch {
     },
     async connect(_lock, config) {
       for (const { vm, link } of outdated(config)) vm.link = link;
+      for (const { vm, filter } of config.members) if (host.vms.has(vm.uuid)) host.vms.get(vm.uuid).filter = filter;
       return ok(undefined);
     },
     stopIfUnused: async () => ok(undefined),

@@ -141,7 +141,7 @@ test.each([
   [40, 1, '512MiB', ['hosts:0 memory']],
 ])('%i nodes get %i CPUs and %s of a machine with 8 CPUs and 16 GiB', (count, cpus, memory, differences) => {
   expect(convert(`w[1:${count}]`)).toMatchObject({
-    vars: { vm_cpu: cpus, vm_mem: memory, vm_default_route: 'inventory' },
+    vars: { vm_cpu: cpus, vm_mem: memory },
     differences,
   });
 });

@@ -97,7 +97,7 @@ test('no earlier version of the state reopens a node', async () => {
 
 test('status trusts the VM over the state', async () => {
   const cli = await runningLab(closed);
-  for (const vm of cli.host.vms.values()) vm.config = { ...vm.config, internet: undefined };
+  for (const vm of cli.host.vms.values()) vm.config = { ...vm.config, internet: undefined, defaultRoute: 'management' };
   const [node] = (await succeed(cli, 'status')).nodes;
   expect([node.internet, reasons(node)]).toEqual([undefined, ['closed_node_open']]);
 });

@@ -93,7 +93,8 @@ export async function copyOf(cli: ModelCli): Promise<ModelCli> {
   return copy;
 }
 
-type World = Lab & { readonly manifests: ReadonlyMap<string, string>; readonly signal?: AbortSignal };
+type World = Lab & {
+ readonly manifests: ReadonlyMap<string, string>; readonly signal?: AbortSignal; readonly env?: NodeJS.ProcessEnv };
 
 function wordsOf(line: string): readonly string[] {
   return line.split(' ').filter((word, index) => word !== '' && !(index === 0 && word === 'paddock'));
@@ -141,7 +142,7 @@ export function contextOf(world: World) {
   const inspection = () => Promise.resolve(ports);
   const cachedAccelerator = () => hypervisor.cachedAccelerator('amd64');
   return {
-    env: {},
+    env: world.env ?? {},
     cwd: '/work',
     signal: world.signal ?? new AbortController().signal,
 

@@ -4,7 +4,7 @@ import { firstRows } from '../../setup/tiers.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
 const address = '203.0.113.21';
-const routed = 'vm_default_route: inventory';
+const [routed, bypass] = ['', 'vm_default_route: management'];
 const holder = `vm_server_addresses: ${address}`;
 
 const manifest = (web: string, db: string | null, steps = '[]') => `all:
@@ -22,7 +22,7 @@ async function editedLab(from: string | null, to: string, web = routed) {
 
 test.each([
   [routed, 'up_required', 'paddock up --no-provision db'],
-  ['', 'reload_required', 'paddock reload db'],
+  [bypass, 'reload_required', 'paddock reload db'],
   [null, 'up_required', 'paddock up --no-provision web'],
 ])('nothing runs on a peer until the address of a node with %j is applied', async (before, reason, next) => {
   const cli = await editedLab(before, holder);
@@ -58,8 +58,8 @@ test.each([
 
 test.each(
   firstRows(1, [
-    ['', [['web']]],
-    ['vm_internet: false', []],
+    [bypass, [['web']]],
+    [`vm_internet: false, ${bypass}`, []],
     [routed, []],
   ]),
 )('a peer with %j gets the warnings %j whenever it may lack its routes', async (web, expected) => {

@@ -23,6 +23,12 @@ const dropIn = (unit: string, text: string) =>
   `-smbios type=11,value=io.systemd.credential.binary:systemd.unit-dropin.${unit}=${btoa(text)}`;
 const emergencyShell = dropIn('emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n');
 const deviceTimeout = dropIn('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+const anyLinkOnline = dropIn(
+  'systemd-networkd-wait-online.service',
+  '[Service]\nExecStart=\nExecStart=/usr/lib/systemd/systemd-networkd-wait-online --any\n',
+);
+const routeTag = '-smbios type=3,asset=paddock-route:10.0.2.4:10.10.10.7';
+const filterTag = '-smbios type=3,version=paddock-filter';
 const suspendedDad = `-smbios type=11,value=io.systemd.credential.binary:sysctl.extra=${btoa(
   '-net.ipv6.conf.default.accept_dad = 0\n-net.ipv6.conf.e*.accept_dad = 0\n',
 )}`;
@@ -43,6 +49,7 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-m size=1024M',
     emergencyShell,
     deviceTimeout,
+    anyLinkOnline,
     suspendedDad,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
@@ -53,10 +60,12 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-mon chardev=relay,mode=control',
     '-chardev socket,id=console,path=/run/p/8f14e45f/c,server=on,wait=off,logfile=/lab/nodes/node-1-8f14e45f/serial.log,logappend=on',
     '-serial chardev:console',
-    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}]}',
+    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"restrict":true,"ipv6":false}',
     '-device {"driver":"virtio-net-pci","id":"nic-management","netdev":"management","mac":"52:54:aa:bb:cc:0b","romfile":""}',
     '-netdev {"type":"stream","id":"private","server":true,"addr":{"type":"unix","path":"/run/meta.net"}}',
     '-device {"driver":"virtio-net-pci","id":"nic-private","netdev":"private","mac":"52:54:aa:bb:cd:0b","romfile":""}',
+    routeTag,
+    filterTag,
     '-object {"qom-type":"rng-builtin","id":"entropy"}',
     '-device {"driver":"virtio-rng-pci","rng":"entropy","addr":"3.0","multifunction":true}',
     '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',
@@ -72,17 +81,36 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
   ]);
 });
 
-test('a closed node has a restricted network without IPv6, and waits for no name server', () => {
-  const open = lines(vmArgv(sampleVm, machineProfiles.amd64));
-  const closed = lines(vmArgv({ ...sampleVm, internet: false }, machineProfiles.amd64, ['corp.test']));
-  expect(closed.filter((line) => !open.includes(line))).toEqual([
-    dropIn(
-      'systemd-networkd-wait-online.service',
-      '[Service]\nExecStart=\nExecStart=/usr/lib/systemd/systemd-networkd-wait-online --any\n',
-    ),
+const onBridge = { nics: [{ ...sampleVm.nics[0], transport: 'bridge', tap: 'tap0' }] };
+const searchTag = '-smbios type=3,serial=paddock-search:corp.test a,,b';
+const closedTag = '-smbios type=3,asset=paddock-route:10.0.2.2:10.0.2.15';
+
+test.each([
+  ['by default', {}, [routeTag, filterTag, searchTag]],
+  ['with the inventory route', { defaultRoute: 'inventory' }, [routeTag, filterTag, searchTag]],
+  ['with a list', { internet: false, destinations: ['a.test'], defaultRoute: 'inventory' }, [routeTag, filterTag]],
+  ['of a closed node', { internet: false }, [routeTag]],
+  ['of a closed node with the management route', { internet: false, defaultRoute: 'management' }, [closedTag]],
+  ['of a closed node on a bridge', { internet: false, ...onBridge }, [closedTag]],
+])('the management NIC leads nowhere %s, and the boot waits for no name server', (_, node, tags) => {
+  const argv = lines(vmArgv({ ...sampleVm, ...node }, machineProfiles.amd64, ['corp.test', 'a,b']));
+  expect(argv.filter((line) => line.includes('"type":"user"'))).toEqual([
     '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"restrict":true,"ipv6":false}',
-    '-smbios type=3,asset=paddock-route:10.0.2.2:10.0.2.15',
   ]);
+  expect(argv.filter((line) => line.startsWith('-smbios type=3,'))).toEqual(tags);
+  expect(argv).toContain(anyLinkOnline);
+});
+
+test.each([
+  ['the management route', { defaultRoute: 'management' }],
+  ['a bridge', onBridge],
+  ['a bridge, despite the inventory route', { ...onBridge, defaultRoute: 'inventory' }],
+])('the management NIC is open with %s', (_, node) => {
+  const argv = lines(vmArgv({ ...sampleVm, ...node }, machineProfiles.amd64, ['corp.test']));
+  expect(argv.filter((line) => /"type":"user"|^-smbios type=3,/u.test(line))).toEqual([
+    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"dnssearch":[{"str":"corp.test"}]}',
+  ]);
+  expect(argv).not.toContain(anyLinkOnline);
 });
 
 test.each([{ image: 'el10' }, { image: 'alma9' }, { image: 'fedora', internet: false }, { hasSystemFiles: true }])(
@@ -99,15 +127,6 @@ test.each([
 ])("saved memory with %j has the root shell in the RNG's slot: %s", (saved, expected) => {
   const argv = vmArgv({ ...sampleVm, ...saved, awaitsMemory: true }, machineProfiles.amd64).join(' ');
   expect([argv.includes('multifunction'), argv.includes('paddock.root-shell')]).toEqual([expected, expected]);
-});
-
-test.each([
-  [{ transport: 'switch', socket: '/run/a.net' }, ['type=3,asset=paddock-route:10.0.2.4:10.10.10.7']],
-  [{ transport: 'bridge', tap: 'tap0' }, []],
-])('vm_default_route: inventory with %j gives the guest %j', (transport, tags) => {
-  const nics = [{ ...sampleVm.nics[0], ...transport }];
-  const argv = vmArgv({ ...sampleVm, address: '10.10.10.7', defaultRoute: 'inventory', nics }, machineProfiles.amd64);
-  expect(argv.filter((arg) => arg.includes('asset='))).toEqual(tags);
 });
 
 const arm64Vm: VmConfig = {
@@ -144,6 +163,7 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-object {"qom-type":"memory-backend-ram","id":"growth","size":2147483648,"reserve":false}',
     emergencyShell,
     deviceTimeout,
+    anyLinkOnline,
     suspendedDad,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
@@ -154,10 +174,12 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-mon chardev=relay,mode=control',
     '-chardev socket,id=console,path=/run/p/8f14e45f/c,server=on,wait=off,logfile=/lab/nodes/node-1-8f14e45f/serial.log,logappend=on',
     '-serial chardev:console',
-    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}]}',
+    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"restrict":true,"ipv6":false}',
     '-device {"driver":"virtio-net-pci","id":"nic-management","netdev":"management","mac":"52:54:aa:bb:cc:0b","romfile":""}',
     '-netdev {"type":"stream","id":"private","server":true,"addr":{"type":"unix","path":"/run/meta.net"}}',
     '-device {"driver":"virtio-net-pci","id":"nic-private","netdev":"private","mac":"52:54:aa:bb:cd:0b","romfile":""}',
+    routeTag,
+    filterTag,
     '-object {"qom-type":"rng-builtin","id":"entropy"}',
     '-device {"driver":"virtio-rng-pci","rng":"entropy","addr":"3.0","multifunction":true}',
     '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',

@@ -12,6 +12,7 @@ export function sha256(text: string): string {
 export const sampleVm: VmConfig = {
   name: 'node-1',
   image: 'd13',
+  address: '10.10.10.7',
   uuid: sampleUuid,
   machine: {
     type: 'pc-q35-7.2',

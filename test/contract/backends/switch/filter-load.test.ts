@@ -40,7 +40,7 @@ test('noise, 200,000 names and blocked lookups neither pass, stop other traffic 
   ];
   const child = spawn(process.execPath, argv, { cwd: directory, stdio: 'inherit' });
   const roles = [
-    { gateway: 'refused', filter: { destinations: ['*.cdn.test', '192.0.2.1'], log } },
+    { gateway: 'refused', filter: { destinations: ['*.cdn.test', '192.0.2.1'], loopbackPorts: [], log } },
     {},
     { gateway: 'self' },
   ];

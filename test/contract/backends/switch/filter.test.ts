@@ -19,7 +19,7 @@ function openFilter(destinations, addressesOf = (_name) => [server]) {
   });
   const log = join(temporaryDirectory('paddock-filter-'), 'network.log');
   const link = { reply: (frame) => replies.push(frame.subarray(4)), retry: (frame) => retries.push(frame.subarray(4)) };
-  const withList = (list) => new Filter({ destinations: list, log }, names, link);
+  const withList = (list) => new Filter({ destinations: list, loopbackPorts: [], log }, names, link);
   const filter = withList(destinations);
   return {
     ...{ filter, names, withList, lookups, replies, retries },
@@ -84,7 +84,7 @@ test('the search for the keys of parent zones is not logged', async () => {
   expect(logged()).toEqual([]);
 });
 
-test.each(['10.0.2.4', '10.0.2.5', '127.0.0.1', '0.0.0.0', '255.255.255.255'])(
+test.each(['10.0.2.2', '10.0.2.3', '10.0.2.4', '10.0.2.5', '127.0.0.1', '0.0.0.0', '255.255.255.255'])(
   'neither a name nor a network admits %s',
   async (address) => {
     const { ask, passes } = openFilter(['*.test', '0.0.0.0/0'], () => [address]);

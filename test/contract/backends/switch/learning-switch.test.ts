@@ -128,7 +128,7 @@ test('answers a closed node that the network is unreachable, and ignores its tru
 
 test.each(['open', 'listed'])('a blocked address is refused to a node that is %s', async (access) => {
   const { a, c, configure } = await openSwitch();
-  const filter = { destinations: ['192.0.2.0/24'], log: `${a.path}.log` };
+  const filter = { destinations: ['192.0.2.0/24'], loopbackPorts: [], log: `${a.path}.log` };
   const port = access === 'open' ? { gateway: 'allowed' } : { gateway: 'refused', filter };
   const to = (address, options) => fromHex(ipFrame('tcp', address, 443, options).toString('hex'));
   const [request, established, fragment] = [{}, { flags: 16 }, { fragment: 1 }].map((each) => to('192.0.2.9', each));
@@ -163,7 +163,7 @@ test('a router solicitation gets an advertisement that offers nothing, and still
 test('a listed address is logged if nobody in the lab answers for it', async () => {
   const { a, b, network, configure } = await openSwitch();
   const log = `${a.path}.log`;
-  configure({ gateway: 'refused', filter: { destinations: ['10.10.10.0/26:80'], log } });
+  configure({ gateway: 'refused', filter: { destinations: ['10.10.10.0/26:80'], loopbackPorts: [], log } });
   const [absent, floating, unlisted, own] = ['32', '33', '99', '0a'].map((octet) => arpFor(`0a0a0a${octet}`));
   const answer = fromHex(`${hexA} 040000000000 0806 000108000604 0002 040000000000 0a0a0a33 ${hexA} 0a0a0a0a`);
   for (let round = 0; round < 2; round += 1) {
@@ -320,7 +320,7 @@ async function openLoginLink(network, vm) {
 
 test.each(['open', 'listed', 'closed'])('the login link of a node that is %s takes only answers', async (access) => {
   const { a, b, c, network, configure } = await openSwitch();
-  const filter = access === 'listed' ? { destinations: ['192.0.2.1'], log: `${a.path}.log` } : undefined;
+  const filter = access === 'listed' ? { destinations: ['192.0.2.1'], loopbackPorts: [], log: `${a.path}.log` } : undefined;
   configure(
     { gateway: access === 'open' ? 'allowed' : 'refused', filter },
     { gateway: 'refused' },

@@ -101,6 +101,17 @@ describe('an exported lab', () => {
     expect(exported.omittedShares).toEqual([{ node: 'db', guest: '/src' }]);
     expect(exported.lab.nodes[1].firstShareTag).toBe(1);
   });
+
+  test.each([
+    ['management', undefined],
+    ['inventory', 'inventory'],
+  ])("has no access to the host's services, and stores the route %s as %s", (defaultRoute, stored) => {
+    const lab = { ...sampleFrozenLab(), loopbackPorts: { db: [3142, 5432] } };
+    Object.assign(lab.nodes[1].applied.spec, { loopbackPorts: [5432], defaultRoute });
+    const exported = withoutHost(lab, sha256).lab;
+    expect(JSON.stringify(exported)).not.toMatch(/loopbackPorts|management/u);
+    expect(exported.nodes[1].applied.spec.defaultRoute).toBe(stored);
+  });
 });
 
 describe('an imported lab', () => {
@@ -108,6 +119,14 @@ describe('an imported lab', () => {
     const { lab, changes } = fitToHost(parseEdited(edit).value, { ...host, ...overrides });
     return { lab, db: lab.nodes[1], changes: changes.map(({ node, warning }) => [node, warning.reason]) };
   };
+
+  test("gets no access to the host's services from an edited archive", () => {
+    const { lab } = fit(({ lab: archived, spec }) => {
+      archived.loopbackPorts = { db: 'all' };
+      Object.assign(spec, { loopbackPorts: 'all', defaultRoute: 'management' });
+    });
+    expect(lab).toEqual(fit(() => undefined).lab);
+  });
 
   test('has computed spec hashes, and no changes to report', () => {
     const { lab, db, changes } = fit(() => undefined);
