@@ -22,6 +22,7 @@ import {
   type RetainedDisk,
   type LabState,
 } from '../state/model.ts';
+import { acceptLoopbackPorts } from '../state/loopback-ports.ts';
 import { newNodeRecord } from '../state/nodes.ts';
 import { labPaths } from '../state/paths.ts';
 import { allInstances, formatForwards } from '../state/queries.ts';
@@ -72,7 +73,13 @@ export function reconstructState(input: RebuildInput): Result<LabState> {
   const rebuilt = first === undefined ? kept.lab : rebuildLab(kept, missing, input);
   const lab = rebuilt === null ? null : mergeRecoveredConfig(rebuilt, { ...kept, nodes }, input);
   const retained = [...kept.retained, ...input.retained];
-  return ok(recordAdoptions({ ...kept, lab, nodes, retained }, Object.values(records), at));
+  const adopted = Object.values(records);
+  // Only the manifest knows the port of a proxy, so the next `up` opens it.
+  const loopbackPorts = Object.fromEntries(
+    adopted.flatMap(({ name, spec }) => (spec.loopbackPorts ? [[name, spec.loopbackPorts]] : [])),
+  );
+  const state = acceptLoopbackPorts({ ...kept, lab, nodes, retained }, { nodes: adopted, loopbackPorts });
+  return ok(recordAdoptions(state, adopted, at));
 }
 
 /** Clears the state if it describes a different lab than the node directories do. */

@@ -1,19 +1,22 @@
 // Keeps a run of the user's code within the lab: checks the settings beforehand, and reports the refusals afterwards.
+import { isDeepStrictEqual } from 'node:util';
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { loopbackPortsByNode } from '../../../core/network/loopback-ports.ts';
 import { refusedSince } from '../../../core/network/refusals.ts';
 import type { NodeChange } from '../../../core/plan/changes.ts';
-import type { ProvisionedHost } from '../../../core/provision/model.ts';
+import type { ProvisionedHost, Provisioning } from '../../../core/provision/model.ts';
 import { serverAddressesOf } from '../../../core/spec/addresses.ts';
 import { compareAccess, entriesOnlyIn, writeAccess } from '../../../core/spec/nics.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
+import { acceptLoopbackPorts } from '../../../core/state/loopback-ports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { labServerAddresses } from '../../../core/state/server-addresses.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { filteredNodes } from '../../inspect/network.ts';
+import { filteredNodes, switchConfig } from '../../inspect/network.ts';
 import { readRefusals } from '../../inspect/refusals.ts';
 import type { StepRunResult } from '../../provision/run.ts';
-import type { LockRequest } from '../../runtime/lock.ts';
+import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { repairSwitch } from '../network/faults.ts';
 
@@ -38,6 +41,20 @@ export async function requireContained(ports: EnginePorts, state: LabState, run:
   // After an interrupted `up`, the switch can still have the previous settings.
   const usesSwitch = filteredNodes(state).length > 0 || labServerAddresses(state).length > 0;
   return usesSwitch ? repairSwitch(ports, { command: run.command, signal: run.signal }) : ok(undefined);
+}
+
+/** `provision` applies `vm_proxy`, so it also opens the proxy's port. `requireContained` must have passed. */
+export async function openProxyPorts(
+  ports: EnginePorts,
+  state: LabState,
+  { provisioning, targets, ...request }: Omit<Run, 'nodes'> & { readonly provisioning: Provisioning },
+): Promise<Result<unknown>> {
+  const planned = { loopbackPorts: loopbackPortsByNode(provisioning), nodes: targets.map((name) => ({ name })) };
+  if (isDeepStrictEqual(state.lab, acceptLoopbackPorts(state, planned).lab)) return ok(undefined);
+  return withLock(ports, request, async (session) => {
+    const committed = await session.commit((current) => acceptLoopbackPorts(current, planned));
+    return committed.ok ? ports.labSwitch.connect(session, switchConfig(ports, session.state)) : committed;
+  });
 }
 
 function findUnappliedAccess(state: LabState, { nodes, targets }: Run): Failure | null {

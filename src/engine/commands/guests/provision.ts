@@ -28,7 +28,7 @@ import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
-import { requireContained, withRefusals } from './internet.ts';
+import { openProxyPorts, requireContained, withRefusals } from './internet.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
@@ -113,6 +113,9 @@ export async function provisionSteps(
     const records = busy.flatMap((name) => state.value.nodes[name] ?? []);
     const faults = records.flatMap((record) => vmRefusals({ record }, 'script'));
     if (faults.length > 0) return fail(...faults);
+    const { provisioning, signal } = request;
+    const opened = await openProxyPorts(ports, state.value, { command, signal, provisioning, targets: busy });
+    if (!opened.ok) return opened;
   }
   const result = request.markDone
     ? await markDone(ports, selection.value, request.signal)
