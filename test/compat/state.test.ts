@@ -76,6 +76,22 @@ test('a state and a node.json keep the share of a checkout and its saved memory'
   }
 });
 
+test('a state and a node.json keep the ports of the host and the management route', async () => {
+  for (const { version, text, nodeFile } of await statesWithNodeFile('host-ports', recordHostPorts)) {
+    const { value: state } = await openFileStore(homeWithState(text)).read();
+    const spec = { loopbackPorts: [5432], defaultRoute: 'management' };
+    expect(state.lab).toMatchObject({
+      loopbackPorts: { meta: [3142, 5432] },
+      applied: { meta: { spec } },
+      snapshots: [{ nodes: [{ defaultRoute: 'management' }] }],
+    });
+    await expectReleasedBy(version, 'state-host-ports.txt', await inspectState(text));
+    await expectNothingToApply(text, 'host-ports', ['guest settings', 'first']);
+    expect(decodeNodeFile(nodeFile)).toMatchObject({ spec });
+    expectSameNodeFile(text, 'meta', nodeFile);
+  }
+});
+
 test('a state keeps the lost handlers of a node and of a snapshot', async () => {
   for (const { version, text } of await fixtures('state-lost-handlers.json', recordLostHandlers)) {
     const { value: state } = await openFileStore(homeWithState(text)).read();
@@ -161,12 +177,12 @@ async function inspectState(text: string, commands: Record<string, RegExp> = {})
   return lines;
 }
 
-async function expectNothingToApply(text: string, manifest: string): Promise<void> {
+async function expectNothingToApply(text: string, manifest: string, steps = ['first']): Promise<void> {
   const args = ['plan', '--json', '-f', manifestPath(manifest), '--home', homeWithState(text)];
   expect(JSON.parse((await runCompat(lab, args)).stdout)).toMatchObject({
     envelope: { drift: [] },
     nodes: [{ outcome: 'unchanged', changes: [] }],
-    steps: [{ name: 'first', nodes: [{ status: 'done' }] }],
+    steps: steps.map((name) => ({ name, nodes: [{ status: 'done' }] })),
   });
 }
 
@@ -233,6 +249,14 @@ async function recordCheckout() {
   onTestFinished(() => real.close());
   for (const command of ['up', 'snapshot save warm', 'suspend']) await real.check(command, { timeoutMs: 500_000 });
   return portableStateWithNodeFile(real, 'dev');
+}
+
+/** The state of a stopped node with access to its host and a snapshot, and its node.json. */
+async function recordHostPorts() {
+  const real = openRealCompatLab({ isolateNetwork: true }, 'host-ports');
+  onTestFinished(() => real.close());
+  for (const command of ['up', 'stop', 'snapshot save cold']) await real.check(command, { timeoutMs: 500_000 });
+  return portableStateWithNodeFile(real, 'meta');
 }
 
 /** The state of a stopped node and its snapshot, after a playbook has notified a handler and failed. */

@@ -18,6 +18,10 @@ const withCheckout = {
   sessions: { loginShell: true },
   spec: { shares: [{ watch: true, cache: true, guestDirs: ['node_modules'] }] },
 };
+const withHostPorts = {
+  loopbackPorts: { meta: [3142, 5432] },
+  nodes: [{ applied: { spec: { loopbackPorts: [5432], defaultRoute: 'management' } } }],
+};
 
 test.each([
   ['template-list.json', 'one-node', ['meta'], {}],
@@ -25,7 +29,8 @@ test.each([
   ['template-sessions.json', 'sessions', ['dev'], { frozen: { nodes: [{ applied: withSessions }] } }],
   ['template-passwords.json', 'passwords', ['meta'], { passwords: expect.any(String) }],
   ['template-checkout.json', 'checkout', ['dev'], { frozen: { nodes: [{ applied: withCheckout }] } }],
-])('a released %s is listed as intact', async (name, manifest, nodes, contents) => {
+  ['template-host-ports.json', 'host-ports', ['meta'], { frozen: withHostPorts }, ['guest settings', 'first']],
+])('a released %s is listed as intact', async (name, manifest, nodes, contents, steps = ['first']) => {
   for (const { version, text } of await fixtures(name, () => recordTemplate(manifest))) {
     expect(JSON.parse(text), version).toMatchObject(contents);
     const cache = temporaryDirectory('paddock-compat-');
@@ -40,7 +45,7 @@ test.each([
     }
     const { stdout } = await runInProcess(['image', 'list', '--json'], cache, { env: { PADDOCK_CACHE: cache } });
     const { templates } = JSON.parse(stdout);
-    expect(templates, version).toMatchObject([{ id, steps: ['first'], problem: null }]);
+    expect(templates, version).toMatchObject([{ id, steps, problem: null }]);
     expect(templates[0].nodes.sort()).toEqual(nodes);
   }
 });

@@ -146,6 +146,10 @@ test.each([
   });
 });
 
+test('the default route is left to the default', () => {
+  expect(convert('w[1:2]').vars).not.toHaveProperty('vm_default_route');
+});
+
 test("a Vagrantfile's inventory_path can be a directory", async () => {
   const body = 'config.vm.provision "ansible", playbook: "site.yml", inventory_path: "inv", limit: "all"';
   expect((await convertVagrantfile(body, { 'site.yml': '[]', 'inv/hosts': 'default' })).differences).toEqual([]);

@@ -11,11 +11,11 @@ const [inventory, bypass] = ['vm_default_route: inventory', 'vm_default_route: m
 test.each([
   [inventory, ''],
   ['', inventory],
-])('an edit from %j to %j is no change, and restarts nothing', async (from, to) => {
+])('an edit from %j to %j restarts nothing', async (from, to) => {
   const cli = await runningLab(manifest(from));
   const { process, uuid } = cli.state().nodes.meta;
   cli.manifests.set('paddock.yml', manifest(to));
-  expect((await succeed(cli, 'plan --exit-code')).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
+  expect((await succeed(cli, 'plan')).nodes).toMatchObject([{ changes: [], pending: ['record'] }]);
   for (const line of ['snapshot save s', 'up', 'plan --exit-code']) await succeed(cli, line);
   expect(cli.state().nodes.meta).toMatchObject({ process, uuid });
   for (const line of ['snapshot restore s --yes', 'plan --exit-code']) await succeed(cli, line);

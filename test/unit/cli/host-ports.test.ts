@@ -52,14 +52,14 @@ describe('vm_host_ports', () => {
     await succeed(cli, 'plan --exit-code');
   });
 
-  test.each([[[0]], [[65_536]], [[-1]], [[1.5]], [['all']], [['80-90']], [['53/udp']], [[[80]]], [true], [{ a: 1 }]])(
-    '%j is refused',
-    async (value) => {
-      const cli = edit(modelCli(), ports(value));
-      const { reason, message } = (await cli.run('up')).answer;
-      expect([reason, message, cli.state()]).toEqual(['bad_setting', expect.stringContaining('vm_host_ports'), null]);
-    },
-  );
+  test.each([
+    ...[[0], [65_536], [-1]].map((value) => [value, 'out_of_range']),
+    ...[[1.5], ['all'], ['80-90'], ['53/udp'], [[80]], true, { a: 1 }].map((value) => [value, 'wrong_type']),
+  ])('%j is refused as %s', async (value, reason) => {
+    const cli = edit(modelCli(), ports(value));
+    expect((await cli.run('up')).answer).toMatchObject({ reason, message: expect.stringContaining('vm_host_ports') });
+    expect(cli.state()).toBeNull();
+  });
 
   test.each([
     [[], [5432]],
@@ -153,7 +153,7 @@ describe('vm_host_ports', () => {
 describe('vm_proxy', () => {
   test.each([
     ['http://127.0.0.1:3142', '', [3142]],
-    ['http://me:secret@localhost:3142/', ports([5432, 80]), [80, 3142, 5432]],
+    ['http://me@localhost:3142/', ports([5432, 80]), [80, 3142, 5432]],
     ['http://[::1]:3142', '', [3142]],
     ['http://10.0.2.2:3142', ports('all'), 'all'],
     ['http://localhost', '', [80]],
@@ -196,14 +196,9 @@ describe('a VM that has an open management NIC since before an upgrade', () => {
     ['vm_default_route: management', []],
   ])('with %j makes up and status warn about %j until its restart', async (vars, expected) => {
     const cli = await runningLab(manifest(vars));
-    const isWarning = (warning) => warning?.reason === 'host_unfiltered';
-    async function warned() {
-      cli.ports.seen.length = 0;
-      await succeed(cli, 'up');
-      const byUp = cli.ports.seen.filter(({ warning }) => isWarning(warning)).map(({ node }) => node);
-      const { nodes } = await succeed(cli, 'status');
-      return [byUp, nodes.filter(({ warningDetails }) => warningDetails?.some(isWarning)).map(({ name }) => name)];
-    }
+    const isWarned = ({ warningDetails = [] }) => warningDetails.some(({ reason }) => reason === 'host_unfiltered');
+    const warnedBy = async (line) => (await succeed(cli, line)).nodes.filter(isWarned).map(({ name }) => name);
+    const warned = async () => [await warnedBy('up'), await warnedBy('status')];
     vmOf(cli).config = { ...vmOf(cli).config, defaultRoute: 'management' };
     expect(await warned()).toEqual([expected, expected]);
     await succeed(cli, 'plan --exit-code');
@@ -215,8 +210,18 @@ describe('a VM that has an open management NIC since before an upgrade', () => {
 describe('a refusal to an open node', () => {
   /** A lab with a pending step, during which these destinations are refused. */
   async function refusing(...destinations) {
-    const cli = edit(await runningLab(manifest('', 'vm_default_route: management')), step, 'vm_default_route: management');
-    const log = destinations.map((destination) => ({ destination, protocol: 'tcp', count: 1, lastAt: '2999-01-01T00:00:00Z' }));
+    const cli = edit(
+      await runningLab(manifest('', 'vm_default_route: management')),
+      '',
+      'vm_default_route: management',
+      step,
+    );
+    const log = destinations.map((destination) => ({
+      destination,
+      protocol: 'tcp',
+      count: 1,
+      lastAt: '2999-01-01T00:00:00Z',
+    }));
     vi.spyOn(cli.ports.labSwitch, 'readRefusals').mockImplementation(async (logs) =>
       logs.map((path) => (path.includes('/web-') ? log : [])),
     );

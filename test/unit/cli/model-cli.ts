@@ -94,7 +94,10 @@ export async function copyOf(cli: ModelCli): Promise<ModelCli> {
 }
 
 type World = Lab & {
- readonly manifests: ReadonlyMap<string, string>; readonly signal?: AbortSignal; readonly env?: NodeJS.ProcessEnv };
+  readonly manifests: ReadonlyMap<string, string>;
+  readonly signal?: AbortSignal;
+  readonly env?: NodeJS.ProcessEnv;
+};
 
 function wordsOf(line: string): readonly string[] {
   return line.split(' ').filter((word, index) => word !== '' && !(index === 0 && word === 'paddock'));

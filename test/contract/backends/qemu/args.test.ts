@@ -81,6 +81,11 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
   ]);
 });
 
+test('a filtered node with its system files still waits for no name server', () => {
+  const argv = lines(vmArgv({ ...sampleVm, hasSystemFiles: true }, machineProfiles.amd64));
+  expect(argv.filter((line) => line.includes('io.systemd.credential'))).toEqual([anyLinkOnline]);
+});
+
 const onBridge = { nics: [{ ...sampleVm.nics[0], transport: 'bridge', tap: 'tap0' }] };
 const searchTag = '-smbios type=3,serial=paddock-search:corp.test a,,b';
 const closedTag = '-smbios type=3,asset=paddock-route:10.0.2.2:10.0.2.15';
@@ -113,12 +118,14 @@ test.each([
   expect(argv).not.toContain(anyLinkOnline);
 });
 
-test.each([{ image: 'el10' }, { image: 'alma9' }, { image: 'fedora', internet: false }, { hasSystemFiles: true }])(
-  'a node with %o gets no systemd credentials',
-  (node) => {
-    expect(vmArgv({ ...sampleVm, ...node }, machineProfiles.amd64).join(' ')).not.toContain('io.systemd.credential');
-  },
-);
+test.each([
+  { image: 'el10' },
+  { image: 'alma9' },
+  { image: 'fedora', internet: false },
+  { hasSystemFiles: true, defaultRoute: 'management' },
+])('a node with %o gets no systemd credentials', (node) => {
+  expect(vmArgv({ ...sampleVm, ...node }, machineProfiles.amd64).join(' ')).not.toContain('io.systemd.credential');
+});
 
 test.each([
   [{}, false],

@@ -320,7 +320,8 @@ async function openLoginLink(network, vm) {
 
 test.each(['open', 'listed', 'closed'])('the login link of a node that is %s takes only answers', async (access) => {
   const { a, b, c, network, configure } = await openSwitch();
-  const filter = access === 'listed' ? { destinations: ['192.0.2.1'], loopbackPorts: [], log: `${a.path}.log` } : undefined;
+  const filter =
+    access === 'listed' ? { destinations: ['192.0.2.1'], loopbackPorts: [], log: `${a.path}.log` } : undefined;
   configure(
     { gateway: access === 'open' ? 'allowed' : 'refused', filter },
     { gateway: 'refused' },

@@ -31,6 +31,10 @@ test('there are at least four examples', () => {
   expect(manifests.length).toBeGreaterThanOrEqual(4);
 });
 
+test.each(presetNames)('init %s leaves the default route to the default', (name) => {
+  expect(presetManifest(name)).not.toContain('vm_default_route');
+});
+
 describe.each(texts)('$name', ({ text }) => {
   test('resolves', () => {
     expect(resolved(text).nodes.length).toBeGreaterThan(0);
