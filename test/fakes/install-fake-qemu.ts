@@ -2,8 +2,6 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 
-const programs = { 'qemu-system-x86_64': 'emulator.mjs', 'qemu-img': 'qemu-img.mjs' };
-
 const bundles = new Map<string, string>();
 
 export interface FakeQemu {
@@ -31,9 +29,12 @@ export interface FakeEntry {
 /** Installs the fake executables in a directory, which also holds the control file and the journal. */
 export function installFakeQemu(folder: string): FakeQemu {
   mkdirSync(folder, { recursive: true });
-  for (const [name, module] of Object.entries(programs)) {
-    writeFileSync(join(folder, name), `#!${process.execPath}\n${bundle(module)}`, { mode: 0o755 });
-  }
+  writeFileSync(join(folder, 'qemu-img'), `#!${process.execPath}\n${bundle('qemu-img.mjs')}`, { mode: 0o755 });
+  const emulator = join(folder, 'emulator.cjs');
+  writeFileSync(emulator, bundle('emulator.mjs'));
+  // The gateway runs the program that a VM's first argument names, which a shebang would make `node`.
+  const launcher = `#!/bin/bash\nexec -a "$0" '${process.execPath}' '${emulator}' "$@"\n`;
+  writeFileSync(join(folder, 'qemu-system-x86_64'), launcher, { mode: 0o755 });
   const journalFile = join(folder, 'journal.jsonl');
   writeFileSync(journalFile, '');
   return {

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 const answers = {
   qmp_capabilities: {},
   quit: {},
+  'query-commands': [{ name: 'quit' }],
   'query-version': { qemu: { micro: 0, minor: 2, major: 8 }, package: 'fake' },
   'query-machines': ['none', 'pc-i440fx-8.2', 'pc-q35-7.2', 'pc-q35-8.2', 'q35', 'virt-8.2'].map((name) => ({ name })),
 };

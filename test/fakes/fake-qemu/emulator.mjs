@@ -5,6 +5,7 @@ import { control, journal } from './control.mjs';
 import { dropLock, takeLock } from './locks.mjs';
 import { Machine } from './machine.mjs';
 import { serveMonitor } from './qmp-server.mjs';
+import { runUplink } from './uplink.mjs';
 import { readVm, valuesOf } from './words.mjs';
 
 function die(message, status = 1) {
@@ -122,4 +123,5 @@ else if (argv[0] === '--version') process.stdout.write('QEMU emulator version 8.
 else if (argv[0] === '-L' && argv[1] === 'help')
   process.stdout.write((control('').dataFolders ?? []).map((folder) => `${folder}\n`).join(''));
 else if (argv.includes('-bios')) runProbe(argv);
+else if (valuesOf(argv, '-machine')[0] === 'none') runUplink(argv);
 else void runVm(argv);

@@ -153,7 +153,7 @@ describe('vm_host_ports', () => {
 describe('vm_proxy', () => {
   test.each([
     ['http://127.0.0.1:3142', '', [3142]],
-    ['http://me@localhost:3142/', ports([5432, 80]), [80, 3142, 5432]],
+    ['http://localhost:3142/', ports([5432, 80]), [80, 3142, 5432]],
     ['http://[::1]:3142', '', [3142]],
     ['http://10.0.2.2:3142', ports('all'), 'all'],
     ['http://localhost', '', [80]],

@@ -59,7 +59,7 @@ describe('explain knows', () => {
 
   it.each(outputSchemas)('every enum value in %s', (file) => {
     // These keys repeat a command's name or a manifest's value, which `help` or the variable explains.
-    const repeatsInput = /\.properties\.(command|uid|arch|network|fs|protocol|defaultRoute)\./u;
+    const repeatsInput = /\.properties\.(command|uid|arch|network|fs|protocol|defaultRoute|loopbackPorts)\./u;
     const names = flatten(JSON.parse(read(join('schemas', file))))
       .filter(
         ([path, value]) => /\.(enum\[\]|const)$/u.test(path) && typeof value === 'string' && !repeatsInput.test(path),

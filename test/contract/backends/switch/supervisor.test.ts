@@ -10,6 +10,8 @@ import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
 import { isFull } from '../../../setup/sampling.ts';
 
+const gatewayOf = (nodes) => ({ connected: true, pid: expect.any(Number), nodes });
+
 test('a lab has one working switch from its first node to its last', async () => {
   const { lab, env, close } = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'));
   onTestFinished(close);
@@ -23,10 +25,10 @@ test('a lab has one working switch from its first node to its last', async () =>
     createProcesses()
       .findByArguments(['--paddock-switch'])
       .filter(({ argv }) => argv.at(-1).startsWith(`${lab.folder}/`));
-  const expectHealthy = async () => {
+  const expectHealthy = async (nodes = ['meta', 'node-1']) => {
     expect(switches()).toHaveLength(1);
     const { pid } = switches()[0].identity;
-    expect(await status()).toEqual({ state: 'running', pid, pending: [] });
+    expect(await status()).toEqual({ state: 'running', pid, pending: [], gateway: gatewayOf(nodes) });
     return pid;
   };
 
@@ -54,7 +56,7 @@ test('a lab has one working switch from its first node to its last', async () =>
 
   const second = switches()[0].identity.pid;
   await run('stop', 'meta');
-  expect(await expectHealthy()).toBe(second);
+  expect(await expectHealthy(['node-1'])).toBe(second);
   await run('stop');
   expect(switches()).toEqual([]);
   expect(await status()).toBeNull();
@@ -78,7 +80,7 @@ test.each([protocolNumber - 1, protocolNumber + 1])('up replaces a working switc
   const other = spawn(process.execPath, [script, flag, socket], { stdio: 'ignore' });
   onTestFinished(() => void other.kill());
   await expect.poll(() => sendRequest(socket, { ports }, 60_000)).toMatchObject({ level, ports });
-  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [] });
+  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [], gateway: expect.anything() });
 
   expect((await lab.json('up', { env })).nodes).toMatchObject([{ warnings: [] }]);
   expect((await status()).pid).not.toBe(other.pid);

@@ -38,6 +38,7 @@ test('every guest knows its peers, the control node holds the key, and the other
     'host 10.10.10.10 meta',
     'host 10.10.10.11 node-1',
     'host 10.10.10.12 node-2',
+    'host 10.0.2.2 host.paddock.internal',
   ]);
   expect(received(fixture, 'meta', 'control').map((line) => line.split(' ').slice(0, 2))).toEqual([
     ['private', Buffer.from(`private ${key}\n`).toString('base64')],
@@ -61,6 +62,7 @@ test('a changed alias and a new node reach every running guest, without a restar
     'host 10.10.10.10 meta',
     'host 10.10.10.11 node-1 db',
     'host 10.10.10.12 node-2',
+    'host 10.0.2.2 host.paddock.internal',
   ]);
   expect(fixture.host.effects.filter((effect) => /^(launch|stop|script)/u.test(effect)).toSorted()).toEqual([
     ...['launch node-2', 'script set-up meta', 'script set-up node-1', 'script set-up node-2'],
