@@ -212,6 +212,7 @@ export function guestSpecHash(
     sshPort: _sshPort,
     rootLogin: _rootLogin,
     loopbackPorts: _ports,
+    serverAddresses: _addresses,
     ...fixed
   } = withNicLayout(node, {});
   return hashSpec(

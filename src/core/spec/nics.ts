@@ -51,6 +51,13 @@ export function hasInventoryRoute({ defaultRoute }: Pick<NicLayout, 'defaultRout
   return defaultRoute !== 'management';
 }
 
+/** An explicit `inventory` changes only the spec hash, so the same route stays as `applied` writes it. A list implies it. */
+export function withRouteSpelling(layout: NicLayout, applied: NicLayout): NicLayout {
+  if (!hasInventoryRoute(layout) || !hasInventoryRoute(applied) || layout.destinations) return layout;
+  const { defaultRoute: _, ...rest } = layout;
+  return { ...rest, ...(applied.defaultRoute && { defaultRoute: applied.defaultRoute }) };
+}
+
 /** The node's outbound traffic passes the gateway's filter, and its management NIC leads nowhere. */
 export function isFiltered(layout: NicLayout, { network }: { readonly network: 'user' | 'bridge' }): boolean {
   return network === 'user' && hasInventoryRoute(layout);

@@ -2,7 +2,7 @@
 import type { Instant, NodeName, Sha256, Uuid } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { Action } from '../plan/actions.ts';
-import { type NicLayout, withNicLayout } from '../spec/nics.ts';
+import { type NicLayout, withNicLayout, withRouteSpelling } from '../spec/nics.ts';
 import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../spec/spec.ts';
 import { outlivesInstance, persistentDisks } from './disks.ts';
 import { inheritHostPorts } from './host-ports.ts';
@@ -295,7 +295,8 @@ export function commitDevices(
   const record = findInstance(next, target);
   if (lab === null || current === undefined || record === undefined) return next;
   const disks = record.spec.disks.map((disk) => current.spec.disks.find(({ id }) => id === disk.id) ?? disk);
-  const spec = withNicLayout({ ...current.spec, disks, shares: record.spec.shares }, record.spec);
+  const layout = withRouteSpelling(record.spec, current.spec);
+  const spec = withNicLayout({ ...current.spec, disks, shares: record.spec.shares }, layout);
   const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
   const applied = { ...lab.applied, [node]: { ...current, spec, specHash } };
   return { ...next, lab: { ...lab, applied } };

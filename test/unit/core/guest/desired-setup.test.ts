@@ -69,6 +69,7 @@ describe('desired guest setup', () => {
       'host 10.10.10.9 node-2 db db-2',
       'host 10.10.10.10 meta',
       'host 10.10.10.11 node-1',
+      'host 10.0.2.2 host.paddock.internal',
     ]);
     expect(stages.names.digest).not.toBe(linesOf('meta', before).names.digest);
     expect(linesOf('node-1', given).names.digest).toBe(stages.names.digest);
@@ -112,6 +113,7 @@ describe('desired guest setup', () => {
     expect(linesOf('meta', facts(destroying)).names.lines).toEqual([
       'host 10.10.10.10 meta',
       'host 10.10.10.12 node-2',
+      'host 10.0.2.2 host.paddock.internal',
     ]);
   });
 
@@ -129,6 +131,8 @@ describe('guest setup hash', () => {
   it.each([
     ['the role', hash({ control: false })],
     ['aliases, also those of an up that was killed', hash({ aliases: ['x'] })],
+    ['server addresses', hash({ serverAddresses: ['203.0.113.1/32'], defaultRoute: 'inventory' })],
+    ["the host's ports and the route", hash({ loopbackPorts: [5432], defaultRoute: 'management' })],
     ['the default image', hash({}, { ...given.lab.envelope, image: 'd12:stable' })],
     ['disk persistence', hash({ disks: meta.spec.disks.map((disk) => ({ ...disk, persistent: true })) })],
   ])('does not depend on %s', (_what, other) => {
