@@ -256,7 +256,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   way_out_ssh:
     'With ssh -A, vm_forward_agent or ssh -R, a closed node reaches your SSH agent or the outside. That path closes with the connection, which exec keeps for ten minutes.',
   udp_replies_dropped:
-    'A closed node with vm_default_route: management, or in a bridged lab, receives datagrams through a UDP forward, but cannot reply. Remove vm_default_route. In a bridged lab, send to the address of the node.',
+    'A closed node with vm_default_route: management, or in a bridged lab, receives datagrams through a UDP forward, but cannot reply. Remove vm_default_route, or in a bridged lab send to the address of the node.',
   host_unfiltered:
     "A VM gets the filter for the host's loopback interface and for link-local addresses when it starts. List the ports that the node needs in vm_host_ports, run up, and restart the node.",
   closed_node_open:

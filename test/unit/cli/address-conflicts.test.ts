@@ -119,7 +119,7 @@ async function bothRun(cli: ModelCli): Promise<void> {
   const vm = { ...a.vm, outputs: { power: 'running' } };
   const nodes = { ...state.nodes, a: { ...a, vm, process: modelIdentity(999) } };
   const sizes = { cpus: 1, memoryBytes: 2 ** 28 };
-  const config = { ...a, rootDisk: '', dataDisks: [], nics: [{ transport: 'switch' }] };
+  const config = { ...a, rootDisk: '', dataDisks: [], management: {}, nics: [{ transport: 'switch' }] };
   cli.host.vms.set(a.uuid, { identity: modelIdentity(999), state: 'running', ...sizes, config, ports: [] });
   const committed = await cli.store.commit(state, { ...state, version: state.version + 1, nodes });
   expect(committed.ok).toBe(true);

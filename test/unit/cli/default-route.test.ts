@@ -15,7 +15,7 @@ test.each([
   const cli = await runningLab(manifest(from));
   const { process, uuid } = cli.state().nodes.meta;
   cli.manifests.set('paddock.yml', manifest(to));
-  expect((await succeed(cli, 'plan')).nodes).toMatchObject([{ changes: [], next: 'paddock up' }]);
+  expect((await succeed(cli, 'plan')).nodes).toMatchObject([{ changes: [], next: 'paddock up meta' }]);
   for (const line of ['snapshot save s', 'up', 'plan --exit-code']) await succeed(cli, line);
   expect(cli.state().nodes.meta).toMatchObject({ process, uuid });
   for (const line of ['snapshot restore s --yes', 'plan --exit-code']) await succeed(cli, line);

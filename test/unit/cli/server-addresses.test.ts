@@ -36,6 +36,7 @@ test('names resolve to the first address of each family, and the control node kn
     '2001:db8::11 web',
     '10.10.10.12 db',
     '2001:db8::21 db',
+    '10.0.2.2 host.paddock.internal',
   ]);
   expect(received(cli, 'meta', 'control peer')[0]).toContain('web,2001:db8::11,203.0.113.11,203.0.113.12,10.10.10.11 ');
 });
@@ -83,7 +84,7 @@ test('destroy updates the peers, and the addresses stay in the lab until they le
   const cli = await runningLab(first);
   await succeed(cli, 'destroy meta web --yes');
   expect(received(cli, 'db')).toEqual(['own-addresses 198.51.100.21/32', 'peer-addresses 203.0.113.11']);
-  expect(received(cli, 'db', 'names host')).toEqual(['198.51.100.21 db']);
+  expect(received(cli, 'db', 'names host')).toEqual(['198.51.100.21 db', '10.0.2.2 host.paddock.internal']);
   cli.manifests.set('paddock.yml', first.replaceAll(/.*(?:meta|web).*\n/gu, ''));
   await succeed(cli, 'up');
   expect(received(cli, 'db')).toEqual(['own-addresses 198.51.100.21/32']);
@@ -97,16 +98,19 @@ test('an address moves only together with its holder', async () => {
   expect(received(cli, 'meta', 'names host')).toContain('198.51.100.21 web');
 });
 
-test('a restore that rewinds the default route removes the addresses until the next reload', async () => {
-  const cli = await runningLab(manifest('', ''));
-  await succeed(cli, 'snapshot save plain');
-  cli.manifests.set('paddock.yml', manifest('203.0.113.11', ''));
-  await succeed(cli, 'reload web');
-  await succeed(cli, 'snapshot restore plain --yes');
-  expect(cli.state().lab.applied.web.spec).not.toHaveProperty('serverAddresses');
-  await succeed(cli, 'reload web');
-  expect(received(cli, 'web')).toContain('own-addresses 203.0.113.11/32');
-});
+test.each(['', 'vm_default_route: management'])(
+  'the restore of a snapshot with %j keeps the addresses',
+  async (route) => {
+    const cli = await runningLab(manifest('', '').replace('nodename: web', `$&${route && `, ${route}`}`));
+    await succeed(cli, 'snapshot save plain');
+    cli.manifests.set('paddock.yml', manifest('203.0.113.11', ''));
+    await succeed(cli, 'reload web');
+    await succeed(cli, 'snapshot restore plain --yes');
+    expect(cli.state().lab.applied.web.spec.serverAddresses).toEqual(['203.0.113.11/32']);
+    expect(received(cli, 'web')).toContain('own-addresses 203.0.113.11/32');
+    await succeed(cli, 'plan --exit-code');
+  },
+);
 
 test('removing the last address clears every guest', async () => {
   const cli = await editedLab(manifest('', ''));

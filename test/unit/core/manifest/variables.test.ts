@@ -18,7 +18,13 @@ test.each(specVariables)('the saved manifest preserves $name', ({ name, example 
   expect(readText(renderSavedManifest(lab)).value.nodes[0].spec).toStrictEqual(lab.nodes[0].spec);
 });
 
-test.each(specVariables.filter((variable) => 'default' in variable))(
+test('the spec keeps an explicit inventory route, which the hashes of existing labs include', () => {
+  const { spec } = resolve('').nodes[0];
+  expect(spec).not.toHaveProperty('defaultRoute');
+  expect(resolve('vm_default_route: inventory').nodes[0].spec).toStrictEqual({ ...spec, defaultRoute: 'inventory' });
+});
+
+test.each(specVariables.filter((variable) => 'default' in variable && variable.name !== 'vm_default_route'))(
   'an explicit default for $name leaves the spec unchanged',
   (variable) => {
     const explicit = resolve(`${variable.name}: ${JSON.stringify(writeValue(variable, variable.default))}`);

@@ -98,7 +98,11 @@ describe('a new or recreated peer', () => {
     const names = (fixture.host.guests.get(nodeOf(fixture, 'meta').uuid) ?? []).filter((line) =>
       line.startsWith('# names'),
     );
-    expect(names).toEqual(['# names host 10.10.10.10 meta', '# names host 10.10.10.21 node-1']);
+    expect(names).toEqual([
+      '# names host 10.10.10.10 meta',
+      '# names host 10.10.10.21 node-1',
+      '# names host 10.0.2.2 host.paddock.internal',
+    ]);
     expectIntroduced(fixture);
   });
 
