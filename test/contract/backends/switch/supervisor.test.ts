@@ -65,7 +65,9 @@ test('a lab has one working switch from its first node to its last', async () =>
 });
 
 test.each([protocolNumber - 1, protocolNumber + 1])('up replaces a working switch of protocol %i', async (level) => {
-  const { lab, env, close } = await openFakeLab(plainNodes(1).replace('local-mini', 'local-empty'));
+  // A gateway would end with the switch that this test kills.
+  const manifest = plainNodes(1).replace('local-mini', 'local-empty, vm_default_route: management');
+  const { lab, env, close } = await openFakeLab(manifest);
   onTestFinished(close);
   const status = async () => (await lab.json('status', { env })).network.switch;
   await lab.check('up', { env });
@@ -80,7 +82,7 @@ test.each([protocolNumber - 1, protocolNumber + 1])('up replaces a working switc
   const other = spawn(process.execPath, [script, flag, socket], { stdio: 'ignore' });
   onTestFinished(() => void other.kill());
   await expect.poll(() => sendRequest(socket, { ports }, 60_000)).toMatchObject({ level, ports });
-  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [], gateway: expect.anything() });
+  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [] });
 
   expect((await lab.json('up', { env })).nodes).toMatchObject([{ warnings: [] }]);
   expect((await status()).pid).not.toBe(other.pid);
