@@ -37,7 +37,7 @@ function newestDocument(lab: Lab): Pick<LabState, 'operation' | 'fence' | 'retai
     : { operation: null, fence: { epoch: 0, owner: null }, retained: [] };
 }
 
-/** Lists VM processes by node name, the switch as `switch`, and any other remaining process by command line. */
+/** Lists VM processes by node name, the lab's daemons by their role, and any other remaining process by command line. */
 async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly string[]> {
   // A running VM may have pooled SSH connections. A connection that outlives its VM is a leak.
   const isPooled = (line) =>
@@ -49,13 +49,16 @@ async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly 
       .flatMap(([pid, line]) => daemonName(line) ?? (isHeld(pid) ? [] : line))
       .sort();
   // Wait for children of a killed command, such as qemu-img, and for a switch without VMs to exit.
-  const isSettled = (lines) => lines.join() !== 'switch' && !lines.some((line) => line.includes('/'));
+  const lacksVms = (lines) => lines.length > 0 && lines.every((line) => ['switch', 'gateway', 'relay'].includes(line));
+  const isSettled = (lines) => !lacksVms(lines) && !lines.some((line) => line.includes('/'));
   for (let round = 0; round < 1200 && !isSettled(seen()); round += 1) await sleep(50);
   return seen();
 }
 
 function daemonName(line: string): string | null {
   if (line.includes(' --paddock-switch ')) return 'switch';
+  if (line.includes('/gateway.mon,')) return 'gateway';
+  if (line.includes(' --paddock-relay ')) return 'relay';
   return line.includes(' -uuid ') ? (/ -name guest=(\S+)/u.exec(line)?.[1] ?? line) : null;
 }
 
