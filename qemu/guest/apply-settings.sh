@@ -302,6 +302,8 @@ set_static_dns() {
   local text server
   if [ -z "$NAME_SERVERS" ]; then
     restore_original /etc/resolv.conf
+    # The original can be a link to a file that the last boot left empty, because the guest had these servers then.
+    grep -qs '^nameserver' /etc/resolv.conf || [ ! -e /etc/paddock/route.sh ] || sh /etc/paddock/route.sh add || :
     return
   fi
   text=$(grep -Es '^(search|domain|options) ' /etc/resolv.conf) || true

@@ -64,7 +64,7 @@ withRealQemu(() => {
   });
 
   test('a setting that the guest cannot take fails up and changes nothing', async () => {
-    const settings = { vm_timezone: 'Asia/Tokyo' };
+    const settings = { vm_timezone: 'Asia/Tokyo', vm_host_ports: [53] };
     const { stdout, stderr } = await upWith(lab, { manifest: twoNodes, settings }, { exit: 1 });
     expect(stdout + stderr).toContain('step_failed');
     expect(stdout + stderr).toContain('vm_timezone Asia/Tokyo');
