@@ -1,7 +1,7 @@
 // Turns the guest settings of the nodes into the built-in first step.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
-import { gatewayAddress, hostAlias } from '../network/gateway.ts';
+import { gatewayAddress, hostAlias, hostAliasName } from '../network/gateway.ts';
 import { serverAddressesOf, withoutPrefix } from '../spec/addresses.ts';
 import { hasInventoryRoute } from '../spec/nics.ts';
 import { canonicalJson, namesOf } from '../spec/spec.ts';
@@ -78,6 +78,7 @@ export function proxyVariables(lab: ResolvedLab, { settings, spec }: ResolvedNod
   if (set.length === 0) return {};
   const exempt = [
     ...['localhost', '127.0.0.1', '::1', hostAlias, lab.envelope.subnet],
+    ...(spec.loopbackPorts ? [hostAliasName] : []),
     // Many programs do not understand the subnet.
     ...lab.nodes.flatMap(({ spec }) => [spec.address, ...namesOf(spec), ...serverAddressesOf(spec)]),
     ...lab.nodes.flatMap(({ spec }) => spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),

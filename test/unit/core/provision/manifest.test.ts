@@ -98,6 +98,13 @@ test('a proxy never receives a request for a server address', () => {
   expect(exempt).toEqual(expect.arrayContaining(['203.0.113.11', '2001:db8::11']));
 });
 
+test("a node with vm_host_ports reaches the host's name without its proxy", () => {
+  const hosts = { '10.10.10.10': { vm_host_ports: [8000] }, '10.10.10.11': {} };
+  const manifest = JSON.stringify({ all: { vars: { vm_proxy: 'http://proxy.test:3128' }, hosts } });
+  const lists = provisioningOf(manifest, {}).nodes.map(({ proxyVariables }) => proxyVariables.no_proxy.split(','));
+  expect(lists.map((list) => list.includes('host.paddock.internal'))).toEqual([true, false]);
+});
+
 test("the host's proxy is rewritten for the guest, exempts the lab, and keeps its password out of the digest", () => {
   const of = (password) =>
     provisioningOf(withSteps([], { vars: 'vm_proxy: host' }), {
