@@ -46,8 +46,8 @@ route_add() {
     ip route add default via "$gateway" dev "$device" metric 30000
   elif [ "$status" -eq 0 ]; then
     route_print_gateway_lines "$gateway" "$source" "$device" "169.254.${address##*.}" | route_run_lines
-    route_demote_management
-    ! route_is_filtered || route_name_server "$gateway" "$source" "$device"
+    route_booted_filtered || route_demote_management
+    ! route_is_filtered || route_name_server "$device"
   fi
   return "$status"
 } 2>/dev/null
@@ -62,26 +62,33 @@ route add local $4.0/29 dev lo table local
 route add 10.0.2.2 via $1 dev $3 src $4.4 table 216
 rule add pref 32762 from 0.0.0.0/32 table 216
 rule add pref 32763 from $4.4/32 table 216"
+  ! route_is_filtered || echo "route replace 10.0.2.3 via $1 dev $3 src $2"
 }
 
 route_is_filtered() {
-  [ -e /run/paddock-filter ] || { read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]; }
+  [ -e /run/paddock-filter ] || route_booted_filtered
 }
 
-# route_name_server GATEWAY ADDRESS DEVICE: DHCP names no server on a restricted network. The address that it names
+# Such a guest never had a route through its management NIC.
+route_booted_filtered() {
+  read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]
+}
+
+# route_name_server DEVICE: DHCP names no server on a restricted network. The address that it names
 # otherwise also suits the containers in saved memory.
 route_name_server() {
   local domains='' text='nameserver 10.0.2.3'
   read -r REPLY </sys/class/dmi/id/chassis_serial
   case $REPLY in paddock-search:*) domains=${REPLY#*:} text="search $domains
 $text" ;; esac
-  ip route replace 10.0.2.3 via "$1" dev "$3" src "$2"
-  route_link_server "$3" "$domains"
+  route_link_server "$1" "$domains"
   [ -z "$domains" ] || [ ! -e /etc/NetworkManager/conf.d/80-paddock.conf ] || route_manager_search "$domains"
   # install_name_server covers NetworkManager.
+  # shellcheck disable=SC3013 # dash and BusyBox have -ef, which saves starting a program
+  [ ! /etc/resolv.conf -ef /run/systemd/resolve/stub-resolv.conf ] || return 0
   case $(readlink /etc/resolv.conf) in
     */systemd/*) ;;
-    */resolvconf/*) echo "$text" | resolvconf -a "$3.paddock" ;;
+    */resolvconf/*) echo "$text" | resolvconf -a "$1.paddock" ;;
     *) grep -qs '^nameserver' /etc/resolv.conf || echo "$text" >>/etc/resolv.conf ;;
   esac
 }
@@ -97,10 +104,12 @@ route_manager_search() {
 # route_link_server DEVICE DOMAINS: systemd-resolved keeps using a link's server after the user has added a global
 # server. Both commands need D-Bus. vm_dns replaces this server with a drop-in that sorts later.
 route_link_server() {
-  local device="$1" domains="$2" index network directory
+  local device="$1" domains="$2" index network='' directory
   [ -d /run/systemd/resolve ] && [ -e /run/dbus/system_bus_socket ] || return 0
   read -r index <"/sys/class/net/$device/ifindex"
-  network=$(sed -n 's/^NETWORK_FILE=//p' "/run/systemd/netif/links/$index")
+  while read -r REPLY; do
+    case $REPLY in NETWORK_FILE=*) network=$REPLY ;; esac
+  done <"/run/systemd/netif/links/$index"
   if [ -z "$network" ]; then
     case $(timeout 60 resolvectl dns "$device") in *'):') timeout 60 resolvectl dns "$device" 10.0.2.3 ;; esac
     return

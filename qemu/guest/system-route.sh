@@ -83,7 +83,8 @@ install_name_server() {
   fi
   # A reload would need D-Bus, which has not started when the boot hook runs.
   [ ! -d /run/NetworkManager ] || systemctl kill --kill-who=main --signal=HUP NetworkManager
-  [ ! -d /run/systemd/resolve ] || timeout 60 systemctl try-restart systemd-resolved
+  # The restart takes seconds under emulation, and only user data looks up names that early.
+  [ ! -d /run/systemd/resolve ] || ! find_setting "$1" user-data || timeout 60 systemctl try-restart systemd-resolved
   return 0
 }
 
@@ -110,9 +111,11 @@ remove_link_server() {
   timeout 60 networkctl reload
 }
 
-# Makes systemd-networkd use the search list from DHCP, unless the seed or the user has decided that.
+# Makes systemd-networkd use the search list from DHCP, unless the seed or the user has decided that. A guest that uses
+# the gateway's name server gets the list from route_name_server.
 install_search_list() {
   local device index network file domains
+  ! find_setting "$1" name-server || return 0
   [ -d /run/systemd/netif/links ] && route_device 10.0.2.15 || return 0
   device=$REPLY
   read -r index <"/sys/class/net/$device/ifindex"
@@ -137,7 +140,7 @@ leave_management_nic() {
     forget_gateway
     return
   fi
-  if read -r REPLY </sys/class/dmi/id/chassis_version && [ "$REPLY" = paddock-filter ]; then return; fi
+  ! route_booted_filtered || return 0
   forget_gateway
   echo "$1" >/run/paddock-filter
   route_main add

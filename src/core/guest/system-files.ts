@@ -18,6 +18,7 @@ export function systemLines(record: NodeRecord): readonly string[] {
     ...(record.machine?.accelerator === 'tcg' ? [`device-timeout ${emulatedDeviceTimeoutSeconds}`] : []),
     `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
     ...(gatewayRoute(record) === null ? [] : ['name-server gateway']),
+    ...(record.spec.userDataSha256 === null ? [] : ['user-data yes']),
     ...(record.spec.destinations ? [`filter ${gatewayRoute(record)}`] : []),
   ];
 }
