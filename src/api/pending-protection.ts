@@ -13,6 +13,8 @@ import { isInPlace, readLabs } from './selection/records.ts';
 interface Query {
   readonly scope: readonly string[] | null;
   readonly context: Pick<OperationContext, 'cwd' | 'env' | 'selected'>;
+  /** The manifest that the command applies. The plan checks that one. */
+  readonly applied?: LoadedManifest | undefined;
 }
 
 interface PendingProtection {
@@ -23,7 +25,7 @@ interface PendingProtection {
 /** Fails if the manifest is invalid, unless no selected node has data. A lab without a manifest has nothing pending. */
 export async function readPendingProtection(
   ports: LabPorts,
-  { scope, context }: Query,
+  { scope, context, applied }: Query,
 ): Promise<Result<PendingProtection>> {
   const none = ok({ manifestNodes: [], protectedNodes: [] });
   const state = await ports.store.read();
@@ -33,58 +35,76 @@ export async function readPendingProtection(
   const names = selected.filter(({ phase }) => phase === 'committed').map(({ name }) => name);
   if (names.length === 0) return none;
   const last = await lastManifest(ports.store);
-  const manifest = await loadOwnManifest(ports, last?.path ?? null, context);
-  if (manifest === null) return none;
-  if (!manifest.ok) return manifest;
+  const manifests: LoadedManifest[] = [];
+  for (const loaded of await loadOwnManifests(ports, last?.path ?? null, context)) {
+    // `recreate -f` is a way around a manifest that is invalid.
+    if (!loaded.ok && applied === undefined) return loaded;
+    if (loaded.ok && !isDeepStrictEqual(loaded.value.source, applied?.source)) manifests.push(loaded.value);
+  }
   // `unprotect` overrides the manifest until a manifest is applied again. Not every operation records an event.
   const { id, startedAt = '' } = last?.operation ?? {};
   const later = events.slice(events.findLastIndex(({ operationId }) => operationId === id) + 1);
   const lifted = later.filter(({ kind, at }) => kind === 'node.unprotected' && at >= startedAt);
-  const wanted = manifest.value.desired.nodes.filter(({ spec }) => names.includes(spec.name));
+  const wanted = manifests.flatMap(({ desired }) => desired.nodes).filter(({ spec }) => names.includes(spec.name));
   const guarded = wanted.filter(({ spec, protect }) => protect && !lifted.some(({ node }) => node === spec.name));
-  return ok({ manifestNodes: wanted.map(({ spec }) => spec), protectedNodes: guarded.map(({ spec }) => spec.name) });
+  return ok({
+    manifestNodes: wanted.map(({ spec }) => spec),
+    protectedNodes: [...new Set(guarded.map(({ spec }) => spec.name))],
+  });
 }
 
-/** For a `recreate` from the applied specs, which would overlook the pending settings of a manifest given with `-f`. */
+/** For a `recreate` from the applied specs or from another manifest, which would overlook the pending settings. */
 export async function requireNothingPending(ports: LabPorts, query: Query): Promise<Result<unknown>> {
   const pending = await readPendingProtection(ports, query);
   if (!pending.ok) return pending;
   const state = await ports.store.read();
   if (!state.ok || state.value === null) return state;
-  const { manifestNodes, protectedNodes: nodes } = pending.value;
+  const { manifestNodes, protectedNodes } = pending.value;
+  const own = query.applied?.desired.nodes ?? [];
+  const nodes = protectedNodes.filter((name) => !own.some((node) => node.spec.name === name && node.removesProtection));
   if (nodes.length > 0) return fail(failure('node_protected', { nodes, command: 'recreate' }));
-  if (isDeepStrictEqual(withPersistenceOf(state.value, manifestNodes).nodes, state.value.nodes)) return pending;
+  const planned = withPersistenceOf(
+    state.value,
+    own.map(({ spec }) => spec),
+  );
+  if (isDeepStrictEqual(withPersistenceOf(planned, manifestNodes).nodes, planned.nodes)) return pending;
   const problem = "the lab's manifest has persistent disks that up has not applied; pass that manifest with -f FILE";
   return fail(failure('usage_error', { problem }));
 }
 
-/** The manifest that last changed the lab. A copy has none and a project can move, so its project's manifest follows. */
-async function loadOwnManifest(
+/** The manifest that last changed the lab, and that of its project. Another checkout may have applied the former. */
+async function loadOwnManifests(
   ports: LabPorts,
   last: string | null,
   context: Query['context'],
-): Promise<Result<LoadedManifest> | null> {
-  if (last === '-') return null;
-  // A server does not know how its client has selected the lab.
-  const others = ports.client === undefined ? await projectManifests(last, context) : [null];
-  for (const file of last === null ? others : [last, ...others]) {
+): Promise<readonly Result<LoadedManifest>[]> {
+  if (last === '-') return [];
+  const load = async (file: string | null): Promise<readonly Result<LoadedManifest>[]> => {
     const loaded = await loadManifest(ports, { file, cwd: context.cwd });
-    if (loaded.ok || !loaded.failures.every(isAbsentManifest)) return loaded;
-  }
-  return null;
+    return loaded.ok || !loaded.failures.every(isAbsentManifest) ? [loaded] : [];
+  };
+  const applied = last === null ? [] : await load(last);
+  // A server does not know how its client has selected the lab.
+  const isRemote = ports.client !== undefined;
+  const isGone = applied.length === 0 && (last !== null || isRemote);
+  const others = isRemote ? (isGone ? [null] : []) : await projectManifests(isGone, context);
+  return [...applied, ...(await Promise.all(others.filter((file) => file === null || file !== last).map(load))).flat()];
 }
 
-/** Null stands for the default search, whose result can belong to another lab. */
+/**
+ * A project's manifest describes its main lab, and may describe a lab whose own manifest `isGone`. Null stands for the
+ * default search, whose result can belong to another lab.
+ */
 async function projectManifests(
-  last: string | null,
+  isGone: boolean,
   { selected, env }: Query['context'],
 ): Promise<readonly (string | null)[]> {
   if (selected === undefined || selected.selectedBy === 'directory') return [null];
   const { name, project } = selected;
   // Without a recorded project, the working directory may be where the manifest has moved.
-  if (project === null || !isInPlace(selected)) return last === null ? [] : [null];
+  if (project === null || !isInPlace(selected)) return isGone ? [null] : [];
   const labs = await readLabs(env);
-  if (last === null && labs.ok && labs.value.mainOf(project)?.name !== name) return [];
+  if (!isGone && labs.ok && labs.value.mainOf(project)?.name !== name) return [];
   const manifest = await firstManifest([project]);
   return manifest === null ? [] : [manifest];
 }

@@ -13,10 +13,10 @@ const manifest = (variables = {}) => ({
   hosts: { '10.10.10.10': { nodename: 'db' } },
 });
 
-async function labWithClone() {
+async function labWithClone(variables = {}) {
   const world = new World(rig);
   onTestFinished(() => world.remove());
-  world.writeManifest(manifest());
+  world.writeManifest(manifest(variables));
   await world.paddock(null, `image import ${rig.baseImage} --name base --boot bios`);
   for (const line of ['up', 'stop', 'clone copy']) await world.paddock('main', line);
   const refusal = async (line: string, cwd = world.paths.project) =>
@@ -44,4 +44,27 @@ test("another project's manifest does not stand in for one that is gone", async 
   rmSync(join(world.paths.project, 'paddock.yml'));
   writeFileSync(join(other, 'paddock.yml'), JSON.stringify({ all: manifest({ vm_protect: true }) }));
   for (const lab of ['copy', 'main']) expect(await refusal(`--lab ${lab} purge --yes`, other)).toBeUndefined();
+});
+
+const disk = (persistent: boolean) => ({ vm_disks: [{ path: '/data', size: '16MiB', persistent }] });
+
+test.each([
+  ['node_protected', { ...disk(false), vm_protect: true }],
+  ['usage_error', disk(true)],
+])("another manifest cannot recreate the lab past its project's, and fails with %s", async (reason, variables) => {
+  const { world, refusal } = await labWithClone(disk(false));
+  const other = join(world.root, 'other.yml');
+  writeFileSync(other, JSON.stringify({ all: manifest(disk(false)) }));
+  world.writeManifest(manifest(variables));
+  for (const option of ['--dry-run', '--yes']) expect(await refusal(`recreate db -f ${other} ${option}`)).toBe(reason);
+});
+
+test("the project's manifest still protects the lab after another has been applied", async () => {
+  const { world, refusal } = await labWithClone();
+  const other = join(world.root, 'other.yml');
+  writeFileSync(other, JSON.stringify({ all: manifest({ vm_alias: ['other'] }) }));
+  expect(await refusal(`up -f ${other}`)).toBeUndefined();
+  world.writeManifest(manifest({ vm_protect: true }));
+  for (const line of ['destroy', 'purge', '--lab main purge'])
+    expect(await refusal(`${line} --yes`)).toBe('node_protected');
 });

@@ -143,10 +143,11 @@ function withManifest<T>(
       const { file = null, ignoresProtection } = request;
       const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
       if (!manifest.ok) return manifest;
-      if (command === 'recreate' && manifest.value.desired === null) {
+      if (command === 'recreate' && ignoresProtection !== true) {
         const { requireNothingPending } = await import('../pending-protection.ts');
         const scope = await selectNodes(request, context);
-        const checked = await requireNothingPending(ports, { scope: scope.ok ? scope.value : null, context });
+        const applied = manifest.value.desired === null ? undefined : manifest.value;
+        const checked = await requireNothingPending(ports, { scope: scope.ok ? scope.value : null, context, applied });
         if (!checked.ok) return checked;
       }
       const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);
