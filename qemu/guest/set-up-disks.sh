@@ -174,12 +174,22 @@ format_when_blank() {
   if [ -s "$WORK_DIR/output" ]; then
     warn "$path: its disk cannot be read and was left unchanged ($(last_error))"
   elif [ "$history" != blank ]; then
+    ! has_backup_superblock "$device" || suggest_remedy "$serial" e2fsck
     warn "$path: its disk has no signature but was written to, and was left unchanged; $recovery_hint"
   elif reads_as_zero "$device"; then
     format_disk "$serial" "$device" "$wanted_type" "$path" "$options"
   else
     warn "$path: its disk has no signature but is not proven empty, and was left unchanged; $recovery_hint"
   fi
+}
+
+# has_backup_superblock DEVICE: looks for the magic number of ext4 in the second block group, for blocks of 4 and 1 KiB.
+has_backup_superblock() {
+  local offset
+  for offset in $((32768 * 4096)) $((8193 * 1024)); do
+    [ "$(dd if="$1" bs=2 skip=$((offset / 2 + 28)) count=1 2>/dev/null | od -An -tx1)" != ' 53 ef' ] || return 0
+  done
+  return 1
 }
 
 # Checks both ends of the disk, where signatures are stored, and samples in between. A read error fails the check.

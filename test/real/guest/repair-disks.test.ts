@@ -42,6 +42,13 @@ withRealQemu(() => {
     expect(await lab.guest('db', 'cat /data/f')).toBe('x\n');
   });
 
+  test('the suggested repair restores a superblock that was erased', async () => {
+    const erase = 'umount /data; dd if=/dev/zero of=/dev/disk/by-id/virtio-data bs=4096 count=1; sync';
+    await lab.guest('db', erase, { sudo: true });
+    expect(await failAndRepair()).toContain('no signature');
+    expect(await lab.guest('db', 'cat /data/f')).toBe('x\n');
+  });
+
   test('a reset needs confirmation, and keeps a snapshot', async () => {
     await lab.guest('db', corrupt, { sudo: true });
     expect((await lab.runJson('up --reset-corrupt-disks')).json.reason).toBe('confirmation_required');
