@@ -31,6 +31,7 @@ const checks: readonly (readonly [RegExp, (match: Match) => Verdict])[] = [
   ],
   [/(?<=^[ \t-]{0,80}(?:ansible\.\w{1,10}\.)?)synchronize(?=:)/gu, explainSynchronize],
   [/\bgit@[\w.-]+|\bssh:\/\/|\bssh-add -[lL]\b/gu, explainAgent],
+  [/(?<![\d.])10\.0\.2\.2(?!\.?\d)(?::\d+)?/gu, explainHost],
 ];
 
 /** Each of the `stepFiles` is checked only for the machines whose steps use it. */
@@ -85,6 +86,11 @@ function explainLogin({ line: { user, text }, word }: Match): Verdict {
   // OpenSSH skips a missing key, and goes on to the key of the control node.
   const level = user === 'ansible_local' && text.includes('private_key_file') ? 'note' : 'behavior';
   return [level, 'nodes have no Vagrant key. The control node logs in to the others without one'];
+}
+
+function explainHost({ word }: Match): Verdict {
+  const [, port = 'PORT'] = word.split(':');
+  return ['behavior', `a node reaches only the listed ports of the host. To open one, set vm_host_ports: [${port}]`];
 }
 
 function explainSynchronize({ line }: Match): Verdict {

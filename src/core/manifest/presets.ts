@@ -70,6 +70,7 @@ all:
   vars:
     ${vars.join('\n    ')}
     # vm_ports: ["3000:localhost:3000"]
+    ${commented('# vm_host_ports: [5432]', 'the node reaches these ports of your computer at host.paddock.internal')}
     # vm_forward_agent: true
   hosts:
     ${settings.network}.10: { nodename: dev }

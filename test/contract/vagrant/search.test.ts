@@ -51,6 +51,13 @@ test('a script leads to the scripts and playbooks that it calls', async () => {
   expect(found(result)).toEqual(['ops/disks:2 /dev/sdb', 'sent.sh:1 eth0', 'site.yml:3 /dev/sdc']);
 });
 
+test("a script that calls the host's loopback interface gets the setting that opens it", async () => {
+  const script = 'curl http://10.0.2.2:8001/\nping 10.0.2.20\nping 110.0.2.2\nping 10.0.2.2.';
+  const result = await convert('config.vm.provision "shell", path: "run.sh"', { 'run.sh': script });
+  expect(found(result)).toEqual(['run.sh:1 10.0.2.2:8001', 'run.sh:4 10.0.2.2']);
+  expect(result.text).toContain('vm_host_ports: [8001]');
+});
+
 test('the inventory of ansible_local gets its password, and needs no key', async () => {
   const key = '.vagrant/machines/db/virtualbox/private_key';
   const result = await convert(ansible('ansible_local', ', inventory_path: "hosts.ini", limit: "all"'), {
