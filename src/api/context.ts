@@ -30,6 +30,8 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly onTunnel?: (tunnel: OpenTunnel) => Promise<void>;
   /** Set if the lab is on a server. The table of operations then passes every call here. */
   readonly remote?: RemoteCalls;
+  /** Set by `readingStateOnce`. */
+  readonly readsStateOnce?: true;
   /** Reaches the guests of a remote lab from this machine. */
   readonly guestAccess?: GuestAccess;
 }
@@ -67,9 +69,12 @@ export async function withPorts<T>(
  * changes the lab, because its first read may be under the lock.
  */
 export function readingStateOnce(context: OperationContext): OperationContext {
+  // A second layer would answer the engine's second read with the same state.
+  if (context.readsStateOnce === true) return context;
   let earlier: ReturnType<StateStore['read']> | undefined;
   return {
     ...context,
+    readsStateOnce: true,
     readOnlyPorts() {
       const ports = context.readOnlyPorts();
       if (!ports.ok) return ports;

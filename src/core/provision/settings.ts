@@ -78,7 +78,7 @@ export function proxyVariables(lab: ResolvedLab, { settings, spec }: ResolvedNod
   if (set.length === 0) return {};
   const exempt = [
     ...['localhost', '127.0.0.1', '::1', hostAlias, lab.envelope.subnet],
-    ...(spec.loopbackPorts ? [hostAliasName] : []),
+    ...(spec.loopbackPorts ? [hostAliasName, gatewayAddress] : []),
     // Many programs do not understand the subnet.
     ...lab.nodes.flatMap(({ spec }) => [spec.address, ...namesOf(spec), ...serverAddressesOf(spec)]),
     ...lab.nodes.flatMap(({ spec }) => spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),

@@ -44,7 +44,12 @@ export async function warnAboutHostPorts(ports: EnginePorts, node: NodeName, sin
   const state = await ports.store.read();
   const record = state.ok ? state.value?.nodes[node] : undefined;
   const recent = refusedSince(await readAllRefusals(ports, record === undefined ? [] : [record]), since);
-  const refused = recent.filter(({ destination }) => hostPortOf(destination) !== undefined);
+  // The user may have opened a port while the session lasted.
+  const open = (state.ok ? state.value?.lab?.loopbackPorts?.[node] : undefined) ?? [];
+  const refused = recent.filter(({ destination }) => {
+    const port = hostPortOf(destination);
+    return port !== undefined && open !== 'all' && !open.includes(Number(port));
+  });
   if (refused.length > 0)
     ports.events.emit({
       kind: 'warning',

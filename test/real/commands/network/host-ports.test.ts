@@ -78,10 +78,16 @@ withRealQemu(() => {
     expect(await refusals('box')).toEqual(expect.arrayContaining(attempts));
   });
 
-  test('up opens the listed ports without a restart', async () => {
+  test('a failed command names the setting, and up opens the listed ports without a restart', async () => {
     edit({ box: { vm_host_ports: [8080, 9000] } });
     await expectOpenPorts('box', []);
+    expect((await lab.runGuest('box', download('10.0.2.2'))).stderr).toContain('vm_host_ports: [8080]');
+    const script = `${download('10.0.2.2')}; echo tried; read -r _; exit 1`;
+    const session = lab.start(['exec', 'box', '--', 'sh', '-c', script], { keepsStdinOpen: true });
+    await expect.poll(session.stdout).toBe('tried\n');
     await upWithoutRestart({ box: { vm_host_ports: [8080, 9000] } });
+    session.child.stdin.end('\n');
+    expect((await session.finished).stderr, 'the port is open by now').not.toContain('vm_host_ports');
     await expectOpenPorts('box', ['8080/tcp', '9000/udp']);
   });
 
