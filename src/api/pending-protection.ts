@@ -1,13 +1,16 @@
 // Reads the `vm_protect` and `persistent` settings that the lab's manifest has gained since the last `up`.
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isAtOrBelow } from '../core/base/paths.ts';
 import type { NodeName } from '../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import { type NodeDisks, withPersistenceOf } from '../core/state/disks.ts';
+import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { LabPorts } from './environment.ts';
 import { isAbsentManifest, lastManifest, loadManifest } from './manifest.ts';
-import { firstManifest } from './selection/project.ts';
+import { findCheckout, firstManifest } from './selection/project.ts';
 import { isInPlace, readLabs } from './selection/records.ts';
 
 interface Query {
@@ -72,7 +75,7 @@ export async function requireNothingPending(ports: LabPorts, query: Query): Prom
   return fail(failure('usage_error', { problem }));
 }
 
-/** The manifest that last changed the lab, and that of its project. Another checkout may have applied the former. */
+/** The manifest that last changed the lab. Unless that is a file of the lab's project, the project's manifest follows. */
 async function loadOwnManifests(
   ports: LabPorts,
   last: string | null,
@@ -84,11 +87,22 @@ async function loadOwnManifests(
     return loaded.ok || !loaded.failures.every(isAbsentManifest) ? [loaded] : [];
   };
   const applied = last === null ? [] : await load(last);
+  if (last !== null && applied.length > 0 && !isElsewhere(last, context)) return applied;
   // A server does not know how its client has selected the lab.
   const isRemote = ports.client !== undefined;
   const isGone = applied.length === 0 && (last !== null || isRemote);
   const others = isRemote ? (isGone ? [null] : []) : await projectManifests(isGone, context);
-  return [...applied, ...(await Promise.all(others.filter((file) => file === null || file !== last).map(load))).flat()];
+  return [...applied, ...(await Promise.all(others.map(load))).flat()];
+}
+
+/** Whether the file is outside the lab's project, or in another checkout below it. */
+function isElsewhere(file: string, { selected, env }: Query['context']): boolean {
+  const project = selected?.project ?? null;
+  if (project === null) return false;
+  const directory = directories.realPath(dirname(file));
+  return (
+    !isAtOrBelow(directory, project) || findCheckout({ env, cwd: directory }) !== findCheckout({ env, cwd: project })
+  );
 }
 
 /**
