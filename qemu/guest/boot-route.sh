@@ -108,7 +108,7 @@ route_link_server() {
   [ -d /run/systemd/resolve ] && [ -e /run/dbus/system_bus_socket ] || return 0
   read -r index <"/sys/class/net/$device/ifindex"
   while read -r REPLY; do
-    case $REPLY in NETWORK_FILE=*) network=$REPLY ;; esac
+    case $REPLY in 'NETWORK_FILE='*) network=$REPLY ;; esac
   done <"/run/systemd/netif/links/$index"
   if [ -z "$network" ]; then
     case $(timeout 60 resolvectl dns "$device") in *'):') timeout 60 resolvectl dns "$device" 10.0.2.3 ;; esac

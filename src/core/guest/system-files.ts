@@ -13,13 +13,14 @@ export const emulatedDeviceTimeoutSeconds = 300;
 
 /** `KEYWORD VALUE` lines for the boot hook and the `system` stage. They must not contain secrets or single quotes. */
 export function systemLines(record: NodeRecord): readonly string[] {
+  const route = gatewayRoute(record);
   return [
     `revision ${revision}`,
     ...(record.machine?.accelerator === 'tcg' ? [`device-timeout ${emulatedDeviceTimeoutSeconds}`] : []),
     `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
-    ...(gatewayRoute(record) === null ? [] : ['name-server gateway']),
+    ...(route === null ? [] : ['name-server gateway']),
     ...(record.spec.userDataSha256 === null ? [] : ['user-data yes']),
-    ...(record.spec.destinations ? [`filter ${gatewayRoute(record)}`] : []),
+    ...(route !== null && record.spec.destinations ? [`filter ${route}`] : []),
   ];
 }
 

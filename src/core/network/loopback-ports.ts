@@ -1,7 +1,6 @@
 // The ports of the host's loopback interface that a node may reach: those of `vm_host_ports`, and that of its proxy.
 import * as z from 'zod';
 import { type Infer, positiveInt } from '../base/schema.ts';
-import type { Provisioning } from '../provision/model.ts';
 import { isHostAlias } from './gateway.ts';
 
 /** A list is sorted. */
@@ -12,8 +11,19 @@ export function sortedPorts(ports: readonly number[]): readonly number[] {
   return [...new Set(ports)].sort((a, b) => a - b);
 }
 
+interface NodeSettings {
+  readonly name: string;
+  readonly loopbackPorts?: LoopbackPorts;
+  /** As the guest has them. */
+  readonly proxyVariables: Readonly<Record<string, string>>;
+}
+
 /** Omits the nodes without a port. Undefined if that leaves none. */
-export function loopbackPortsByNode({ nodes }: Provisioning): Readonly<Record<string, LoopbackPorts>> | undefined {
+export function loopbackPortsByNode({
+  nodes,
+}: {
+  readonly nodes: readonly NodeSettings[];
+}): Readonly<Record<string, LoopbackPorts>> | undefined {
   const entries = nodes.flatMap(({ name, loopbackPorts = [], proxyVariables }) => {
     const proxies = ['http_proxy', 'https_proxy'].map((variable) => parseProxy(proxyVariables[variable] ?? ''));
     const own = proxies.filter(({ server }) => isHostAlias(server)).map(({ port }) => port);

@@ -26,7 +26,7 @@ import { labPaths } from '../../../core/state/paths.ts';
 import { settledPower } from '../../../core/state/power.ts';
 import { activeForwards, nonCurrentInstances, recordedState } from '../../../core/state/queries.ts';
 import { resizeProgress } from '../../../core/state/resize.ts';
-import { type Warning, warning } from '../../../core/warnings/catalog.ts';
+import type { Warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import type { GuestProbeOptions } from '../../inspect/guests.ts';
