@@ -118,7 +118,7 @@ export function readPacket(frame: Buffer): Packet | null {
   if (type !== etherTypes.ipv4 || frame.length < ipv4.end) return null;
   const fragment = frame.readUInt16BE(ipv4.fragment) & 0x3f_ff;
   const end = ethernet.end + frame.readUInt16BE(ipv4.length);
-  if ((fragment & 0x1f_ff) !== 0 || end > frame.length) return null;
+  if (isLaterFragment(frame) || end > frame.length) return null;
   const versionAndLength = frame.readUInt8(ethernet.end);
   return readSegment(frame.subarray(ethernet.end + 4 * (versionAndLength & 0xf), end), frame[ipv4.protocol], {
     address: destinationOf(frame).join('.'),

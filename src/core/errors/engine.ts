@@ -192,7 +192,6 @@ export const engineTexts = {
       `node ${f.node}: vm_disk = ${displaySize(f.diskBytes)} is smaller than image ${f.image}. Set it to at least ${displaySize(f.imageBytes)}`,
     explanation: 'The root disk is smaller than its image. Increase vm_disk.',
   }),
-  /** Only the manifest has the file's path. Either there is no manifest, or the file changed after creation began. */
   include_unreachable: defineError<{ node: NodeName }>({
     class: 'conflict',
     message: (f) =>
@@ -200,6 +199,7 @@ export const engineTexts = {
     explanation:
       "A guest gets its route to the lab's gateway only after cloud-init has read the user data. With vm_default_route: management, it has a route from the start, but no filter.",
   }),
+  /** Only the manifest has the file's path. Either there is no manifest, or the file changed after creation began. */
   user_data_absent: defineError<{ nodes: readonly NodeName[] }>({
     class: 'conflict',
     message: (f) =>

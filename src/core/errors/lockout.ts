@@ -1,8 +1,8 @@
 // The cause of a lock-out, and the ways out of it. Errors and warnings share these texts.
+import { hostAlias } from '../network/gateway.ts';
 import type { Lockout, LockoutFinding } from '../guest/lockout.ts';
 import type { NextCommand } from './classes.ts';
 
-const hostAddress = '10.0.2.2';
 const lastResort = 'If that fails, restore a snapshot, which discards later changes';
 
 interface Advice {
@@ -90,7 +90,7 @@ function repairCause(node: string, { cause, user, access, findings }: Lockout): 
     case 'filtered_port':
       if (access === undefined) return examine;
       return manually(
-        `If the SSH server has moved to another port, set vm_ssh_port. Otherwise check that the server runs, the management NIC is up and the firewall accepts ${hostAddress}`,
+        `If the SSH server has moved to another port, set vm_ssh_port. Otherwise check that the server runs, the management NIC is up and the firewall accepts ${hostAlias}`,
       );
     case 'login_shell':
       return {
@@ -118,7 +118,7 @@ function repairFinding(
     text: `Add ${entry} to the SSH server's ${list}`,
     script: `sed -i "1i ${list} ${entry}" /etc/ssh/sshd_config && systemctl try-reload-or-restart ${portOrUnit}`,
   });
-  const accept = (firewall: string): string => `Let ${firewall} accept SSH from ${hostAddress}`;
+  const accept = (firewall: string): string => `Let ${firewall} accept SSH from ${hostAlias}`;
   const untilReload = 'The new rule lasts until the rules are reloaded';
   switch (kind) {
     case 'missing_key':
@@ -153,24 +153,24 @@ function repairFinding(
     case 'ufw':
       return {
         text: accept(kind),
-        script: `ufw prepend allow proto tcp from ${hostAddress} to any port ${portOrUnit}`,
+        script: `ufw prepend allow proto tcp from ${hostAlias} to any port ${portOrUnit}`,
       };
     case 'firewalld': {
-      const trust = `firewall-cmd --zone=trusted --change-source=${hostAddress}`;
+      const trust = `firewall-cmd --zone=trusted --change-source=${hostAlias}`;
       return {
-        text: `Let firewalld accept all connections from ${hostAddress}`,
+        text: `Let firewalld accept all connections from ${hostAlias}`,
         script: `${trust} && ${trust} --permanent`,
       };
     }
     case 'iptables':
       return {
         text: `${accept(kind)}. ${untilReload}`,
-        script: `iptables -I INPUT -s ${hostAddress} -p tcp --dport ${portOrUnit} -j ACCEPT`,
+        script: `iptables -I INPUT -s ${hostAlias} -p tcp --dport ${portOrUnit} -j ACCEPT`,
       };
     case 'nftables':
       return {
         text: `${accept(`the nftables chain ${name}`)}. ${untilReload}`,
-        script: `nft insert rule ${name} ip saddr ${hostAddress} tcp dport ${portOrUnit} accept`,
+        script: `nft insert rule ${name} ip saddr ${hostAlias} tcp dport ${portOrUnit} accept`,
       };
   }
 }
