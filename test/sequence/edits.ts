@@ -74,6 +74,7 @@ const edits = {
   missingShare: onNode('vm_shares', share('./absent'), share('./absent', true)),
   ports: onNode('vm_ports', undefined, ['auto:80'], ['auto:localhost:80']),
   loginShell: onNode('vm_login_shell', undefined, true),
+  autoPorts: onNode('vm_auto_ports', undefined, true),
   agent: onNode('vm_forward_agent', undefined, true),
   protection: onNode('vm_protect', true, false),
   interfaceName: onNode('vm_interface', undefined, 'eth1'),

@@ -1,6 +1,6 @@
 // Writes the saved manifest, from which an interrupted operation can be resumed.
 import { hasInternet, writeAccess } from '../spec/nics.ts';
-import { forwardsAgent, isWorkdir, usesLoginShell } from '../spec/sessions.ts';
+import { forwardsAgent, hasAutoPorts, isWorkdir, usesLoginShell } from '../spec/sessions.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
@@ -93,6 +93,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     }),
     ...(forwardsAgent(node) && { vm_forward_agent: true }),
     ...(usesLoginShell(node) && { vm_login_shell: true }),
+    ...(hasAutoPorts(node) && { vm_auto_ports: true }),
     ...(node.isStandIn && { vm_address: spec.address }),
     ...(node.isHidden && { vm_hidden: true }),
     vm_ports: ports.map(formatForward),

@@ -163,10 +163,12 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
 function resolveSessions(vars: HostVariables): WithSessions {
   const forwardAgent = vars.get('vm_forward_agent')?.value === true;
   const loginShell = vars.get('vm_login_shell')?.value === true;
+  const autoPorts = vars.get('vm_auto_ports')?.value === true;
   const workdirs = (vars.get('vm_shares')?.value ?? []).filter(({ workdir }) => workdir).map(({ guest }) => guest);
   const sessions = {
     ...(forwardAgent && { forwardAgent }),
     ...(loginShell && { loginShell }),
+    ...(autoPorts && { autoPorts }),
     ...(workdirs.length > 0 && { workdirs }),
   };
   return Object.keys(sessions).length === 0 ? {} : { sessions };

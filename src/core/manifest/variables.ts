@@ -299,6 +299,15 @@ export const variables = {
     default: false,
     change: 'record',
   }),
+  vm_auto_ports: variable(boolean, {
+    help: "Forward the TCP ports that a command of exec or ssh listens on to the host's loopback interface.",
+    details: [
+      'A forward lasts while the command listens and its session is open. Services and containers need vm_ports.',
+    ],
+    example: 'true',
+    default: false,
+    change: 'record',
+  }),
   vm_protect: variable(boolean, {
     help: 'Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete.',
     example: 'true',

@@ -15,6 +15,7 @@ import { isRawDisk, sharedRawDiskOrder } from '../spec/disks.ts';
 import {
   forwardsAgent,
   isWorkdir,
+  hasAutoPorts,
   type SessionOptions,
   sessionsOf,
   usesLoginShell,
@@ -133,6 +134,7 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
     forwardAgent: value('setting', 'vm_forward_agent', forwardsAgent(from), forwardsAgent(to)),
     loginShell: value('setting', 'vm_login_shell', usesLoginShell(from), usesLoginShell(to)),
+    autoPorts: value('setting', 'vm_auto_ports', hasAutoPorts(from), hasAutoPorts(to)),
     control: value('control_role', 'control', a.control, b.control),
   };
   const byName = new Map(Object.values(derived));

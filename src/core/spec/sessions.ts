@@ -8,6 +8,8 @@ export const sessionOptionsSchema = z.strictObject({
   forwardAgent: z.literal(true).exactOptional(),
   /** `vm_login_shell`. */
   loginShell: z.literal(true).exactOptional(),
+  /** `vm_auto_ports`. */
+  autoPorts: z.literal(true).exactOptional(),
   /** The mount points of the shares with `workdir: true`. Never empty. */
   workdirs: z.array(text).exactOptional(),
 });
@@ -28,6 +30,10 @@ export function isWorkdir({ sessions }: WithSessions, mountPoint: string): boole
 
 export function usesLoginShell(node: WithSessions | undefined): boolean {
   return node?.sessions?.loginShell === true;
+}
+
+export function hasAutoPorts(node: WithSessions | undefined): boolean {
+  return node?.sessions?.autoPorts === true;
 }
 
 export function forwardsAgent(node: WithSessions | undefined): boolean {

@@ -10,36 +10,35 @@ import { readText } from '../manifest/resolve-text.ts';
 const twoNodes = plainNodes(2);
 const withVariable = (text) => twoNodes.replace('nodename: meta', `$&, ${text}`);
 
-test.each(['vm_forward_agent: true', 'vm_login_shell: true', 'vm_ports: ["3000:localhost:3000"]'])(
-  'up applies %s in place',
-  async (variable) => {
-    const cli = modelCli();
-    const apply = async (manifest) => {
-      cli.manifests.set('paddock.yml', manifest);
-      const exits = [];
-      for (const line of ['plan --exit-code', 'up', 'plan --exit-code']) exits.push((await cli.run(line)).exit);
-      expect(exits).toEqual([10, 0, 0]);
-      return toStored(cli.state());
-    };
-    const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
-    expect(after.deployment.applied).toEqual(before.deployment.applied);
-    const applied = during.deployment.applied.meta;
-    expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
+test.each([
+  'vm_forward_agent: true',
+  'vm_login_shell: true',
+  'vm_auto_ports: true',
+  'vm_ports: ["3000:localhost:3000"]',
+])('up applies %s in place', async (variable) => {
+  const cli = modelCli();
+  const apply = async (manifest) => {
+    cli.manifests.set('paddock.yml', manifest);
+    const exits = [];
+    for (const line of ['plan --exit-code', 'up', 'plan --exit-code']) exits.push((await cli.run(line)).exit);
+    expect(exits).toEqual([10, 0, 0]);
+    return toStored(cli.state());
+  };
+  const [before, during, after] = [await apply(twoNodes), await apply(withVariable(variable)), await apply(twoNodes)];
+  expect(after.deployment.applied).toEqual(before.deployment.applied);
+  const applied = during.deployment.applied.meta;
+  expect(applied.specHash).toBe(before.deployment.applied.meta.specHash);
 
-    const { lab } = withoutHost(
-      { ...during.deployment, nodes: [{ applied, disks: [] }] },
-      cli.ports.identifiers.sha256,
-    );
-    expect(lab.nodes[0].applied).not.toHaveProperty('sessions');
-  },
-);
+  const { lab } = withoutHost({ ...during.deployment, nodes: [{ applied, disks: [] }] }, cli.ports.identifiers.sha256);
+  expect(lab.nodes[0].applied).not.toHaveProperty('sessions');
+});
 
 test('the saved manifest keeps the options of sessions', () => {
   const text = withVariable(
-    'vm_forward_agent: yes, vm_login_shell: yes, vm_shares: [{ host: /a, guest: /a }, { host: /b, guest: /b, workdir: true }]',
+    'vm_forward_agent: yes, vm_login_shell: yes, vm_auto_ports: yes, vm_shares: [{ host: /a, guest: /a }, { host: /b, guest: /b, workdir: true }]',
   );
   const [node] = readText(renderSavedManifest(readText(text).value)).value.nodes;
-  expect(node.sessions).toEqual({ forwardAgent: true, loginShell: true, workdirs: ['/b'] });
+  expect(node.sessions).toEqual({ forwardAgent: true, loginShell: true, autoPorts: true, workdirs: ['/b'] });
 });
 
 test('a port counts as hidden only if all of its listeners are on localhost', () => {
