@@ -127,7 +127,7 @@ export interface ScriptResult {
   readonly stderr: string;
 }
 
-export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'launch'> {
+export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'sessionId' | 'launch'> {
   /** For messages only. */
   readonly name: NodeName;
   readonly uuid: Uuid;

@@ -22,6 +22,8 @@ export interface SshConnection {
   readonly agent?: SshAgent | undefined;
   /** Shell text that changes to the directory of a user's command or shell. */
   readonly enterDirectory?: string | undefined;
+  /** Letters and digits. A user's command or shell gets it as `PADDOCK_SESSION`, which identifies its processes. */
+  readonly sessionId?: string | undefined;
   /** Shell text before and after `enterDirectory`. `words` or else the command follow it. For a shell it is complete. */
   readonly launch?:
     | { readonly prelude: string; readonly launcher: string; readonly words?: readonly string[] | undefined }
@@ -105,24 +107,25 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
 }
 
 function commandArgs(connection: SshConnection, { command, isInternal, prelude = '' }: SshSession): readonly string[] {
-  const { enterDirectory = '', launch } = connection;
+  const { launch } = connection;
   if (command !== null)
     return [
       isInternal === true
         ? `${endStartup}; exec ${remoteCommand(command)}`
         : prelude + userCommand(connection, command),
     ];
-  return enterDirectory === '' && launch === undefined
-    ? []
-    : [enterDirectory + (launch?.launcher ?? 'exec "$SHELL" -l')];
+  const entry = enterSession(connection);
+  return entry === '' && launch === undefined ? [] : [entry + (launch?.launcher ?? 'exec "$SHELL" -l')];
 }
 
 /** The text that runs a user's command. */
-export function userCommand(
-  { enterDirectory = '', launch }: Pick<SshConnection, 'enterDirectory' | 'launch'>,
-  command: readonly string[],
-): string {
-  return (launch?.prelude ?? '') + enterDirectory + (launch?.launcher ?? '') + remoteCommand(launch?.words ?? command);
+export function userCommand(connection: SshConnection, command: readonly string[]): string {
+  const { prelude = '', launcher = '', words = command } = connection.launch ?? {};
+  return prelude + enterSession(connection) + launcher + remoteCommand(words);
+}
+
+function enterSession({ enterDirectory = '', sessionId }: SshConnection): string {
+  return enterDirectory + (sessionId === undefined ? '' : `export PADDOCK_SESSION=${sessionId}; `);
 }
 
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {
