@@ -1,0 +1,61 @@
+// Finds the labs that other checkouts of a project's repository have.
+import { basename, join, relative } from 'node:path';
+import { compareText } from '../../core/base/text.ts';
+import { composeState, directories, labRegistry } from '../compose-state.ts';
+import type { Env, SelectedLab } from '../environment.ts';
+import { lastManifest } from '../manifest.ts';
+import { findCheckout } from './project.ts';
+import { isInPlace, type KnownLab, readLabs } from './records.ts';
+
+/**
+ * The local labs with data that the same manifest has in other worktrees and clones, also in deleted ones. The best
+ * source of a copy is first: a checkout that exists, its main lab, a worktree before a clone, and the latest to have
+ * applied its manifest. Labs that cannot be read are left out.
+ */
+export async function labsOfOtherCheckouts(env: Env, own: SelectedLab): Promise<readonly KnownLab[]> {
+  const project = own.project ?? own.newProject ?? null;
+  const checkout = findCheckout({ env, cwd: project });
+  if (project === null || checkout === null) return [];
+  const labs = await readLabs(env, [project]);
+  const place = relative(checkout, project);
+  const gitDirectory = await commonGitDirectory(checkout);
+  let marks: readonly string[] | undefined;
+  const found: { readonly lab: KnownLab; readonly rank: string; readonly appliedAt: string }[] = [];
+  for (const lab of labs.ok ? labs.value.all : []) {
+    if (lab.name === own.name || lab.project === null || lab.project === project) continue;
+    const exists = isInPlace(lab);
+    const root = exists ? findCheckout({ env, cwd: lab.project }) : null;
+    // The root of a deleted checkout is unknown.
+    const hasPlace = exists ? root !== null && join(root, place) === lab.project : lab.project.endsWith(place);
+    if (!hasPlace || !(await hasLocalData(lab))) continue;
+    const isWorktree = root !== null && (await commonGitDirectory(root)) === gitDirectory;
+    if (!isWorktree) {
+      const theirs =
+        exists && !lab.repository?.length ? await directories.repositoryMarks(lab.project) : lab.repository;
+      marks ??= await directories.repositoryMarks(project);
+      if (!marks.some((mark) => theirs?.includes(mark))) continue;
+    }
+    const ports = composeState({ env, cwd: null, home: lab.home });
+    const applied = ports.ok ? await lastManifest(ports.value.store) : null;
+    if (applied !== null && own.manifest !== null && stemOf(applied.path) !== stemOf(own.manifest)) continue;
+    const rank = [exists, !lab.isSecondary, isWorktree].map(Number).join('');
+    found.push({ lab, rank, appliedAt: applied?.operation.startedAt ?? '' });
+  }
+  return found
+    .sort((a, b) => compareText(b.rank, a.rank) || compareText(b.appliedAt, a.appliedAt))
+    .map(({ lab }) => lab);
+}
+
+async function commonGitDirectory(checkout: string): Promise<string> {
+  const link = await directories.gitLink(checkout);
+  return link?.kind === 'worktree' ? link.commonDirectory : join(checkout, '.git');
+}
+
+async function hasLocalData({ home }: KnownLab): Promise<boolean> {
+  const remote = await labRegistry.readRemote(home);
+  return remote.ok && remote.value === null && (await labRegistry.contents(home)) === 'data';
+}
+
+function stemOf(manifest: string): string {
+  return basename(manifest).replace(/\.ya?ml$/u, '');
+}
