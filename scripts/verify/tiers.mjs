@@ -141,6 +141,7 @@ const guestTests = [
   'real/commands/ansible/converted-inventory',
   'real/commands/ports/localhost-addresses',
   'real/commands/ports/loopback-forwards',
+  'real/commands/ports/session-ports',
   'real/commands/network/networks',
   'real/commands/lifecycle/non-destructive',
   'real/commands/sessions/offers',

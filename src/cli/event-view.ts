@@ -94,7 +94,10 @@ function lineView({ stderr, verbose }: EventViewOptions): EventView {
       }
       const line = eventLine(event, verbose);
       const next = event.kind === 'warning' ? event.next : [];
-      if (line !== null) stderr.write(fitToTerminal(`${withNextLines(oneLine(line), next)}\n`, stderr));
+      if (line === null) return;
+      const text = fitToTerminal(`${withNextLines(oneLine(line), next)}\n`, stderr);
+      const mayBeRaw = event.kind === 'note' && event.isDuringSession === true && stderr.isTTY === true;
+      stderr.write(mayBeRaw ? text.replaceAll('\n', '\r\n') : text);
     },
     close: () => undefined,
   };

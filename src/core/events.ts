@@ -27,7 +27,8 @@ interface OtherLab {
 
 /** Events are for display only and never affect what a command does. */
 export type Event =
-  | { readonly kind: 'note'; readonly text: string }
+  /** During a session, the terminal may be in raw mode. */
+  | { readonly kind: 'note'; readonly text: string; readonly isDuringSession?: true }
   | { readonly kind: 'warning'; readonly node: NodeName | null; readonly warning: Warning; readonly about?: OtherLab }
   | { readonly kind: 'download'; readonly progress: DownloadProgress }
   /** Sent when a wait lasts longer than a second. */

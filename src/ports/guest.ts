@@ -8,6 +8,7 @@ import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
+import type { PortForward } from '../core/spec/spec.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
@@ -76,6 +77,8 @@ export interface Guest {
   disconnect(uuid: Uuid): Promise<void>;
   /** Serves SOCKS on a loopback port until the connection ends or the signal aborts. Fails if it never listened. */
   proxy(target: GuestTarget, request: ProxyRequest): Promise<Result<void>>;
+  /** The forwards that the open sessions of this machine hold for `vm_auto_ports`. */
+  listSessionForwards(node: NodeName): Promise<readonly PortForward[]>;
   /** Reports `tool_missing` for each required SSH program that is not installed. Starts no process. */
   requireTools(): Result<void>;
   /** Returns the text of a bundled script. */
@@ -143,16 +146,28 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly sessions?: {
     readonly forwardAgent: boolean;
     readonly loginShell?: boolean;
+    /** With `vm_auto_ports`: the forwards of `vm_ports`, whose listeners need no other. */
+    readonly autoPorts?: AutoPorts['declared'];
     readonly workdirs: readonly WorkdirShare[];
   };
   /** Puts `vm_login_shell` into effect. */
   readonly login?: SessionDefaults | undefined;
+  /** Puts `vm_auto_ports` into effect, together with `sessionId`. */
+  readonly autoPorts?: AutoPorts;
   /** Present for a closed node. */
   readonly internet?: false;
   /** Leads to the port if it is on a server. */
   readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */
   readonly bootTimeoutMs?: number;
+}
+
+export interface AutoPorts {
+  readonly declared: readonly PortForward[];
+  /** The lab's name, if it has one. */
+  readonly lab: string | undefined;
+  /** Receives each address and each problem once. */
+  readonly report: (text: string) => void;
 }
 
 export interface GuestOutput {

@@ -77,6 +77,7 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
     lines.push(detail(`${stateLabel(node)} (recorded ${recorded})`));
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
+  if (node.sessionPorts) lines.push(detail(`sessions forward ${collapsePortRanges(node.sessionPorts).join(', ')}`));
   lines.push(...shares.map(describeShare).map(detail));
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
   const showLog = formatCommand(['logs', '--source', 'provision', name], options);

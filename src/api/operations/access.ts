@@ -13,7 +13,7 @@ import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { withLogin } from '../session-defaults.ts';
-import { forUserSession, withAgent, withAgentOption } from '../user-session.ts';
+import { forUserSession, withAgent, withAgentOption, withSessionPorts } from '../user-session.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
@@ -104,7 +104,7 @@ export function exec(
     if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
-    return captureCommand(ports, await withLogin(target.value, context), {
+    return captureCommand(ports, await withLogin(withSessionPorts(target.value, ports), context), {
       ...input,
       argv: withExecOptions(argv, options),
       signal: context.signal,
@@ -118,7 +118,9 @@ export function runSession(request: SessionRequest, context: OperationContext): 
   const { signal } = context;
   return withGuest({ node, command }, context, async (ports, found) => {
     const target =
-      session.forwarding?.forwardOnly === true ? ok(found) : await forUserSession(found, context, ports.events);
+      session.forwarding?.forwardOnly === true
+        ? ok(found)
+        : await forUserSession(withSessionPorts(found, ports), context, ports.events);
     if (!target.ok) return target;
     const { guest, ...forwarded } = await withAgentOption(
       await withLogin(target.value, context),
@@ -191,10 +193,12 @@ export async function execOnNodes(
   const engine = await import('../../engine/commands/guests/exec.ts');
   const { argv, parallel } = request;
   return withPorts(context, (ports) => {
-    // A server has neither the agent nor the directory of its client.
+    // A server has neither the agent, the directory nor the ports of its client.
     const prepare = async (target: GuestTarget): Promise<Result<GuestTarget>> => {
       const guest = await withLogin(target, context);
-      return ports.client === undefined ? forUserSession(guest, context, ports.events) : ok(guest);
+      return ports.client === undefined
+        ? forUserSession(withSessionPorts(guest, ports), context, ports.events)
+        : ok(guest);
     };
     return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
   });

@@ -44,8 +44,13 @@ export async function withRemoteGuests<T>(
       return ok({
         name,
         ...throughServer(lab, guest.value),
-        // The shares are directories of the server.
-        sessions: { forwardAgent, loginShell: sessions?.loginShell === true, workdirs: [] },
+        // The shares and the forwards of `vm_ports` are those of the server.
+        sessions: {
+          forwardAgent,
+          loginShell: sessions?.loginShell === true,
+          workdirs: [],
+          ...(sessions?.autoPorts && { autoPorts: [] }),
+        },
         ...(instanceId !== undefined && { instanceId }),
         ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),

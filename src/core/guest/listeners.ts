@@ -1,20 +1,52 @@
-// Finds the servers of a guest that an ordinary forward cannot reach.
-import type { PortForward } from '../spec/spec.ts';
+// Reads the TCP listeners of a guest, and decides which of them a forward reaches.
+import { guestLocalhost, managementAddress, type PortForward } from '../spec/spec.ts';
 import { formatForward } from '../state/queries.ts';
 
 /** State 0A is LISTEN. */
 export const listListenersCommand = ['grep', '-hs', ' 0A ', '/proc/net/tcp', '/proc/net/tcp6'] as const;
 
-/** 127.0.0.1, also mapped to IPv6, and ::1. The kernel prints each 32-bit word in little-endian order. */
-const localhostPattern = /^(?:(?:0{16}FFFF0000)?0100007F|0{24}01000000)$/u;
+const [anyIpv4, anyIpv6, ipv6Localhost] = ['0.0.0.0', '0:0:0:0:0:0:0:0', '0:0:0:0:0:0:0:1'];
+const localhost = [guestLocalhost, ipv6Localhost];
+
+export interface Listener {
+  /** An IPv6 address has all eight groups. */
+  readonly address: string;
+  readonly port: number;
+}
+
+/** Takes the local addresses from lines of /proc/net/tcp, or from a report of session-ports.sh. */
+export function parseListeners(text: string): readonly Listener[] {
+  return [...text.matchAll(/ ([\dA-F]{8}|[\dA-F]{32}):(?!0000)([\dA-F]{4})\b/gu)].map(([, hex = '', port = '']) => ({
+    address: parseAddress(hex),
+    port: Number.parseInt(port, 16),
+  }));
+}
+
+/** The kernel prints each 32-bit word in little-endian order. An IPv4 address that is mapped to IPv6 counts as IPv4. */
+function parseAddress(hex: string): string {
+  const ordered = hex.replaceAll(/(..)(..)(..)(..)/gu, '$4$3$2$1').replace(/^0{20}FFFF/u, '');
+  const numbers = (ordered.match(ordered.length === 8 ? /../gu : /..../gu) ?? []).map((part) => Number(`0x${part}`));
+  return ordered.length === 8 ? numbers.join('.') : numbers.map((group) => group.toString(16)).join(':');
+}
 
 /** The TCP ports whose listeners are all on localhost. */
 export function loopbackOnlyPorts(listing: string): ReadonlySet<number> {
   const [local, other] = [new Set<number>(), new Set<number>()];
-  for (const [, address = '', port = ''] of listing.matchAll(/^ *\d+: (\w+):(\w+) \S+ 0A /gmu))
-    (localhostPattern.test(address) ? local : other).add(Number.parseInt(port, 16));
+  for (const { address, port } of parseListeners(listing)) (localhost.includes(address) ? local : other).add(port);
   for (const port of other) local.delete(port);
   return local;
+}
+
+/** The address at which a program in the guest reaches the listener. A listener on `::` may refuse IPv4. */
+export function addressToDial({ address }: Listener): string {
+  if (address === anyIpv4) return guestLocalhost;
+  return address === anyIpv6 || address === ipv6Localhost ? '::1' : address;
+}
+
+export function leadsTo(forward: PortForward, { address, port }: Listener): boolean {
+  const { guestAddress = managementAddress, guestPort, protocol } = forward;
+  const reached = [anyIpv4, anyIpv6, ...(guestAddress === guestLocalhost ? localhost : [guestAddress])];
+  return protocol !== 'udp' && guestPort === port && reached.includes(address);
 }
 
 /** The entry of `vm_ports` that leads the same host port to the guest's localhost. */

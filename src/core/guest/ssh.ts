@@ -153,8 +153,11 @@ export function sshStreamArgv(socket: string, destination: string): readonly str
   return ['-F', 'none', ...controlArgs({ control: { socket, mode: 'reuse' } }), '-W', destination, '127.0.0.1'];
 }
 
-/** Arguments for ssh to test or close a reusable connection. Neither request contacts the guest. */
-export function sshControlArgv(socket: string, request: 'check' | 'exit'): readonly string[] {
+/** The last two open and close the forwards of `-L` options. */
+export type ControlRequest = 'check' | 'exit' | 'forward' | 'cancel';
+
+/** Arguments for ssh to control a reusable connection. No request contacts the guest. */
+export function sshControlArgv(socket: string, request: ControlRequest): readonly string[] {
   return ['-F', 'none', '-S', socket, '-O', request, '127.0.0.1'];
 }
 

@@ -101,6 +101,8 @@ export interface NodeStatus {
   readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
   /** Forwards of the running VM, `ADDRESS:HOSTPORT:GUESTPORT`. */
   readonly ports: readonly string[];
+  /** The forwards of `vm_auto_ports`, in the same format. Absent if there are none. */
+  readonly sessionPorts?: readonly string[];
   readonly shares: readonly ShareSpec[];
   /** Present if the node is closed, and so is its VM if it has one. */
   readonly internet?: false;

@@ -19,6 +19,8 @@ export const labDirectories = {
   rehearsal: 'paddock-rehearsal',
   /** The records of `paddock changes`. A purge deletes all of it too. */
   guestRecords: 'paddock-changes',
+  /** The records of `vm_auto_ports`. A purge deletes all of it too. */
+  sessionPorts: 'paddock-ports',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
   waiting: 'waiting',
 } as const;

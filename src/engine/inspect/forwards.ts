@@ -1,11 +1,13 @@
 // A read-only check that the recorded port forwards of a running VM still work. The process that serves them can die.
+import type { NodeName } from '../../core/base/primitives.ts';
 import { listListenersCommand, loopbackEntry, loopbackOnlyPorts } from '../../core/guest/listeners.ts';
 import { withoutComment } from '../../core/guest/ssh.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
 import { isIpv6, serverAddressesOf } from '../../core/spec/addresses.ts';
 import { isFiltered } from '../../core/spec/nics.ts';
-import { ipv6Loopback, leadsToLoopback, type NodeSpec } from '../../core/spec/spec.ts';
-import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { hasAutoPorts } from '../../core/spec/sessions.ts';
+import { ipv6Loopback, leadsToLoopback, type NodeSpec, type PortForward } from '../../core/spec/spec.ts';
+import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import { activeForwards, formatForwards, parseForward } from '../../core/state/queries.ts';
 import { guestSshPorts, standardSshPort } from '../../core/state/ssh-ports.ts';
@@ -137,4 +139,13 @@ export async function lacksSshRoute(
   if (served === 'direct') return guestSshPorts(record).length > 0;
   const lacksAddress = wanted.fallbackAddresses?.some((each) => served.fallbackAddresses?.includes(each) === false);
   return lacksAddress === true || served.guestPorts.join() !== wanted.guestPorts.join();
+}
+
+/** The forwards of `vm_auto_ports` that are open now. */
+export async function sessionForwards(
+  { guest }: Pick<EnginePorts, 'guest'>,
+  lab: LabRecord | null | undefined,
+  node: NodeName,
+): Promise<readonly PortForward[]> {
+  return hasAutoPorts(lab?.applied[node]) ? guest.listSessionForwards(node) : [];
 }

@@ -13,6 +13,7 @@ import {
   realPath,
   removeIfKind,
   removeKnownDirectory,
+  removeTree,
 } from '../files/fs.ts';
 import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
 import { removeRehearsalFiles } from '../ansible/rehearsal-files.ts';
@@ -62,9 +63,9 @@ export async function writeKeys(home: string, keys: ReadonlyMap<string, string>)
   return all(await Promise.all([...keys].map(([name, text]) => writeIfChanged(join(directory, name), text))));
 }
 
-/** Also deletes the generated SSH configuration, the cached facts and the passwords. */
+/** Also deletes the generated SSH configuration, the cached facts, the passwords and the ports of sessions. */
 export async function removeKeys(home: string): Promise<Result<unknown>> {
-  const cleared = await removeRehearsalFiles(home);
+  const cleared = all([await removeRehearsalFiles(home), await removeTree(join(home, labDirectories.sessionPorts))]);
   if (!cleared.ok) return cleared;
   const directory = join(home, labDirectories.keys);
   const names = await listDirectory(directory);

@@ -13,7 +13,13 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { routineCheckScript } from '../../core/guest/check.ts';
 import { readLoginRefusal } from '../../core/guest/lockout.ts';
 import { splitListings, splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
-import { classifySshFailure, type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
+import {
+  classifySshFailure,
+  type ControlRequest,
+  type SshConnection,
+  sshControlArgv,
+  sshErrorStatus,
+} from '../../core/guest/ssh.ts';
 import type {
   ConnectionFailure,
   GuestInfo,
@@ -369,7 +375,7 @@ async function closeOnAbort<T>(
 }
 
 /** Covers SIGKILL: a detached shell closes the connection if its input ends before `running` has resolved. */
-async function closeIfKilled(deps: GuestDependencies, socket: string, running: Promise<unknown>): Promise<void> {
+export async function closeIfKilled(deps: GuestDependencies, socket: string, running: Promise<unknown>): Promise<void> {
   await deps.programs.run({
     executable: 'sh',
     arguments: ['-c', 'read -r line || exec ssh "$@" 2>/dev/null', 'paddock', ...sshControlArgv(socket, 'exit')],
@@ -540,11 +546,16 @@ async function close(deps: GuestDependencies, socket: string): Promise<void> {
   deleteFile(socket);
 }
 
-async function sendControl(deps: GuestDependencies, socket: string, request: 'check' | 'exit'): Promise<boolean> {
+export async function sendControl(
+  deps: GuestDependencies,
+  socket: string,
+  request: ControlRequest,
+  options: readonly string[] = [],
+): Promise<boolean> {
   if (!existsSync(socket)) return false;
   const sent = await deps.programs.run({
     executable: 'ssh',
-    arguments: sshControlArgv(socket, request),
+    arguments: [...options, ...sshControlArgv(socket, request)],
     timeoutMs: controlTimeoutMs,
   });
   return sent.ok;

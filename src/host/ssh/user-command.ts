@@ -17,6 +17,7 @@ import { hasOneOutput } from '../system/output.ts';
 import { system } from '../system/platform.ts';
 import { interruptAtExit, suspendProcess } from '../system/signals.ts';
 import { TerminalInput } from '../system/terminal-input.ts';
+import { withAutoPorts } from './auto-ports.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
 import { assembleScript, captureInGuest, checkCommandLength, defaultConnectTimeoutSeconds, sshFiles } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
@@ -137,7 +138,7 @@ async function runShell(deps: ConnectionDependencies, guest: GuestTarget, sessio
 /** ssh is a part of this process's job here, and handles the terminal itself. */
 function runInOwnJob(deps: ConnectionDependencies, target: GuestTarget, session: Session): Promise<Result<number>> {
   const request = attachRequest(deps, target, session, session.terminal === 'auto' && deps.terminal.stdin);
-  return deps.programs.attach({ ...request, statusAfterSignal: sshErrorStatus });
+  return withAutoPorts(deps, target, () => deps.programs.attach({ ...request, statusAfterSignal: sshErrorStatus }));
 }
 
 function attachRequest(

@@ -222,7 +222,7 @@ async function eraseLabDirectory(layout: Pick<Layout, 'absolute' | 'cache'>, soc
     const removed = await removeKnownDirectory(directory, isKnown);
     if (!removed.ok) return removed;
   }
-  for (const directory of [labDirectories.rehearsal, labDirectories.guestRecords]) {
+  for (const directory of [labDirectories.rehearsal, labDirectories.guestRecords, labDirectories.sessionPorts]) {
     const cleared = await removeTree(layout.absolute(directory));
     if (!cleared.ok) return cleared;
   }

@@ -8,9 +8,10 @@ import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
-import { forwardsAgent, usesLoginShell } from '../../../core/spec/sessions.ts';
+import { forwardsAgent, hasAutoPorts, usesLoginShell } from '../../../core/spec/sessions.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
+import { activeForwards, parseForward } from '../../../core/state/queries.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { GuestTarget } from '../../../ports/guest.ts';
 import type { SshConfigFiles } from '../../../ports/host.ts';
@@ -110,6 +111,7 @@ async function sessionEndpoint(
   const sessions = applied?.sessions && {
     forwardAgent: forwardsAgent(applied),
     loginShell: usesLoginShell(applied),
+    ...(hasAutoPorts(applied) && { autoPorts: activeForwards(record).map(parseForward) }),
     workdirs: await findWorkdirShares(ports, record, applied),
   };
   return ok({ ...target.value, ...(sessions && { sessions }) });

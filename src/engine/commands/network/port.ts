@@ -7,6 +7,7 @@ import { chosenPorts, isAutomatic, onChosenPort } from '../../../core/state/host
 import type { NodeRecord } from '../../../core/state/model.ts';
 import { activeForwards, parseForward } from '../../../core/state/queries.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
+import { sessionForwards } from '../../inspect/forwards.ts';
 import { vmTarget } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { findNode, findNodes } from '../guests/access.ts';
@@ -18,6 +19,8 @@ interface ForwardReport {
   readonly guestAddress: string;
   readonly guestPort: number;
   readonly protocol: Protocol;
+  /** Present if the forward is one of `vm_auto_ports`, and ends with its session. */
+  readonly session?: true;
 }
 
 interface NodeReport {
@@ -61,7 +64,7 @@ export async function listForwards(ports: EnginePorts, node: string | null): Pro
   return read.ok ? ok(read.value.list) : read;
 }
 
-/** Of several forwards to the guest port, prefers that to the management address, and then that from loopback. */
+/** Of several forwards to the guest port, prefers that of a session, then that to the management address, then that from loopback. */
 export async function findPort(
   ports: EnginePorts,
   node: string | null,
@@ -93,7 +96,11 @@ async function readForwards(ports: EnginePorts, node: string | null) {
     : requested.map((forward) => onChosenPort(forward, chosen));
   if (!running && current.length > 0)
     ports.events.emit({ kind: 'warning', node: name, warning: warning('forwards_not_open', { node: name }) });
-  const list = { node: name, running, forwards: current.toSorted(compareByGuestPort).map(forwardReport) };
+  const declared = current.toSorted(compareByGuestPort).map(forwardReport);
+  const ofSessions = running ? await sessionForwards(ports, lab, name) : [];
+  // The forward of a session is known to reach its listener.
+  const forwards = [...ofSessions.map((each) => ({ ...forwardReport(each), session: true as const })), ...declared];
+  const list = { node: name, running, forwards: forwards.sort((a, b) => a.guestPort - b.guestPort) };
   return ok({ list, stopped: notRunning(state, record, registration) });
 }
 

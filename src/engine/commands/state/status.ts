@@ -24,13 +24,13 @@ import type { LabRecord, NodeRecord, LabState } from '../../../core/state/model.
 import { isAdoptable, type OrphanedNode } from '../../../core/state/orphans.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { settledPower } from '../../../core/state/power.ts';
-import { activeForwards, nonCurrentInstances, recordedState } from '../../../core/state/queries.ts';
+import { activeForwards, formatForward, nonCurrentInstances, recordedState } from '../../../core/state/queries.ts';
 import { resizeProgress } from '../../../core/state/resize.ts';
 import type { Warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import type { GuestProbeOptions } from '../../inspect/guests.ts';
-import { forwardCondition, forwardWarnings } from '../../inspect/forwards.ts';
+import { forwardCondition, forwardWarnings, sessionForwards } from '../../inspect/forwards.ts';
 import { layerWarnings } from '../../inspect/layers.ts';
 import { checkHealth } from '../../inspect/health.ts';
 import { inspectNetwork } from '../../inspect/network.ts';
@@ -194,6 +194,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
   const faults = vmFaults(instance, evidence);
   const isPausedByFault = observedState(evidence) === 'paused' && faults.some(({ kind }) => kind === 'pause');
   const discrepancy = isPausedByFault ? null : describeDiscrepancy(record, evidence, details);
+  const ofSessions = evidence.kind === 'running' ? await sessionForwards(ports, state?.lab, record.name) : [];
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -209,6 +210,9 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
     image: spec.image,
     ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.labSettings.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
+    ...(ofSessions.length > 0 && {
+      sessionPorts: ofSessions.map(({ guestAddress: _, ...each }) => formatForward(each)),
+    }),
     shares: spec.shares,
     ...(isClosed && { ...accessOf(spec), internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { withoutHost } from '../../../../src/core/archive/portable.ts';
-import { loopbackOnlyPorts } from '../../../../src/core/guest/listeners.ts';
+import { addressToDial, leadsTo, loopbackOnlyPorts, parseListeners } from '../../../../src/core/guest/listeners.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { modelCli } from '../../cli/model-cli.ts';
@@ -53,4 +53,21 @@ test('a port counts as hidden only if all of its listeners are on localhost', ()
   ];
   const listing = listeners.map((each, index) => `   ${index}: ${each} 00000000:0000 0A 00000000:00000000`).join('\n');
   expect([...loopbackOnlyPorts(listing)]).toEqual([1, 2, 3]);
+});
+
+test.each([
+  ['00000000', '127.0.0.1', ['management', 'localhost', 'inventory']],
+  ['0'.repeat(32), '::1', ['management', 'localhost', 'inventory']],
+  ['0100007F', '127.0.0.1', ['localhost']],
+  [`${'0'.repeat(16)}FFFF00000100007F`, '127.0.0.1', ['localhost']],
+  [`${'0'.repeat(24)}01000000`, '::1', ['localhost']],
+  ['0A0A0A0A', '10.10.10.10', ['inventory']],
+  ['000000FD000000000000000002010000', 'fd00:0:0:0:0:0:0:102', []],
+])('a listener on %s is dialed at %s', (hex, address, reachedBy) => {
+  const [listener, ...others] = parseListeners(`listening ${hex}:0BB8 -oProxyCommand=x:0BB8 ${hex}:0000`);
+  expect([addressToDial(listener), listener.port, others]).toEqual([address, 3000, []]);
+  const entries = { management: undefined, localhost: '127.0.0.1', inventory: '10.10.10.10' };
+  const reaches = (fields) => leadsTo({ hostAddress: '127.0.0.1', hostPort: 1, guestPort: 3000, ...fields }, listener);
+  expect(Object.keys(entries).filter((name) => reaches({ guestAddress: entries[name] }))).toEqual(reachedBy);
+  expect([reaches({ protocol: 'udp' }), reaches({ guestPort: 3001 })]).toEqual([false, false]);
 });
