@@ -10,6 +10,7 @@ import { clientSuites } from './groups/clients.ts';
 import { networkSuites } from './groups/network.ts';
 import { provisionSuites } from './groups/provision.ts';
 import { restoreScaleSuites } from './groups/restore-scale.ts';
+import { sessionPortSuites } from './groups/session-ports.ts';
 import { shareSuites } from './groups/share.ts';
 import { shareGitSuites } from './groups/share-git.ts';
 import { shareWatchSuites } from './groups/share-watch.ts';
@@ -34,6 +35,7 @@ const withGuests = [
   changesSuites,
   cacheSuites,
   developSuites,
+  sessionPortSuites,
   bootSuites,
 ];
 

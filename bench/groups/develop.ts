@@ -1,8 +1,9 @@
 // What a developer's node costs: a command in its work directory, its pipes, its idle CPU time, and the memory that it gives back.
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../../test/lab/open-lab.ts';
+import { cpuMs, processesOf } from '../cpu-time.ts';
 import { debianManifest, openDebianLab, rootSkipReason, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
@@ -12,7 +13,6 @@ const common = { groups: ['develop'], skipReason: rootSkipReason };
 const idleMs = 30_000;
 /** Linux reports free pages in batches, every two seconds. */
 const reportingMs = 45_000;
-const msPerTick = 10;
 
 interface Project {
   readonly lab: Lab;
@@ -120,25 +120,6 @@ async function openProject(subject: Subject): Promise<Project> {
   await run(lab, ['up']);
   await lab.guest('meta', 'systemctl is-system-running --wait');
   return { lab: lab.with({ cwd }), exec: hasWorkdir ? ['exec', '--'] : ['exec', 'meta', '--'] };
-}
-
-/** QEMU, the switch and its gateway, the relay, virtiofsd and ssh all have a path of the lab on their command lines. */
-function processesOf({ folder }: Lab): number[] {
-  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
-  return pids.filter((pid) => {
-    try {
-      return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(folder);
-    } catch {
-      return false;
-    }
-  });
-}
-
-function cpuMs(pids: readonly number[]): number {
-  const ticks = pids.flatMap((pid) =>
-    readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ').slice(11, 13),
-  );
-  return msPerTick * ticks.reduce((sum, count) => sum + Number(count), 0);
 }
 
 function residentMiB(pid: number): number {
