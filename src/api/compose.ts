@@ -60,13 +60,23 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
   });
 }
 
-function otherLabs({ env, cwd }: LabLocation): OtherLabs {
+function otherLabs({ env, cwd, selected }: LabLocation): OtherLabs {
+  const read: OtherLabs['read'] = async (home) => {
+    const ports = composeState({ env, cwd, home });
+    if (!ports.ok) return null;
+    const state = await ports.value.store.read();
+    return state.ok && state.value !== null ? { name: ports.value.layout.name ?? null, state: state.value } : null;
+  };
   return {
-    async read(home) {
-      const ports = composeState({ env, cwd, home });
-      if (!ports.ok) return null;
-      const state = await ports.value.store.read();
-      return state.ok && state.value !== null ? { name: ports.value.layout.name ?? null, state: state.value } : null;
+    read,
+    async ofOtherCheckouts() {
+      const { labsOfOtherCheckouts } = await import('./selection/checkouts.ts');
+      const found = [];
+      for (const { name, home } of selected ? await labsOfOtherCheckouts(env, { ...selected, manifest: null }) : []) {
+        const lab = await read(home);
+        if (lab !== null) found.push({ name, state: lab.state });
+      }
+      return found;
     },
   };
 }
@@ -92,6 +102,7 @@ export function composeReadOnly(environment: Environment, { storesDigests = fals
         ...state.value,
         images: imageLookup(environment, layout),
         resources: createHostResources(),
+        otherLabs: otherLabs(environment),
         hostNetwork: { inspect: once(inspectNetwork) },
         home: createLabDirectory(layout),
         nodeFiles: { missing: findMissingFiles, probeShare: inspectShareAsCurrentUser },

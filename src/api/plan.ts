@@ -23,7 +23,9 @@ import {
 import { watchNotices } from '../core/shares/watch.ts';
 import type { CachePlan, MissingImage, RebuildPlan } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
-import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
+import { formatForward } from '../core/state/queries.ts';
+import { describeWarning, type Warning, warning } from '../core/warnings/catalog.ts';
+import { findYieldingForwards } from '../engine/assess/host-ports.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
 import { computePlan, withStartAdvice } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
@@ -105,6 +107,7 @@ export async function planLab(
     ...wayOutWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
     ...defaultRouteWarnings(plan.value),
     ...unusedDiskWarnings(labState, plan.value.nodes),
+    ...(await movedPortWarnings(ports, plan.value, labState)),
   ];
   const result = { ...checked, note: operationNote(labState, ports.processes), warnings };
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
@@ -125,6 +128,19 @@ export async function planLab(
   if (predicted?.ok === false) return predicted;
   const rebuild = forRebuild ? await planRebuild(withUrls, request) : null;
   return ok({ ...result, ...(predicted && { cache: predicted.value }), ...(rebuild && { rebuild }) });
+}
+
+async function movedPortWarnings(ports: ReadOnlyPorts, { nodes }: Plan, state: LabState | null): Promise<Warning[]> {
+  const inspection = await ports.inspection();
+  const warnings: Warning[] = [];
+  for (const { name, desired } of nodes) {
+    for (const [forward, lab] of await findYieldingForwards(inspection, state, {
+      name,
+      forwards: desired?.ports ?? [],
+    }))
+      warnings.push(warning('forward_moved_for_checkout', { forward: formatForward(forward), lab, to: null }));
+  }
+  return warnings;
 }
 
 async function checkHost(

@@ -46,6 +46,8 @@ export interface LabRegistry {
 export interface OtherLabs {
   /** Returns null if the directory has no state that this user can read. An unregistered lab has no name. */
   readonly read: (home: string) => Promise<{ readonly name: string | null; readonly state: LabState } | null>;
+  /** The labs that the selected lab's project has in other checkouts of its repository. May run Git. */
+  readonly ofOtherCheckouts: () => Promise<readonly { readonly name: string; readonly state: LabState }[]>;
 }
 
 export interface Directories {

@@ -70,6 +70,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     },
     processes: modelProcesses(host, options.pid ?? 1),
     resources: modelResources(host),
+    otherLabs: { read: () => Promise.resolve(null), ofOtherCheckouts: () => Promise.resolve([]) },
     store: options.store,
     lockQueue: createMemoryLockQueue(),
     nodeFiles: modelNodeFiles(host),

@@ -112,7 +112,7 @@ export const hostTexts = {
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
     details: [
       'A busy fixed port fails only its own node. A command that would first stop, resize or replace that node is refused as a whole.',
-      'An SSH port or an automatic port does not fail a start, but moves to a free port.',
+      'An SSH port, an automatic port or a port that another checkout of the repository has does not fail a start, but moves to a free port.',
       'After destroy, a clone asks for its fixed ports again, and fails while its source uses them.',
     ],
   }),

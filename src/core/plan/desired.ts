@@ -134,7 +134,8 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
     const record = nodes[name];
     if (record === undefined) continue;
     const disks = withMountOptions(record.spec.disks, desired.spec.disks);
-    nodes[name] = markDisksPersistent({ ...record, spec: { ...record.spec, disks } }, desired.spec.disks);
+    const { hostPorts: _, ...rest } = record;
+    nodes[name] = markDisksPersistent({ ...rest, spec: { ...record.spec, disks } }, desired.spec.disks);
   }
   const { serverAddresses: _, ...kept } = withPlannedGroups(state.lab, state, plan);
   const lab: LabRecord = {

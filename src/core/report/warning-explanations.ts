@@ -88,6 +88,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The host port of a forward is in use, so the forward moved to a free port. To see the current ports, run paddock status.',
   forward_moved_in_copy:
     'Two labs cannot listen on the same host port, so the forward has another port in the copy. To see the current ports, run paddock status.',
+  forward_moved_for_checkout:
+    'Another worktree or clone of the repository has the fixed host port, so the forward gets a free port and keeps it. To see the current ports, run paddock status.',
   forwards_not_open: 'The node is not running, so its port forwards are closed. To open them, run paddock start NODE.',
   forwards_closed:
     'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',

@@ -1,5 +1,6 @@
 // The host ports that Paddock chose for forwards. Plans compare forwards as the manifest requests them, so a choice is
-// never drift. A forward with a chosen port is movable: it is either automatic, or a fixed forward of a clone.
+// never drift. A forward with a chosen port is movable: it is automatic, or a fixed forward that has moved in a
+// clone or for another checkout.
 import type { NodeName } from '../base/primitives.ts';
 import { automaticPort, type PortForward } from '../spec/spec.ts';
 import type { AppliedNode, LabState } from './model.ts';
@@ -11,17 +12,19 @@ export type HostPorts = NonNullable<AppliedNode['hostPorts']>;
 export function chosenPorts(state: LabState | null, name: NodeName, requested: readonly PortForward[]): HostPorts {
   const known = state?.lab?.applied[name]?.hostPorts ?? portsOfLastVm(state, name, requested);
   const chosen: Record<string, number> = {};
-  for (const key of requested.map(formatForward)) {
-    const port = known[key];
-    if (port !== undefined) chosen[key] = port;
+  for (const forward of requested) {
+    const port = known[formatForward(forward)];
+    if (port !== undefined && port !== forward.hostPort) chosen[formatForward(forward)] = port;
   }
   return chosen;
 }
 
-/** A node that is being created, or whose state was rebuilt, has its automatic ports only in the record of its VM. */
+/** A node that is being created, or whose state was rebuilt, has its chosen ports only in its own record. */
 function portsOfLastVm(state: LabState | null, name: NodeName, requested: readonly PortForward[]): HostPorts {
   const record = state?.nodes[name];
-  if (record === undefined || record.phase === 'destroyed' || !requested.some(isAutomatic)) return {};
+  if (record === undefined || record.phase === 'destroyed') return {};
+  if (record.hostPorts !== undefined) return record.hostPorts;
+  if (!requested.some(isAutomatic)) return {};
   const fixed = new Set(formatForwards([...requested, ...(state?.lab?.applied[name]?.ports ?? [])]));
   const ports: Record<string, number> = {};
   for (const active of activeForwards(record)) {
@@ -58,7 +61,10 @@ export function inheritHostPorts(state: LabState, next: AppliedNode): AppliedNod
 export function recordHostPorts(state: LabState, name: NodeName, chosen: HostPorts): LabState {
   const { lab } = state;
   const applied = lab?.applied[name];
-  if (lab === null || applied === undefined) return state;
+  if (lab === null || applied === undefined) {
+    const record = state.nodes[name];
+    return record ? { ...state, nodes: { ...state.nodes, [name]: { ...record, hostPorts: chosen } } } : state;
+  }
   const updated = withHostPorts(applied, { ...applied.hostPorts, ...chosen });
   return { ...state, lab: { ...lab, applied: { ...lab.applied, [name]: updated } } };
 }

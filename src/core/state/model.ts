@@ -214,6 +214,8 @@ export interface NodeRecord extends NodeResources {
   readonly hasImageOverride?: true;
   /** Set once `vm_ssh_port` has changed. Read it with `guestSshPorts`. */
   readonly guestSshPorts?: readonly number[];
+  /** The host ports of a new node with fixed forwards, by forward, until it has an applied configuration. */
+  readonly hostPorts?: Infer<typeof hostPortsSchema>;
   /** It can outlast its process. Read it with `vmFaults`. */
   readonly vmFaults?: VmFaultRecord;
 }
@@ -224,6 +226,8 @@ export interface NodeRecord extends NodeResources {
  */
 export type RegistrationStatus = 'recorded' | 'lost' | 'newer';
 
+export const hostPortsSchema = recordOf(/^[\d.]+:(?:auto|\d+):[\d.:]+(?:\/udp)?$/u, positiveInt);
+
 export type AppliedNode = Infer<typeof appliedNodeSchema>;
 export const appliedNodeSchema = z.strictObject({
   spec: nodeSpecSchema,
@@ -232,7 +236,7 @@ export const appliedNodeSchema = z.strictObject({
   /** The forwards as the manifest requests them. */
   ports: z.array(portForwardSchema),
   /** The host ports that Paddock chose, by the formatted entry of `ports`. Absent if it chose none. */
-  hostPorts: recordOf(/^[\d.]+:(?:auto|\d+):[\d.:]+(?:\/udp)?$/u, positiveInt).exactOptional(),
+  hostPorts: hostPortsSchema.exactOptional(),
   sessions: sessionOptionsSchema.exactOptional(),
   /** Position in the manifest, from 0. The control role passes to the first remaining node. */
   order: nonNegativeInt,

@@ -19,6 +19,7 @@ import {
   appliedNodeSchema,
   fenceSchema,
   guestRecordSchema,
+  hostPortsSchema,
   labPath,
   labRecordSchema,
   type LabState,
@@ -95,6 +96,7 @@ export const storedNodeSchema = z.strictObject({
   hasImageOverride: z.literal(true).exactOptional(),
   vmFaults: vmFaultRecordSchema.exactOptional(),
   guestSshPorts: z.array(positiveInt).exactOptional(),
+  hostPorts: hostPortsSchema.exactOptional(),
 });
 
 type StoredRecreation = Infer<typeof storedRecreationSchema>;

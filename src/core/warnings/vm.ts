@@ -18,6 +18,8 @@ export const vmWarningTexts = {
     `the host port of forward ${f.forward} is in use, so the forward moved to port ${f.to}`,
   forward_moved_in_copy: (f: { forward: string; to: number }) =>
     `forward ${f.forward} moved to host port ${f.to} in this lab`,
+  forward_moved_for_checkout: (f: { forward: string; lab: string; to: number | null }) =>
+    `lab ${f.lab} of another checkout has the host port of forward ${f.forward}, so the forward ${f.to === null ? 'will move to a free port' : `moved to port ${f.to}`}`,
   forwards_not_open: (f: OnNode, run: CommandFormatter) =>
     `not running, so its port forwards are closed. To open them, run ${run(['start', f.node])}`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>

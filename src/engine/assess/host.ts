@@ -9,6 +9,7 @@ import { checkHumanMonitor, findPortConflicts, type ForwardRequest } from '../pr
 import { preflight } from '../preflight/preflight.ts';
 import type { OperationInputs } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { findYieldingForwards } from './host-ports.ts';
 import type { NodeNeed, Review } from './needs.ts';
 import { type HostNeed, launchesVm, preflightRequest, type Workload } from './workload.ts';
 
@@ -30,7 +31,7 @@ export interface Assessment extends Review, HostAssessment {
 
 export async function assessHost(ports: EnginePorts, request: HostRequest): Promise<Result<HostAssessment>> {
   const { needs, userData = new Map() } = request;
-  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, forwardRequests(request));
+  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, await forwardRequests(ports, request));
   const forwards = new Map(needs.map((node) => [node.name, node.forwards]));
   const inputs = { forwards, portConflicts, userData };
   const required = preflightRequest(ports, request);
@@ -45,14 +46,18 @@ export async function assessHost(ports: EnginePorts, request: HostRequest): Prom
 }
 
 /** Lists the forwards whose host ports must be free. In a plan, a port that one of the VMs holds can pass to another. */
-function forwardRequests({ state, plan, needs, isAllOrNothing = false }: HostRequest): readonly ForwardRequest[] {
+async function forwardRequests(
+  ports: EnginePorts,
+  { state, plan, needs, isAllOrNothing = false }: HostRequest,
+): Promise<readonly ForwardRequest[]> {
   const heldInPlan = new Set(plan === null ? [] : needs.flatMap((node) => transferablePorts(state, node)));
   const requests: ForwardRequest[] = [];
   for (const node of needs) {
     const { name, need, launched } = node;
     if (need === 'nothing') continue;
     const held = new Set([...heldPorts(node), ...heldInPlan]);
-    const forwards = opensPorts(node) ? forwardsToCheck(state, node).filter((each) => !held.has(portKey(each))) : [];
+    const wanted = opensPorts(node) ? await forwardsToCheck(ports, state, node) : [];
+    const forwards = wanted.filter((each) => !held.has(portKey(each)));
     const isDisruptive = need === 'replace' || need === 'resize' || (need === 'restart' && launched === 'own');
     requests.push({ node: name, forwards, isDisruptive: isDisruptive || isAllOrNothing });
   }
@@ -60,11 +65,18 @@ function forwardRequests({ state, plan, needs, isAllOrNothing = false }: HostReq
 }
 
 /** Any port will do for a movable forward, so only its address is checked. */
-function forwardsToCheck(state: LabState | null, { name, forwards }: HostNeed): readonly PortForward[] {
+async function forwardsToCheck(
+  ports: EnginePorts,
+  state: LabState | null,
+  node: HostNeed,
+): Promise<readonly PortForward[]> {
+  const { name, forwards } = node;
   const chosen = chosenPorts(state, name, forwards);
-  const movable = forwards.filter((forward) => isMovable(forward, chosen));
+  const yielding = await findYieldingForwards(ports, state, node);
+  const mayMove = (forward: PortForward): boolean => isMovable(forward, chosen) || yielding.has(forward);
+  const movable = forwards.filter(mayMove);
   const byAddress = new Map(movable.map((forward) => [forward.hostAddress, { ...forward, hostPort: automaticPort }]));
-  return [...forwards.filter((forward) => !isMovable(forward, chosen)), ...byAddress.values()];
+  return [...forwards.filter((forward) => !mayMove(forward)), ...byAddress.values()];
 }
 
 /** A running VM does not give up the port of a movable forward that it keeps. */

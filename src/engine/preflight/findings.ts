@@ -56,11 +56,12 @@ export interface DiskToReattach {
 }
 
 /** Ports that write nothing, download nothing and need no QEMU. */
-export interface PlanCheckPorts extends Pick<EnginePorts, 'layout' | 'identifiers' | 'processes' | 'hostNetwork'> {
+export interface PlanCheckPorts
+  extends Pick<EnginePorts, 'layout' | 'identifiers' | 'processes' | 'hostNetwork' | 'otherLabs'> {
   readonly events: Pick<EnginePorts['events'], 'emit'>;
   readonly images: Pick<EnginePorts['images'], 'availability' | 'resolve'>;
   readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing' | 'probeShare'>;
-  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace' | 'uid'>;
+  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace' | 'uid' | 'checkPort'>;
   readonly shareServers: Pick<EnginePorts['shareServers'], 'find'>;
   readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated'> & {
     readonly features: (arch: PreflightRequest['arch']) => Promise<Result<{ readonly nineP: boolean }>>;

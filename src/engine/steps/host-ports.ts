@@ -12,7 +12,7 @@ import {
 } from '../../core/state/host-ports.ts';
 import { formatForward, hostPortKey, reservedPorts } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import { freeHostPort } from '../assess/host-ports.ts';
+import { findYieldingForwards, freeHostPort } from '../assess/host-ports.ts';
 import { workingForwards } from '../inspect/forwards.ts';
 import { getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { StateSession } from '../runtime/state-session.ts';
@@ -48,8 +48,12 @@ export async function settleForwards(
 ): Promise<Result<readonly PortForward[]>> {
   const { ports, session, name, forwards } = context;
   const chosen = { ...chosenPorts(session.state, name, forwards) };
-  const movable = forwards.filter((forward) => isMovable(forward, chosen));
-  if (movable.length === 0) return ok(forwards);
+  const yielding = await findYieldingForwards(ports, session.state, context);
+  const movable = forwards.filter((forward) => isMovable(forward, chosen) || yielding.has(forward));
+  const applied = session.state.lab?.applied[name];
+  // A new node also records its fixed ports, so that a checkout which starts at the same time sees them.
+  const isClaiming = applied === undefined && !forwards.every(isAutomatic);
+  if (movable.length === 0 && !isClaiming) return ok(forwards);
   const held = new Set(vm === 'running' ? (await workingForwards(ports, getNodeRecord(context))).map(hostPortKey) : []);
   const fixed = fixedPorts(session.state, context.plannedForwards);
   const isUsable = async (forward: PortForward): Promise<boolean> => {
@@ -60,16 +64,19 @@ export async function settleForwards(
   const moves: Warning[] = [];
   for (const forward of movable) {
     const current = onChosenPort(forward, chosen);
-    if (await isUsable(current)) continue;
+    const lab = yielding.get(forward);
+    if (lab === undefined && (await isUsable(current))) continue;
     const free = await withReservedPorts(context, (reserved) => freeHostPort(ports, forward, reserved));
     if (!free.ok) return free;
     chosen[formatForward(forward)] = free.value;
-    if (!isAutomatic(current))
-      moves.push(warning('forward_moved', { forward: formatForward(current), to: free.value }));
+    const move = { forward: formatForward(current), to: free.value };
+    if (lab !== undefined) moves.push(warning('forward_moved_for_checkout', { ...move, lab }));
+    else if (!isAutomatic(current)) moves.push(warning('forward_moved', move));
   }
-  const applied = session.state.lab?.applied[name];
-  if (applied !== undefined && Object.entries(chosen).some(([key, port]) => applied.hostPorts?.[key] !== port)) {
-    const recorded = await record({ change: (state) => recordHostPorts(state, name, chosen) });
+  if (isClaiming || (applied && Object.entries(chosen).some(([key, port]) => applied.hostPorts?.[key] !== port))) {
+    const claimed = Object.fromEntries(forwards.map((forward) => [formatForward(forward), forward.hostPort]));
+    const hostPorts = { ...(isClaiming && claimed), ...chosen };
+    const recorded = await record({ change: (state) => recordHostPorts(state, name, hostPorts) });
     if (!recorded.ok) return recorded;
   }
   for (const moved of moves) ports.events.emit({ kind: 'warning', node: name, warning: moved });

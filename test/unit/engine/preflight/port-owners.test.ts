@@ -24,7 +24,10 @@ async function clash(wanted, { name = 'shop', isRunning = true, isReadable = tru
     {
       ...allTaken(ports),
       hypervisor: { ...ports.hypervisor, listVms: () => (isRunning ? vms : []) },
-      otherLabs: { read: (home) => Promise.resolve(isReadable && home === '/labs/shop' ? { name, state } : null) },
+      otherLabs: {
+        ofOtherCheckouts: () => Promise.resolve([]),
+        read: (home) => Promise.resolve(isReadable && home === '/labs/shop' ? { name, state } : null),
+      },
     },
     upRequest(manifest(host('meta', `"${wanted.replace('SSH', state.nodes.web.sshPort)}"`))),
   );
