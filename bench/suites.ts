@@ -3,6 +3,7 @@ import { bootSuites } from './groups/boot.ts';
 import { cacheSuites } from './groups/cache.ts';
 import { changesSuites } from './groups/changes.ts';
 import { developSuites } from './groups/develop.ts';
+import { upFromSuites } from './groups/up-from.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
 import { memorySuites } from './groups/memory.ts';
@@ -36,6 +37,7 @@ const withGuests = [
   cacheSuites,
   developSuites,
   sessionPortSuites,
+  upFromSuites,
   bootSuites,
 ];
 

@@ -5,14 +5,33 @@
 # remove_old_binds INPUT: unmounts the binds of fstab that the stage's input no longer has. A guest boots once more with
 # its old fstab after its shares have changed.
 remove_old_binds() {
-  local input="$1" target type
+  local input="$1" target type options
   [ -f /etc/fstab ] || return 0
-  sed -n '/^# paddock shares begin/,/^# paddock shares end/p' /etc/fstab | while read -r _ target type _; do
+  sed -n '/^# paddock shares begin/,/^# paddock shares end/p' /etc/fstab | while read -r _ target type options _; do
     [ "$type" = none ] || continue
     unescape_mount_path "$target"
-    grep -qxF -e "dir - - $REPLY" -e "same - - $REPLY" "$input" || umount -l "$REPLY" 2>/dev/null
+    if grep -qxF -e "dir - - $REPLY" -e "same - - $REPLY" "$input"; then continue; fi
+    umount -l "$REPLY" 2>/dev/null
+    # The login user owns this mount point, which may now be the main checkout of make_git_mount_point.
+    case $options in *rbind*) rmdir "$REPLY" 2>/dev/null ;; esac
   done
   return 0
+}
+
+# discard_foreign_build PATH: a virtual environment names the path of its checkout. Cargo, CMake, Maven and make compare
+# only times, so they would take another checkout's newer outputs for current. The rename keeps a part from surviving.
+discard_foreign_build() {
+  local store="$GUEST_DIRS$1" discarded="$GUEST_DIRS.discarded" marker
+  marker=$(find "$store" -maxdepth 2 -name node_modules -prune -o \( -name pyvenv.cfg -o -name .rustc_info.json \
+    -o -name CMakeCache.txt -o -name maven-status -o -name '*.o' \) -print 2>/dev/null | head -n 1)
+  rm -rf "$discarded"
+  [ -n "$marker" ] || return 0
+  if mv "$store" "$discarded"; then
+    repair "$1 starts empty, because it was built for another checkout"
+    rm -rf "$discarded"
+  else
+    warn "$1: was built for another checkout, and cannot be emptied"
+  fi
 }
 
 # make_git_mount_point PATH USER: the main checkout belongs to root, so that Git refuses it. It has no files here, and

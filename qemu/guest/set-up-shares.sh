@@ -3,6 +3,7 @@
 # Global SHARE_PATH: the mount point of the latest share, or empty if that share is not mounted.
 
 # Input lines:
+#   moved - - PATH        a directory of `guest_dirs` that a copy has from another checkout
 #   git - - PATH          the mount point of a worktree's Git directory
 #   share TAG ro|rw PATH
 #   dir - - PATH          a directory of `guest_dirs` in the preceding share
@@ -17,6 +18,7 @@ stage_shares() {
   remove_old_binds "$WORK_DIR/shares.input" </dev/null
   while read -r keyword tag mode path; do
     case $keyword in
+      moved) discard_foreign_build "$path" ;;
       git) make_git_mount_point "$path" "$user" 2>/dev/null ;;
       share) prepare_share "$tag" "$type" "$path" "$mode" "$user" ;;
       dir) [ -z "$SHARE_PATH" ] || prepare_guest_dir "$path" "$user" ;;

@@ -1,5 +1,6 @@
 // Computes the plan for a lab without changing it.
 import { predictsRebuild, usesCache } from '../core/copy/cache-setting.ts';
+import { withMovedForwards } from '../core/copy/other-manifest.ts';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
@@ -27,6 +28,7 @@ import { formatForward } from '../core/state/queries.ts';
 import { describeWarning, type Warning, warning } from '../core/warnings/catalog.ts';
 import { findYieldingForwards } from '../engine/assess/host-ports.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
+import { checkSource } from '../engine/commands/copies/up-from.ts';
 import { computePlan, withStartAdvice } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/shares/inspect.ts';
@@ -44,6 +46,8 @@ interface PlanOptions extends ManifestLocation, ProtectionRequest {
   readonly scope: readonly string[] | null;
   /** Supplies the host's proxy variables. */
   readonly env?: HostEnvironment;
+  /** The source of `up --from`. */
+  readonly from?: ReadOnlyPorts | undefined;
   /** Lets the plan predict the use of the cache. An undefined `option` follows `vm_cache`. */
   readonly cache?: { readonly option: boolean | undefined; readonly ports: () => Promise<Result<LabPorts>> };
 }
@@ -57,6 +61,8 @@ export interface CheckedPlan {
   readonly warnings: readonly Warning[];
   readonly cache?: CachePlan;
   readonly rebuild?: RebuildPlan;
+  /** The lab from which `up --from` would copy these nodes. */
+  readonly copy?: { readonly from: string; readonly nodes: readonly string[] };
   /** An option overrides `vm_cache: true`, so the suggested commands need it too. */
   readonly avoidsCache?: true;
 }
@@ -64,7 +70,7 @@ export interface CheckedPlan {
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(
   ports: ReadOnlyPorts,
-  { scope, env = {}, cache, ...location }: PlanOptions,
+  { scope, env = {}, cache, from, ...location }: PlanOptions,
 ): Promise<Result<CheckedPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
@@ -84,11 +90,14 @@ export async function planLab(
   if (!untracked.ok) return untracked;
   const provisioning = await loadProvisioning(ports, manifest.value, env);
   if (!provisioning.ok) return provisioning;
+  const copy = from ? await checkSource(from, ports, { desired, source, sha256: ports.identifiers.sha256 }) : ok(null);
+  if (!copy.ok) return copy;
   const plan = computePlan(ports, {
     desired,
     source,
     provisioning: provisioning.value,
     state: labState,
+    copied: copy.value?.state.nodes,
     scope: selected.value,
   });
   if (!plan.ok) return plan;
@@ -102,7 +111,9 @@ export async function planLab(
     if (!disks.ok) return disks;
   }
 
-  const checked = await checkHost(ports, withStartAdvice(ports, plan.value, labState), labState, manifest.value);
+  const advised = withStartAdvice(ports, plan.value, labState);
+  const moved = copy.value === null ? advised : withMovedForwards(advised, copy.value.state);
+  const checked = await checkHost(ports, moved, labState, manifest.value);
   const warnings = [
     ...wayOutWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
     ...defaultRouteWarnings(plan.value),
@@ -110,6 +121,10 @@ export async function planLab(
     ...(await movedPortWarnings(ports, plan.value, labState)),
   ];
   const result = { ...checked, note: operationNote(labState, ports.processes), warnings };
+  if (copy.value !== null) {
+    const nodes = copy.value.plan.nodes.map(({ spec }) => spec.name);
+    return ok({ ...result, copy: { from: copy.value.name, nodes } });
+  }
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
   const choice = { option: cache?.option, desired, state: labState };
   const [forUp, forRebuild] = [usesCache('up', choice), predictsRebuild(result.plan, choice)];

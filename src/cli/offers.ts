@@ -1,9 +1,10 @@
 // On a terminal, turns the advice of some errors into a question. run.ts follows the advice and repeats the command.
+import { askUser } from '../api/compose.ts';
 import { holdsHome } from '../api/selection/project.ts';
 import { oneLine, shellQuote } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import type { Failure } from '../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
 import type { CallName } from '../core/traits.ts';
 import { commandArguments, formatCommand } from '../ui/errors.ts';
@@ -55,6 +56,16 @@ export async function findOffer(
   if (advice === undefined || others.some(([name]) => name !== advice)) return null;
   const proposal = await rules[command]?.[advice]?.(next, invocation);
   return proposal ? { advice, ...proposal } : null;
+}
+
+/** Precedes `up`, instead of following its error. Returns the lab to copy, if there is one and the user accepts. */
+export async function offerCopy(invocation: Invocation): Promise<Result<string | undefined>> {
+  const lab = await (await import('../api/up-from.ts')).findSource(invocation);
+  if (lab === null) return ok(undefined);
+  const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Start from a copy of its disks, which includes any secrets on them? No builds new nodes.`;
+  const answer = await askUser(invocation.environment, question);
+  if (answer === null) return fail(failure('declined', { command: 'up', typed: null, expected: 'y' }));
+  return ok(answer ? lab.name : undefined);
 }
 
 /** A session with a command may be part of a script that runs in a terminal. */

@@ -36,6 +36,7 @@ const flags = {
   restart: '--restart',
   rollback: '--rollback',
   cache: '--cache',
+  fromLab: '--from',
   shares: '--shares',
   deletePersistent: '--delete-persistent',
   ignoreManifest: '--ignore-manifest',

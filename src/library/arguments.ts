@@ -38,6 +38,7 @@ const rules = {
   file: ['a path', (value) => isText(value) && value !== '' && value !== '-'],
   force: flag,
   from: list,
+  fromLab: text,
   guestPort: ['a port number or a string such as 5353/udp', (value) => typeof value === 'number' || isText(value)],
   home: text,
   ignore: ['an array of strings', (value) => Array.isArray(value) && Array.from(value).every(isText)],

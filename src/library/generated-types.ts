@@ -539,6 +539,8 @@ export type ReasonCode =
   | 'snapshot_not_found'
   | 'snapshot_restore_unfinished'
   | 'snapshot_unusable'
+  | 'source_differs'
+  | 'source_not_copied'
   | 'ssh_config_left_alone'
   | 'ssh_config_path'
   | 'state_damaged'

@@ -16,11 +16,21 @@ export { PaddockError } from './error.ts';
 const defaultLogLines = 100;
 
 const commands = {
-  plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
+  plan: { accepts: ['nodes', 'cache', 'fromLab'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes', 'check'], concurrent: true },
   changes: { accepts: ['nodes', 'save', 'since', 'until', 'patch', 'showPrivate', 'all', 'ignore'], concurrent: true },
   up: {
-    accepts: ['nodes', 'provision', 'cache', 'resetCorruptDisks', 'expectPlan', 'yes', 'approve', 'parallel'],
+    accepts: [
+      'nodes',
+      'provision',
+      'cache',
+      'fromLab',
+      'resetCorruptDisks',
+      'expectPlan',
+      'yes',
+      'approve',
+      'parallel',
+    ],
     readsManifest: true,
   },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },

@@ -87,6 +87,11 @@ export interface CacheOptions {
   readonly cache?: boolean | undefined;
 }
 
+export interface FromOptions {
+  /** The name or the directory of a lab. An empty lab starts from a copy of its disks, secrets included. `plan` only previews that. */
+  readonly fromLab?: string | undefined;
+}
+
 export interface ProvisionOptions extends NodeOptions, ParallelOptions {
   /** Runs only this step, even if it has run before. */
   readonly step?: string | undefined;
@@ -105,7 +110,7 @@ export interface ApprovalOptions extends CallOptions {
     | undefined;
 }
 
-export interface UpOptions extends ApplyOptions, StepOptions, CacheOptions, ApprovalOptions {
+export interface UpOptions extends ApplyOptions, StepOptions, CacheOptions, FromOptions, ApprovalOptions {
   /** Saves each data disk that proves to be corrupt as a snapshot, and reformats it. Needs `yes` or `approve`. */
   readonly resetCorruptDisks?: boolean | undefined;
 }
@@ -139,7 +144,7 @@ export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions
 export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
-  plan(options?: NodeOptions & CacheOptions): Promise<Plan>;
+  plan(options?: NodeOptions & CacheOptions & FromOptions): Promise<Plan>;
   /** With `check`, also logs in to the guests and sets `healthy`. An unhealthy node does not make the call fail. */
   status(options?: NodeOptions & { readonly check?: boolean | undefined }): Promise<Status>;
   /** Compares the guests with a record. With only `save`, it records them and compares nothing. */

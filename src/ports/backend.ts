@@ -521,6 +521,8 @@ export interface LoadRequest extends SavedFiles {
 }
 
 export interface FreezeVmRequest extends SavedFiles {
+  /** The tag of the saved disks to read. The layers belong to `tag`. */
+  readonly savedAs: string;
   /** The saved size of each of `disks`. */
   readonly sizesBytes: readonly number[];
   /** The base image. The root layer holds only the differences from it, and names it without a directory. */

@@ -41,6 +41,7 @@ interface PlanView {
   readonly rebuild?: RebuildPlan | undefined;
   readonly avoidsCache?: boolean | undefined;
   readonly warnings?: readonly Warning[];
+  readonly copy?: { readonly from: string; readonly nodes: readonly string[] } | undefined;
 }
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
@@ -63,6 +64,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.nodes.filter(isClosed).flatMap(({ desired }) => desired?.spec ?? []),
       warningMessages(view.warnings ?? [], view.commandOptions),
     ),
+    section('Copy:', view.copy ? [`  ${view.copy.nodes.join(', ')}: from the disks of lab ${view.copy.from}`] : []),
     section('Steps:', stepPlanLines(steps, view.commandOptions)),
     section('Cache:', cacheLines(plan, view)),
     section(
@@ -101,7 +103,7 @@ function alternatives(plan: Plan, view: PlanView): readonly (readonly string[])[
 }
 
 function nextCommands(plan: Plan, view: PlanView): readonly string[] {
-  const commands = planCommands(plan).map((command) => [...command, ...cacheFlags(command[0], view)]);
+  const commands = planCommands(plan).map((command) => [...command, ...sourceFlags(command[0], view)]);
   return formatSuggestions(commands, view.commandOptions);
 }
 
@@ -110,7 +112,8 @@ function cacheLines({ scope }: Plan, { cache, rebuild }: PlanView): readonly str
   return cache === undefined ? [] : cachePlanLines(cache, 'up --cache');
 }
 
-function cacheFlags(command: string | undefined, { cache, rebuild, avoidsCache }: PlanView): readonly string[] {
+function sourceFlags(command: string | undefined, { cache, rebuild, avoidsCache, copy }: PlanView): readonly string[] {
+  if (copy !== undefined) return command === 'up' ? ['--from', copy.from] : [];
   if (avoidsCache === true) return command === 'up' || command === 'recreate' ? ['--no-cache'] : [];
   // Without `cache`, the prediction comes from `vm_cache`, and no command needs a flag.
   if (cache === undefined) return [];

@@ -24,8 +24,8 @@ interface PlanContext extends Pick<SuggestionContext, 'commandOptions'> {
 }
 
 export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext, verbose = false): FinalOutcome {
-  const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings } = planned;
-  const view = { probed, commandOptions, note, missingImages, cache, rebuild, avoidsCache, warnings };
+  const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings, copy } = planned;
+  const view = { probed, commandOptions, note, missingImages, cache, rebuild, avoidsCache, warnings, copy };
   return withNotices(
     success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }),
     notices,

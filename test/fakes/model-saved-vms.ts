@@ -66,11 +66,11 @@ export function modelSavedVms(host: ModelHost): SavedVms<VmTarget> {
         Object.assign(vm, { cpus, memoryBytes, awaitsMemory: false }, JSON.parse(host.files.get(memoryFile(request))));
         return ok(undefined);
       }),
-    freezeVm: ({ node }, { directory, disks, tag }) =>
+    freezeVm: ({ node }, { directory, disks, tag, savedAs }) =>
       effect(`freeze ${node}`, () => {
         const layers = disks.map((_file, index) => labPaths.savedLayer(directory, tag, index));
         for (const [index, layer] of layers.entries())
-          host.files.set(layer, JSON.stringify({ contents: snapshotOf(disks[index], tag).contents }));
+          host.files.set(layer, JSON.stringify({ contents: snapshotOf(disks[index], savedAs).contents }));
         return ok({ layers, firmwareVars: null });
       }),
     deleteSavedVm: (_running, { name }, files) =>

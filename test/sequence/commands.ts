@@ -1,7 +1,7 @@
 // The commands that a sequence draws from. Each has its effect on the model next to its real execution.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { involves } from '../fakes/fault-labels.ts';
+import { involves, isVmFault } from '../fakes/fault-labels.ts';
 import { faultCommands, hasVmFault, refuseVmFaults } from './faults.ts';
 import {
   blockBytes,
@@ -239,6 +239,21 @@ export const commandKinds: Record<string, CommandKind> = {
       model.labs[command.to] = newLab(nodes);
       const options = `${option('snapshot', command.snapshot)} ${option('disk-only', command.diskOnly)}`;
       return (world) => world.paddock(command.lab, `clone ${command.to} ${options}`);
+    },
+  },
+  upFrom: {
+    feature: 'copies',
+    weight: 3,
+    choices: () => ({ lab, to: lab }),
+    apply(command, { model, lab, refuse }) {
+      if (lab.nodes.db === undefined || lab.awaitsSetup || !isEmpty(model.labs[command.to])) return null;
+      if (lab.faults.some(isVmFault)) refuse('source_not_copied');
+      const copy = (model.labs[command.to] = newLab(lab.nodes));
+      for (const [name, each] of Object.entries(copy.nodes)) {
+        each.power = 'running';
+        provision(model, copy, name);
+      }
+      return (world) => bringUp(world, command.to, `up --from ${command.lab}`, model);
     },
   },
   export: {

@@ -43,11 +43,15 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly deletePersistent?: boolean | undefined;
   /** `up` and `recreate` use and save templates, and `plan` predicts their use. If absent, `vm_cache` decides. */
   readonly cache?: boolean | undefined;
+  /** `up` and `plan`: the name or the directory of the lab whose disks an empty lab starts from. */
+  readonly fromLab?: string | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
   readonly restart?: boolean | undefined;
   /** `reload` only: also applies changed shares. */
   readonly shares?: boolean | undefined;
 }
+
+type PlanRequest = ManifestRequest & NodesRequest & Pick<ApplyRequest, 'cache' | 'fromLab'>;
 
 export interface Applied extends ChangeResult {
   readonly source: PlanSource;
@@ -92,18 +96,22 @@ export async function validate(
 }
 
 export async function plan(
-  { file = null, nodes = null, ignoresProtection, cache }: ManifestRequest & NodesRequest & Pick<ApplyRequest, 'cache'>,
+  { file = null, nodes = null, ignoresProtection, cache, fromLab }: PlanRequest,
   context: OperationContext,
 ): Promise<Result<Planned>> {
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
   const { planLab } = await import('../plan.ts');
+  const source =
+    fromLab === undefined ? ok(undefined) : await (await import('../up-from.ts')).readSource(fromLab, context);
+  if (!source.ok) return source;
   const planned = await planLab(ports.value, {
     file,
     cwd: context.cwd,
     scope: nodes,
     env: context.env,
     ignoresProtection,
+    from: source.value,
     cache: { option: cache, ports: () => context.ports() },
   });
   if (!planned.ok) return planned;
@@ -171,10 +179,14 @@ async function applyManifest(
   context: OperationContext,
 ): Promise<Result<Applied>> {
   const { manifest, prefetch } = application;
+  const { fromLab } = application.request;
   const planned = await plannedRequest(ports, application, context);
   if (!planned.ok) return planned;
   let report: Result<OperationReport>;
-  if (isCached(application)) {
+  if (fromLab !== undefined) {
+    const { convergeFrom } = await import('../up-from.ts');
+    report = await convergeFrom(fromLab, ports, planned.value, context);
+  } else if (isCached(application)) {
     const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
     const { readSteps } = await import('../provisioning.ts');
     const request = { ...planned.value, readSteps: () => readSteps(ports, manifest, context.env) };

@@ -54,8 +54,8 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
   });
 }
 
-/** The commands in the clone's warnings and failures must not act on the source. */
-function withOwnEvents(ports: LabPorts, target: CloneRequest['target'], { env }: OperationContext): LabPorts {
+/** The commands in the warnings and failures of a second lab must not act on the selected lab. */
+export function withOwnEvents(ports: LabPorts, target: CloneRequest['target'], { env }: OperationContext): LabPorts {
   // A server does not know the lab's name on the client.
   if ('sibling' in target) return ports;
   // --lab would conflict with PADDOCK_HOME.

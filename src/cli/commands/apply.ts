@@ -1,11 +1,19 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
 import { operations } from '../../api/operations.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import type { PlannedCommand } from '../../core/plan/model.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
 import { changeOutcome, noticeLines, planOutcome, withNotices } from '../../ui/results.ts';
-import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import {
+  type Command,
+  type CommandResult,
+  hasTerminal,
+  type Invocation,
+  suggestionContext,
+  usageError,
+} from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
   changeRequest,
@@ -63,12 +71,18 @@ export const planCommand: Command = {
     imageOption,
     { flags: '--cache', description: 'Show which steps up or recreate would take from the cache' },
     noCacheOption,
+    { flags: '--from <lab>', description: 'Show what up --from would copy and run' },
     { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' },
   ],
   examples: ['paddock plan', 'paddock plan node-1 --json', 'paddock plan --exit-code'],
   async run(invocation) {
     const planned = await operations.plan(
-      { file: textOption(invocation, 'file'), nodes: selectedNodes(invocation), cache: cacheOption(invocation) },
+      {
+        file: textOption(invocation, 'file'),
+        nodes: selectedNodes(invocation),
+        cache: cacheOption(invocation),
+        fromLab: textOption(invocation, 'from') ?? undefined,
+      },
       invocation,
     );
     if (!planned.ok) return planned;
@@ -82,7 +96,7 @@ export const upCommand: Command = {
   name: 'up',
   summary: 'Create, start and provision the nodes in the manifest',
   details:
-    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command. Without a manifest, up on a terminal offers to run init dev.',
+    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command. Without a manifest, up on a terminal offers to run init dev. In a new worktree or clone, it offers --from.',
   arguments: [nodesArgument],
   options: [
     fileOption,
@@ -95,12 +109,19 @@ export const upCommand: Command = {
       description: 'Start a new lab from the cache, and save checkpoints while building the rest',
     },
     noCacheOption,
+    { flags: '--from <lab>', description: "Start a new lab from a copy of this lab's disks, secrets included" },
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     { flags: '--reset-corrupt-disks', description: 'Snapshot and reformat corrupt data disks, after confirmation' },
     yesOption,
     stepParallelOption,
   ],
-  examples: ['paddock up', 'paddock up node-1', 'paddock up --cache', 'paddock up -f lab.yml --json'],
+  examples: [
+    'paddock up',
+    'paddock up node-1',
+    'paddock up --cache',
+    'paddock up --from shop',
+    'paddock up -f lab.yml --json',
+  ],
   showsProgress: true,
   run: (invocation) =>
     flag(invocation, 'resetCorruptDisks') && invocation.options['wait'] === false
@@ -192,8 +213,11 @@ export const reloadCommand: Command = {
 async function runApply(invocation: Invocation, command: PlannedCommand): Promise<CommandResult> {
   const shared = changeRequest(invocation);
   if (!shared.ok) return shared;
+  const from = command === 'up' ? await chooseSource(invocation) : ok(undefined);
+  if (!from.ok) return from;
   const request = {
     ...shared.value,
+    fromLab: from.value,
     file: textOption(invocation, 'file'),
     cache: cacheOption(invocation),
     deletePersistent: flag(invocation, 'deletePersistent'),
@@ -211,6 +235,16 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   const createsNodes = command === 'up' || command === 'recreate';
   if (!createsNodes || invocation.isRemedy || outcome.kind !== 'result') return outcome;
   return { ...outcome, text: [outcome.text, ...accessHints(applied.value, invocation)].join('\n') };
+}
+
+/** The value of `--from`. Without it, a new checkout on a terminal may choose the lab of another checkout. */
+async function chooseSource(invocation: Invocation): Promise<Result<string | undefined>> {
+  const from = textOption(invocation, 'from');
+  const hasCacheOption = cacheOption(invocation) !== undefined;
+  if (from !== null && cacheOption(invocation) === true) return usageError('up takes --from or --cache, not both');
+  const isScripted = !hasTerminal(invocation) || flag(invocation, 'yes') || 'expectPlan' in invocation.options;
+  if (from !== null || isScripted || hasCacheOption) return ok(from ?? undefined);
+  return (await import('../offers.ts')).offerCopy(invocation);
 }
 
 /** The commands that open a shell, and run a command in a checkout's node or Ansible on any other lab. */

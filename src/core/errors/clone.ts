@@ -1,7 +1,9 @@
 // Errors in cloning a lab.
 import type { NodeName } from '../base/primitives.ts';
 import type { Lockout } from '../guest/lockout.ts';
-import { defineError } from './classes.ts';
+import type { Change } from '../plan/changes.ts';
+import { defineError, type NextCommand } from './classes.ts';
+import { describeFieldChange } from './hints.ts';
 import { describeLockout } from './lockout.ts';
 
 interface KeysNotReplacedFields {
@@ -29,6 +31,24 @@ export const cloneTexts = {
     message: (f) =>
       `a lab with vm_network: bridge cannot be cloned, because both labs would use ${f.subnet} on the host's bridge`,
     explanation: 'A clone keeps the addresses of its source, so it needs the private network of vm_network: user.',
+  }),
+  /** Without `changes`, the source has none of the manifest's nodes. */
+  source_differs: defineError<{ lab: string; changes: readonly Change[] }>({
+    class: 'conflict',
+    message: (f) =>
+      f.changes.length === 0
+        ? `lab ${f.lab} has none of this manifest's nodes, so there is nothing to copy. Name another lab, or run up without --from`
+        : `lab ${f.lab} cannot be copied, because this manifest needs new nodes (${f.changes.map(describeFieldChange).join('; ')}). Use that lab's settings, or run up without --from`,
+    explanation:
+      'up --from copies the nodes that both the lab and the manifest have. It refuses a difference that would need recreate, such as another image, address or login user, or a smaller disk. It also never gives the copy of a closed node more internet access. Nothing was copied.',
+  }),
+  /** `cause` is the reason code of the source's own failure. */
+  source_not_copied: defineError<{ lab: string; cause: string; problem: string; next: readonly NextCommand[] }>({
+    class: 'conflict',
+    message: (f) => `lab ${f.lab} could not be copied: ${f.problem}`,
+    next: (f) => f.next,
+    explanation:
+      'The lab that up --from names could not be read or saved, for example because a command in it is unfinished. Resolve that in the named lab, and run up --from again.',
   }),
   keys_not_replaced: defineError<KeysNotReplacedFields>({
     class: 'integrity',

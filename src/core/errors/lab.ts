@@ -67,11 +67,13 @@ export const labTexts = {
     ],
     commands: ['list'],
   }),
-  /** `isTarget`: the lab was to become a copy. */
-  lab_not_empty: defineError<{ name: string; isTarget?: true; isRemote?: true }>({
+  /** `isTarget`: the lab was to become a copy. `from`: the source of `up --from`. */
+  lab_not_empty: defineError<{ name: string; isTarget?: true; isRemote?: true; from?: string }>({
     class: 'conflict',
     message: (f) =>
-      `lab ${f.name} is not empty. ${f.isTarget ? 'Choose another name, or purge that lab first' : 'Only a purged lab can be forgotten'}${f.isRemote ? '. To leave it on its server instead, add --detach' : ''}`,
+      f.from !== undefined
+        ? `lab ${f.name} is not empty, so it cannot start from lab ${f.from}. To keep it, run up without --from, or name a second lab with --lab. To replace it, purge it first`
+        : `lab ${f.name} is not empty. ${f.isTarget ? 'Choose another name, or purge that lab first' : 'Only a purged lab can be forgotten'}${f.isRemote ? '. To leave it on its server instead, add --detach' : ''}`,
     explanation: 'The lab still has nodes, disks or state. Purge it before you forget it or copy a lab into it.',
     commands: ['list'],
   }),

@@ -36,6 +36,12 @@ export function withDevicesDue(record: NodeRecord): NodeRecord {
   return { ...record, guestSetup: withOutputs(record.guestSetup, { devicesDue: true }) };
 }
 
+/** Has the next setup of the shares empty those of the directories that cannot serve another checkout. */
+export function withMovedDirs(record: NodeRecord, paths: readonly string[]): NodeRecord {
+  if (paths.length === 0) return record;
+  return { ...record, guestSetup: withOutputs(record.guestSetup, { movedDirs: paths.join('\n') }) };
+}
+
 /** The last 16 base64 digits (96 bits) are enough to identify a host key. */
 const keyTagLength = 16;
 

@@ -108,7 +108,10 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   if (nics.length > 0) hashed.address = [...lines.address, nicFilesRevision];
   if (lines.disks.length > 0) hashed.disks = [...lines.disks, mountFilesRevision];
   if (lines.shares.length > 0) hashed.shares = [...lines.shares, mountFilesRevision, shareOptionsRevision];
-  const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(hashed[stage], sha256) }]);
+  // These lines are sent only once, so no digest covers them.
+  const moved = record.guestSetup.outputs.movedDirs?.split('\n').map((path) => `moved - - ${path}`) ?? [];
+  const sent = { ...lines, shares: [...moved, ...lines.shares] };
+  const stages = guestStages.map((stage) => [stage, { lines: sent[stage], digest: digest(hashed[stage], sha256) }]);
   return {
     uuid: instanceIdOf(record),
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),

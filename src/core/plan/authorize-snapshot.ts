@@ -46,10 +46,17 @@ export interface AuthorizedSnapshot<Grant> {
   readonly grants: readonly Grant[];
 }
 
+interface SaveScope {
+  readonly name: string;
+  readonly scope: readonly string[] | null;
+  /** Accepts suspended nodes, whose disks are already saved. Only a snapshot that never becomes complete may set this. */
+  readonly readsSuspended?: true;
+}
+
 /** Authorizes saving all selected nodes or none. An incomplete snapshot with the same name is replaced. */
 export function authorizeSave(
   state: LabState,
-  { name, scope }: { readonly name: string; readonly scope: readonly string[] | null },
+  { name, scope, readsSuspended }: SaveScope,
   command: MutatingCommand = 'snapshot save',
 ): Result<AuthorizedSave> {
   if (!snapshotNamePattern.test(name)) {
@@ -62,7 +69,9 @@ export function authorizeSave(
   if (!selected.ok) return selected;
   const records = selected.value;
   if (records.length === 0) return fail(failure('no_deployment', { command }));
-  const failures = records.flatMap(saveFailures);
+  const isSaved = (record: NodeRecord): boolean =>
+    readsSuspended === true && record.suspended !== undefined && recordedPower(record) === 'stopped';
+  const failures = records.filter((record) => !isSaved(record)).flatMap(saveFailures);
   if (failures.length > 0) return fail(...failures);
   const holders = existing === undefined ? [] : dataHolders(state, existing);
   return ok({

@@ -49,6 +49,8 @@ export interface PlanRequest {
   /** Absent without a manifest. */
   readonly provisioning?: Provisioning | undefined;
   readonly state: LabState | null;
+  /** The nodes of `up --from`'s source. A new node of the same name inherits the finished steps. */
+  readonly copied?: LabState['nodes'] | undefined;
   /** Names as typed, or null for all. */
   readonly scope: readonly string[] | null;
   readonly sha256: Sha256;
@@ -150,13 +152,16 @@ function diffNodes({ desired, existing, missing }: Comparison, outdated: Readonl
   });
 }
 
-function planNode(node: NodeDiff, context: EffectContext & Pick<PlanRequest, 'provisioning'>): UnadvisedNode {
-  const { state, provisioning } = context;
+function planNode(
+  node: NodeDiff,
+  context: EffectContext & Pick<PlanRequest, 'provisioning' | 'copied'>,
+): UnadvisedNode {
+  const { state, provisioning, copied } = context;
   let action = chooseAction(node);
   const actionEffects = predictEffects(action, node, context);
-  // A new instance has run no step.
+  // A new instance has run no step, unless it is a copy.
   const keepsInstance = action === 'update' || action === 'resize' || action === 'reload';
-  const record = keepsInstance ? state?.nodes[node.name] : null;
+  const record = keepsInstance ? state?.nodes[node.name] : copied?.[node.name];
   const steps = provisioning === undefined ? [] : planNodeSteps(provisioning, node.name, record);
   const pending = findPendingWork(node, context);
   if (hasOpenSteps(steps)) pending.push('steps');

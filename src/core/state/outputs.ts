@@ -141,6 +141,8 @@ const guestOutputs = {
   setupDue: flag,
   /** The disks, NICs or shares have changed since the last setup. */
   devicesDue: flag,
+  /** The `guest_dirs` that a copy has from another checkout and has not examined yet, one path on each line. */
+  movedDirs: text,
   /** The 9p shares may be unmounted, because the guest's memory was saved or loaded. */
   remountDue: flag,
   /** The user asked Paddock not to set the guest's clock. */

@@ -29,6 +29,8 @@ const freezeNode: Effect<'freeze_node'> = async (context, permit) => {
   const base = baseImagePath(ports, record.image.digest);
   const result = await ports.hypervisor.freezeVm(permit, {
     ...files,
+    // An incomplete snapshot stands for the present, at which a suspended node has saved its disks already.
+    savedAs: snapshot.complete ? files.tag : (record.suspended?.tag ?? files.tag),
     sizesBytes: node.disks.map(({ sizeBytes }) => sizeBytes),
     base,
     signal,

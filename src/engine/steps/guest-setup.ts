@@ -123,6 +123,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
       ...(isRemountDue(record) && outcome.stages.shares !== undefined && { remountDue: null }),
+      ...(record.guestSetup.outputs.movedDirs && outcome.stages.shares !== undefined && { movedDirs: null }),
       ...(record.guestSetup.outputs.setupDue === true && { setupDue: null }),
       ...(record.guestSetup.outputs.devicesDue === true && outcome.markerWritten && { devicesDue: null }),
     },

@@ -48,13 +48,17 @@ export async function freezeVm(
     await chmod(file, 0o400).catch(() => undefined);
   }
   // A raw variable store was copied when the VM was saved.
-  const rawVars = varsFormat.value === 'raw' ? labPaths.savedVars(directory, tag) : null;
+  const rawVars = varsFormat.value === 'raw' ? labPaths.savedVars(directory, request.savedAs) : null;
   return ok({ layers: layers.slice(0, disks.length), firmwareVars: layers[disks.length] ?? rawVars });
 }
 
-async function writeLayer(layer: Layer, { tag, base, signal }: FreezeVmRequest, host: QemuHost): Promise<Result<void>> {
+async function writeLayer(
+  layer: Layer,
+  { savedAs, base, signal }: FreezeVmRequest,
+  host: QemuHost,
+): Promise<Result<void>> {
   const written = await readSavedDisk(
-    { file: layer.image, snapshot: tag, bases: dirname(base) },
+    { file: layer.image, snapshot: savedAs, bases: dirname(base) },
     host,
     async (disk) => {
       const commands = await layerCommands(layer, disk);

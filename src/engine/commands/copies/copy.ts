@@ -1,10 +1,11 @@
 // Turns an empty lab into a copy of a frozen lab.
-import type { Uuid } from '../../../core/base/primitives.ts';
+import type { NodeName, Uuid } from '../../../core/base/primitives.ts';
 import { mapValues } from '../../../core/base/schema.ts';
 import { type FrozenLab, frozenFiles } from '../../../core/copy/model.ts';
 import { copiedNodeRecord } from '../../../core/copy/records.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
+import { withMovedDirs } from '../../../core/guest/pending.ts';
 import { withKeptClock } from '../../../core/guest/wake.ts';
 import type { MutatingCommand } from '../../../core/plan/actions.ts';
 import { authorizeCopy, copyActions, type CopyGrant, isUnfinishedCopy } from '../../../core/plan/authorize-copy.ts';
@@ -28,6 +29,8 @@ export interface LabCopyRequest extends RunOptions {
   readonly directory: string;
   /** Leaves the clocks of guests with memory at the frozen instant. */
   readonly keepClock?: boolean;
+  /** The result of `movedGuestDirs`. */
+  readonly movedDirs?: ReadonlyMap<NodeName, readonly string[]>;
   /** Copies other files of the source. It runs under the lock of the empty lab, so that no node exists without them. */
   readonly copyFiles?: (() => Promise<Result<void>>) | undefined;
 }
@@ -168,7 +171,7 @@ function markComplete(record: NodeRecord): NodeRecord {
 
 async function allocate(
   ports: EnginePorts,
-  { frozen, keepClock = false }: LabCopyRequest,
+  { frozen, keepClock = false, movedDirs }: LabCopyRequest,
 ): Promise<Result<{ readonly lab: LabRecord; readonly created: readonly NodeRecord[] }>> {
   const newUuid = (): Uuid => ports.identifiers.uuid();
   const { nodes, macSeed, ...settings } = frozen;
@@ -185,7 +188,8 @@ async function allocate(
     const imagePath = baseImagePath(ports, node.image.digest);
     const record = copiedNodeRecord(node, { newUuid, createdAt, sshPort: sshPort.value, macSeed, imagePath });
     applied[record.name] = moved.value;
-    created.push(withKeptClock(record, { isKept: keepClock && node.memory !== null }));
+    const marked = withMovedDirs(record, movedDirs?.get(record.name) ?? []);
+    created.push(withKeptClock(marked, { isKept: keepClock && node.memory !== null }));
   }
   const controlKey = frozen.control === null ? null : newUuid();
   return ok({ lab: { ...settings, id: newUuid(), createdAt, controlKey, applied }, created });

@@ -33,6 +33,10 @@ export interface FreezeRequest extends RunOptions, Pick<Freezing, 'contents' | '
   readonly snapshot: string | null;
   /** Null selects every node. */
   readonly scope: readonly string[] | null;
+  /** Without a snapshot: takes the disks that a suspended node was saved with, instead of refusing the node. */
+  readonly readsSuspended?: true;
+  /** Without a snapshot: a further check of the state that is frozen. */
+  readonly precondition?: (state: LabState) => Result<unknown>;
 }
 
 /** Puts the files of the frozen lab into `directory`, which the caller deletes. The nodes do not change. */
@@ -48,7 +52,10 @@ function freezeCurrent(ports: EnginePorts, request: FreezeRequest): Promise<Resu
   return runSnapshotCommand<AuthorizedSave, PreparedSave, FrozenLab>(ports, {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
-    review: (state) => authorizeSave(state, save, command),
+    review: (state) => {
+      const allowed = request.precondition?.(state) ?? ok(undefined);
+      return allowed.ok ? authorizeSave(state, save, command) : allowed;
+    },
     // The copy of a node whose memory cannot be saved boots.
     prepare: (authorized) => prepareSave(ports, save.diskOnly ? 'none' : 'savable', authorized),
     prompt: null,

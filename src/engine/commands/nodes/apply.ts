@@ -260,7 +260,7 @@ export function withStartAdvice(ports: PlanningPorts, plan: Plan, state: LabStat
   return { ...plan, blocked: plan.blocked.map((block, index) => ({ ...block, cause: causes[index] ?? block.cause })) };
 }
 
-function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
+export function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
   return {
     hash: planHash,
     nodes: nodes.map(({ name, action, changes }) => ({ node: name, now: action, changes })),

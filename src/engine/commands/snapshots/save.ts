@@ -182,7 +182,8 @@ export async function beginSave(
       { actions: snapshotActions('delete_saved_vm', leftovers) },
       { actions: snapshotActions('unmount_shares', toUnmount) },
       { actions: snapshotActions('pause_vm', running), together: true },
-      { actions: grants.flatMap(save) },
+      // A new snapshot in its disks would invalidate the memory of a suspended node.
+      { actions: grants.filter(({ record }) => record.suspended === undefined).flatMap(save) },
     ],
     always: continueAll,
     // On a full disk, a guest can stall again until the partial data is deleted.
