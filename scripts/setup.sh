@@ -96,6 +96,7 @@ need_full_test_packages() {
   need man-db man
   need rpm rpmbuild
   need zsh zsh
+  need direnv direnv
   need rsync rsync
   need ansible-mitogen /usr/lib/python3/dist-packages/ansible_mitogen
   need python3-pytest /usr/lib/python3/dist-packages/pytest

@@ -2,6 +2,7 @@
 # Copies the variables of an interactive login shell. The command does not run in that shell, so a start-up file cannot
 # reach its streams, its arguments or its directory.
 # Global BASH_VERSION: set if Bash runs this text.
+# Global PWD: the directory of the command.
 # Global SHELL: the login shell, from the SSH server.
 
 # Usage: paddock_login [LAUNCHER]
@@ -17,9 +18,9 @@ paddock_login() {
 # The output is opened by its path, so that a daemon of a start-up file does not inherit it. A shell that replaces
 # the login shell reads the same command from its input.
 paddock_variables() {
-  local pid dump report
+  local pid dump report hooks
   read -r pid _ </proc/self/stat
-  dump="unset PWD OLDPWD SHLVL _; export -p >/proc/$pid/fd/1"
+  dump="unset PWD OLDPWD SHLVL _ PADDOCK_PWD; export -p >/proc/$pid/fd/1"
   report=" exec /bin/sh -c \"$dump\""
   exec 3>&2 2>/dev/null
   if [ -n "$BASH_VERSION" ]; then
@@ -31,6 +32,15 @@ paddock_variables() {
       builtin shopt "$@"
     }; export -f shopt'
   fi
+  # Tools such as direnv and mise set a directory's variables before each prompt. The history has not been read here,
+  # so a hook must not save it.
+  export PADDOCK_PWD="$PWD"
+  # shellcheck disable=SC2016
+  hooks=' set +u; test "$PWD" = "$PADDOCK_PWD" || cd "$PADDOCK_PWD";
+    test -n "$BASH_VERSION" && eval "set +e; enable -n history; for _p in \"\${PROMPT_COMMAND[@]}\"; do eval \"\$_p\"; done";
+    test -n "$ZSH_VERSION" && eval "unset HISTFILE; for _p in precmd \$precmd_functions; do typeset -f \$_p && \$_p; done";
+    test -n "$FISH_VERSION" && emit fish_prompt;'
+  report=$hooks$report
   # shellcheck disable=SC2086
   (exec $2 timeout -s KILL 15 "$SHELL" "$1" "$report" >/dev/null 3>&-) <<END
 $report

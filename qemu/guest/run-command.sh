@@ -2,7 +2,6 @@
 # Runs a user's command in its own process group, and exits as a shell reports it: with 128 + N after signal N.
 # This shell stays as the command's parent. signal-command.sh finds it by a token among its arguments.
 # Usage: paddock_run COMMAND...
-# The text is part of every command line, so comments are removed and the rest is short.
 # Global PATH: emptied for one lookup, which then finds only builtins and functions.
 
 # Usage: paddock_start LAUNCHER COMMAND...

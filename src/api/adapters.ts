@@ -37,7 +37,6 @@ export { dropPrivileges, type RootShell, rootShell } from '../host/system/privil
 
 export { copyPasswords } from '../host/provision/passwords.ts';
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
-export { readPipedInput } from '../host/files/piped-input.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
 export { describeAnsible } from '../host/ansible/run.ts';
 export { isIgnoredByGit } from '../backends/shares/git-settings.ts';

@@ -31,6 +31,7 @@ import { version } from './version.ts';
 export { findTrackedFiles } from '../backends/shares/git-settings.ts';
 export { addJobListener, handleSignals, signalJobs } from '../host/system/signals.ts';
 export { findDependencyDirectories, readGitIdentity } from '../host/files/repository.ts';
+export { readPipedInput } from '../host/files/piped-input.ts';
 export { inspectShare } from '../host/files/shared-directory.ts';
 export { rehearsalMarker } from '../host/ansible/rehearsal-files.ts';
 

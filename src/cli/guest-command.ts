@@ -1,11 +1,34 @@
-// Separates the node from the command in the arguments of `ssh` and `exec`, and explains a misplaced `--`.
+// Reads the node, the command and the variables from the arguments of `ssh` and `exec`, and explains common mistakes.
 import { labRegistry } from '../api/compose.ts';
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf } from '../api/operations.ts';
-import { fail, type Failed, failure } from '../core/errors/result.ts';
+import { fail, type Failed, failure, ok, type Result } from '../core/errors/result.ts';
 import { notFoundStatus } from '../core/guest/session.ts';
 import { warning } from '../core/warnings/catalog.ts';
-import type { CommandResult, Invocation } from './command.ts';
+import type { CommandResult, Invocation, OptionSpec } from './command.ts';
+import { flag, listOption } from './options.ts';
+
+export const variableOptions: readonly OptionSpec[] = [
+  {
+    flags: '-e, --env <variable>',
+    description: "Set a variable: NAME=VALUE, or NAME for the host's value",
+    repeatable: true,
+  },
+  { flags: '--dotenv <file>', description: 'Set the variables of a .env file; -e overrides them', repeatable: true },
+];
+
+/** Undefined without variables. Also removes the values of `-e` from this process's line in the process list. */
+export async function readEnvironment(
+  command: 'ssh' | 'exec',
+  invocation: Invocation,
+): Promise<Result<RequestOf<'exec'>['env']>> {
+  const [files, assignments] = [listOption(invocation, 'dotenv'), listOption(invocation, 'env')];
+  if (files.length + assignments.length === 0) return ok(undefined);
+  if (assignments.some((each) => each.includes('=')))
+    process.title = ['paddock', command, ...invocation.arguments].join(' ');
+  const { readVariables } = await import('../api/variables.ts');
+  return readVariables({ files, assignments }, { ...invocation.environment, signal: invocation.signal });
+}
 
 /** The words after `--` are always the command, so the names in a lab cannot change the meaning of a line. */
 export function splitNode({ arguments: words, omitsNode }: Invocation): Pick<RequestOf<'exec'>, 'node' | 'argv'> {
@@ -13,7 +36,7 @@ export function splitNode({ arguments: words, omitsNode }: Invocation): Pick<Req
   return omitsNode === true ? { node: null, argv: words } : { node, argv };
 }
 
-/** Adds a warning if a command without a node was not found or could not start, and its first word names a node. */
+/** Explains a command that was not found or could not start, if its first word is an assignment or names a node. */
 export async function withNodeHint(
   command: 'ssh' | 'exec',
   invocation: Invocation,
@@ -21,7 +44,14 @@ export async function withNodeHint(
 ): Promise<CommandResult> {
   const [word] = invocation.arguments;
   const hasNotRun = 'failures' in result || ('exit' in result && result.exit === notFoundStatus);
-  if (!hasNotRun || invocation.omitsNode !== true || word === undefined || invocation.signal.aborted) return result;
+  if (!hasNotRun || word === undefined || invocation.signal.aborted) return result;
+  const [, name] =
+    /^([A-Za-z_]\w*)=/u.exec(word) ?? /^([A-Za-z_]\w*)=/u.exec(splitNode(invocation).argv[0] ?? '') ?? [];
+  if (name !== undefined && command === 'exec') {
+    const text = `note: exec starts no shell. To set ${name}, put -e ${name}=VALUE before --`;
+    (await invocation.environment.openEvents()).emit({ kind: 'note', text });
+  }
+  if (invocation.omitsNode !== true || flag(invocation, 'all')) return result;
   const [, lab] = /^[\w-]+\.([\w-]+)$/u.exec(word) ?? [];
   const isTarget = lab === undefined ? (await targetNames(invocation)).includes(word) : await isLab(lab, invocation);
   if (isTarget) {

@@ -516,6 +516,7 @@ export type ReasonCode =
   | 'script_timed_out'
   | 'script_unreadable'
   | 'secret_missing'
+  | 'session_not_stored'
   | 'several_documents'
   | 'share_blocks_boot'
   | 'share_guest_dir_tracked'

@@ -2,7 +2,7 @@
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { GuestScript } from '../core/guest/scripts.ts';
-import type { SessionDefaults } from '../core/guest/job.ts';
+import type { SessionDefaults, SessionVariables } from '../core/guest/job.ts';
 import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
@@ -36,7 +36,7 @@ export interface Guest {
   /**
    * Runs a command, or a login shell if it is empty, with inherited stdio. Argument boundaries are preserved. Returns
    * the exit status: 255 if ssh failed (ssh prints why), 128 + n after signal n. An abort passes its signal to the
-   * command, and waits for it. Fails with `command_too_long` before running anything.
+   * command, and waits for it. Fails with `command_too_long` or `session_not_stored` before running anything.
    */
   run(target: GuestTarget, command: readonly string[], options: GuestRunOptions): Promise<Result<number>>;
   /**
@@ -154,6 +154,10 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly login?: SessionDefaults | undefined;
   /** Puts `vm_auto_ports` into effect, together with `sessionId`. */
   readonly autoPorts?: AutoPorts;
+  /** For a user's command or shell. They travel on the input of a session, so no process list shows them. */
+  readonly variables?: SessionVariables | undefined;
+  /** Runs a user's command as root. */
+  readonly sudo?: boolean | undefined;
   /** Present for a closed node. */
   readonly internet?: false;
   /** Leads to the port if it is on a server. */

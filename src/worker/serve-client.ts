@@ -10,7 +10,6 @@ import {
   type ChunkSource,
   hasRequestedLock,
   openChannel,
-  readBanner,
   readLabKeys,
   receiveFile,
   serverLabDirectory,
@@ -69,7 +68,6 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
       return ok(state.ok ? (state.value?.lab?.id ?? null) : null);
     },
     readKeys: (lab, inheritedKey) => readLabKeys(serverLabDirectory(env, lab), inheritedKey),
-    readBanner: async (port, timeoutMs) => ok(await readBanner(port, timeoutMs)),
     readChunk: (offset) => session.download?.read(offset) ?? Promise.reject(new Error('no download is in progress')),
     consoleInput(bytes) {
       if (bytes === null) session.consoleInput.end();

@@ -29,7 +29,7 @@ const checkTimeoutMs = 3_000;
 const loginShellHint =
   "note: to find the programs that the shell's start-up files add, set vm_login_shell: true in the manifest and run up";
 
-interface GuestCommand {
+interface GuestCommand extends Pick<ExecOptions, 'env'> {
   /** Null selects the control node. */
   readonly node: string | null;
   readonly argv: readonly string[];
@@ -104,17 +104,15 @@ export function exec(
     if (!target.ok) return target;
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
-    return captureCommand(ports, await withLogin(withSessionPorts(target.value, ports), context), {
-      ...input,
-      argv: withExecOptions(argv, options),
-      signal: context.signal,
-    });
+    const session = withExecOptions(argv, options);
+    const prepared = { ...(await withLogin(withSessionPorts(target.value, ports), context)), ...session.target };
+    return captureCommand(ports, prepared, { ...input, argv: session.argv, signal: context.signal });
   });
 }
 
 /** Runs a command on the caller's streams and returns its exit status. */
 export function runSession(request: SessionRequest, context: OperationContext): Promise<Result<number>> {
-  const { node, argv, command, ...session } = request;
+  const { node, argv, command, env, ...session } = request;
   const { signal } = context;
   return withGuest({ node, command }, context, async (ports, found) => {
     const target =
@@ -123,7 +121,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
         : await forUserSession(withSessionPorts(found, ports), context, ports.events);
     if (!target.ok) return target;
     const { guest, ...forwarded } = await withAgentOption(
-      await withLogin(target.value, context),
+      { ...(await withLogin(target.value, context)), variables: env },
       request,
       context,
       ports.events,
@@ -184,7 +182,7 @@ function warnAboutLogin(
 }
 
 export async function execOnNodes(
-  request: ChangeRequest & Pick<GuestCommand, 'argv'>,
+  request: ChangeRequest & Pick<GuestCommand, 'argv' | 'env'>,
   caller: OperationContext,
 ): Promise<Result<ProvisionReport>> {
   const context = readingStateOnce(caller);
@@ -195,7 +193,7 @@ export async function execOnNodes(
   return withPorts(context, (ports) => {
     // A server has neither the agent, the directory nor the ports of its client.
     const prepare = async (target: GuestTarget): Promise<Result<GuestTarget>> => {
-      const guest = await withLogin(target, context);
+      const guest = { ...(await withLogin(target, context)), variables: request.env };
       return ports.client === undefined
         ? forUserSession(withSessionPorts(guest, ports), context, ports.events)
         : ok(guest);

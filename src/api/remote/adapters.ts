@@ -11,7 +11,6 @@ import { createScriptFiles } from '../../host/files/scripts.ts';
 import { createStepHost } from '../../host/provision/step-host.ts';
 import type { ServerAccess } from '../../host/remote/ssh.ts';
 import { createGuest } from '../../host/ssh/guest.ts';
-import type { GuestDependencies } from '../../host/ssh/exec.ts';
 import { createLabDirectory } from '../../host/state/lab-directory.ts';
 import { userHome } from '../../host/state/layout.ts';
 import { createClock, createIdentifiers } from '../../host/system/clock-ids.ts';
@@ -38,7 +37,6 @@ export {
   withNewFile,
 } from '../../host/remote/transfer.ts';
 export { openTunnel, type Tunnel } from '../../host/remote/tunnel.ts';
-export { readBanner } from '../../host/ssh/banner.ts';
 export { hasRequestedLock } from '../../host/state/wait-queue.ts';
 
 type Env = Environment['env'];
@@ -82,7 +80,6 @@ export function createClientPorts(
 export function createSessionPorts(
   { streams: { stdin, stdout, stderr } }: Environment,
   layout: Layout,
-  readBanner: NonNullable<GuestDependencies['readBanner']>,
 ): Pick<GuestAccess, 'guest' | 'clock' | 'resources' | 'home' | 'layout'> {
   const clock = createClock();
   const guest = createGuest({
@@ -93,7 +90,6 @@ export function createSessionPorts(
     socketPrefix: (uuid) => clientSocket(uuid.slice(0, 8)),
     scriptsDirectory: join(packageRoot(), 'qemu', 'guest'),
     terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true, stderr: stderr.isTTY === true },
-    readBanner,
   });
   return { guest, clock, layout, resources: createHostResources(), home: createLabDirectory(layout) };
 }

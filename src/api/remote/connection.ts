@@ -15,7 +15,7 @@ import { type ClientFunctions, heartbeatMs, type ServerCall, type ServerFunction
 
 export type Worker = Channel<ServerFunctions>;
 
-type Query = 'labExists' | 'readLabId' | 'readKeys' | 'readBanner' | 'readChunk';
+type Query = 'labExists' | 'readLabId' | 'readKeys' | 'readChunk';
 
 type Answer<Name extends Query> = Awaited<ReturnType<ServerFunctions[Name]>>;
 

@@ -24,12 +24,8 @@ export async function withRemoteGuests<T>(
   const state = composeState(lab.environment);
   if (!state.ok) return state;
   const { connection } = lab;
-  const readBanner = async (port: number, timeoutMs: number): Promise<string | null> => {
-    const banner = await connection.ask('readBanner', port, timeoutMs);
-    return banner.ok ? banner.value : null;
-  };
   const guestAccess: GuestAccess = {
-    ...createSessionPorts(lab.environment, state.value.layout, readBanner),
+    ...createSessionPorts(lab.environment, state.value.layout),
     events: await lab.events(),
     async findGuest({ node, command }) {
       const guest = await callServer(lab, 'find guest', { node, command }, context);

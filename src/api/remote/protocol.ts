@@ -62,7 +62,6 @@ export interface ServerFunctions {
   readLabId(lab: string): Promise<Result<Uuid | null>>;
   /** `inheritedKey` is that of a `GuestTarget`. Returns null if the lab has no keys. */
   readKeys(lab: string, inheritedKey: string | null): Promise<Result<LabKeys | null>>;
-  readBanner(port: number, timeoutMs: number): Promise<Result<string | null>>;
   readChunk: ReadChunk;
   /** Null ends the input. */
   consoleInput(bytes: Uint8Array | null): void;

@@ -8,7 +8,7 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
-import { missingCommand, splitNode, withNodeHint } from '../guest-command.ts';
+import { missingCommand, readEnvironment, splitNode, variableOptions, withNodeHint } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 
 export const sshCommand: Command = {
@@ -33,6 +33,7 @@ export const sshCommand: Command = {
     },
     { flags: '-D, --dynamic <port>', description: 'Open a SOCKS proxy on the host: [ADDRESS:]PORT', repeatable: true },
     { flags: '-N, --forward-only', description: 'Keep the forwards open without a shell' },
+    ...variableOptions,
   ],
   examples: [
     'paddock ssh',
@@ -54,17 +55,21 @@ export const execCommand: Command = {
     { ...nodeArgument, required: false, description: 'Node or group name, before -- (default: the control node)' },
     { name: 'command', required: false, variadic: true, description: 'Command and arguments, passed unchanged' },
   ],
-  options: [{ flags: '--all', description: 'Run the command on every node, without input' }, parallelOption],
+  options: [
+    { flags: '--all', description: 'Run the command on every node, without input' },
+    parallelOption,
+    ...variableOptions,
+  ],
   examples: [
     'paddock exec -- make test',
     'paddock exec meta -- uname -a',
     "paddock exec meta -- sh -c 'echo $HOME'",
     'paddock exec --all -- uptime',
+    'paddock exec -e DEBUG=1 -e TOKEN --dotenv .env -- make test',
   ],
   takesGuestCommand: true,
   failureExit: sshErrorStatus,
-  run: async (invocation) =>
-    flag(invocation, 'all') ? execOnAll(invocation) : withNodeHint('exec', invocation, await runExec(invocation)),
+  run: async (invocation) => withNodeHint('exec', invocation, await runExec(invocation)),
 };
 
 export const consoleCommand: Command = {
@@ -122,12 +127,17 @@ async function runSsh(invocation: Invocation): Promise<CommandResult> {
   const { node, argv: words } = splitNode(invocation);
   const forwarding = readForwarding(invocation, words);
   if (!forwarding.ok) return forwarding;
+  const env = await readEnvironment('ssh', invocation);
+  if (!env.ok) return env;
+  if (forwarding.value.forwardOnly && env.value !== undefined)
+    return usageError('-N starts no shell, so it takes no variables');
   if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
   return runSession(
     {
       command: 'ssh',
       node,
       argv: shellCommand(words),
+      env: env.value,
       forwarding: forwarding.value,
       showsHints: words.length > 0 && hasTerminal(invocation),
     },
@@ -137,24 +147,24 @@ async function runSsh(invocation: Invocation): Promise<CommandResult> {
 
 async function runExec(invocation: Invocation): Promise<CommandResult> {
   const context = readingStateOnce(invocation);
-  const { node, argv } = splitNode(invocation);
+  const isAll = flag(invocation, 'all');
+  const { node, argv } = isAll ? { node: null, argv: invocation.arguments } : splitNode(invocation);
   if (argv.length === 0) return missingCommand(invocation, context);
+  const variables = await readEnvironment('exec', invocation);
+  if (!variables.ok) return variables;
+  const env = variables.value;
+  if (isAll) return execOnSeveral({ nodes: null, argv, env }, invocation);
   if (node !== null) {
     const members = await operations['group members']({ name: node }, context);
     if (!members.ok) return members;
-    if (members.value !== null) return execOnSeveral({ nodes: [node], argv }, { ...invocation, ...context });
+    if (members.value !== null) return execOnSeveral({ nodes: [node], argv, env }, { ...invocation, ...context });
   }
   if (invocation.options['parallel'] !== undefined)
     return usageError('--parallel requires --all, or a group before --');
   if (invocation.global.format === 'text')
-    return runSession({ command: 'exec', node, argv, showsHints: hasTerminal(invocation) }, context);
-  const result = await operations.exec({ node, argv }, context);
+    return runSession({ command: 'exec', node, argv, env, showsHints: hasTerminal(invocation) }, context);
+  const result = await operations.exec({ node, argv, env }, context);
   return result.ok ? { kind: 'result', exit: result.value.exitStatus, json: result.value, text: '' } : result;
-}
-
-function execOnAll(invocation: Invocation): Promise<CommandResult> {
-  const argv = invocation.arguments;
-  return argv.length === 0 ? missingCommand(invocation, invocation) : execOnSeveral({ nodes: null, argv }, invocation);
 }
 
 function rootShellRequest(node: string, { environment, env, options }: Invocation): RequestOf<'console'> {

@@ -130,12 +130,18 @@ export const guestTexts = {
     explanation:
       "The guest's SSH host key or instance ID does not match the node. Either it changed in the guest, or another machine answered.",
   }),
-  /** `limit` comes from ssh or from the guest's SSH server. */
   command_too_long: defineError<{ node: string; bytes: number; limit: number }>({
     class: 'usage',
     message: (f) =>
       `node ${f.node}: the quoted command is ${f.bytes} bytes, but the limit is ${f.limit}. Send long input on stdin, or copy it to the guest as a file`,
-    explanation: 'The guest command exceeds the SSH length limit. Send long input on stdin, or copy it as a file.',
+    explanation: 'The guest command exceeds the length limit. Send long input on stdin, or copy it as a file.',
+  }),
+  session_not_stored: defineError<{ node: string; detail: string }>({
+    class: 'runtime',
+    message: (f) =>
+      `node ${f.node}: cannot store the session's variables or long command in /dev/shm: ${f.detail}. Repair that with a short command that passes no variables`,
+    explanation:
+      'Variables and long commands reach a guest through a file in its /dev/shm, which must be writable and have free space. The command has not run.',
   }),
   /** A host path from the command line. `problem` follows the path in the message. */
   path_unusable: defineError<{ path: string; problem: string }>({

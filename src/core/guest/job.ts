@@ -1,6 +1,7 @@
 // The shell text that makes a user's command a job: a process group that can be signalled, with an exact exit status.
-import type { GuestScript } from './scripts.ts';
+import { compactScript, type GuestScript } from './scripts.ts';
 import { remoteCommand, type SshConnection } from './ssh.ts';
+import { requireStored } from './stored-file.ts';
 
 /** What `vm_login_shell` takes from the user's own session. An empty value sets nothing. */
 export interface SessionDefaults {
@@ -11,72 +12,93 @@ export interface SessionDefaults {
   readonly gitConfigDigest: string;
 }
 
+/** Null unsets a variable. */
+export type SessionVariables = { readonly [name: string]: string | null };
+
 export interface JobOptions {
+  /** Empty for a login shell, which is no job: it replaces the launcher. */
+  readonly command: readonly string[];
   /** Identifies the job in the guest. */
   readonly token: string;
   /** The initial size of the job's terminal. Null without a terminal. */
   readonly terminal: { readonly rows: number; readonly columns: number } | null;
   /** Both streams have one destination, so the guest joins them, which keeps their order. */
   readonly joinsOutput: boolean;
-  readonly login: SessionDefaults | undefined;
+  readonly login?: SessionDefaults | undefined;
+  readonly variables?: SessionVariables | undefined;
+  readonly sudo?: boolean | undefined;
 }
 
-const maxDisguisedLength = 500;
+/** Bash cannot assign these, and is `/bin/sh` in some guests. */
+const readOnlyInBash = /^(?:E?UID|PPID)$/u;
+
+/** Runs last, so that the variables win over those of the login and of sudo, and do not affect the launcher. */
+const runOwnFile = `/bin/sh -c '. "$1"; exec "$@" 7<&-' paddock /proc/$$/fd/7`;
 
 /** Bash runs the script itself, which saves a process and keeps the functions of the user's .bashrc. */
 const inlineInBash = `test -n "$BASH_VERSION" && eval 'sh() { unset -f sh; set +eu; local _s=$2; shift 3; eval "$_s"; }'; `;
 
-export function scriptsOfJob({ terminal, login }: JobOptions): readonly GuestScript[] {
+export function scriptsOfJob({ command, terminal, login, variables }: JobOptions): readonly GuestScript[] {
+  if (command.length === 0) return ['session-defaults', ...(variables ? (['run-shell'] as const) : [])];
   return [
     terminal === null ? 'run-command' : 'run-command-terminal',
     ...(login ? (['login-environment'] as const) : []),
   ];
 }
 
-/** The text works in every login shell, including fish. `functions` is that of `scriptsOfJob`. */
-export function launchOfJob(
-  options: JobOptions,
-  functions: string,
-  command: readonly string[] = [],
-): SshConnection['launch'] {
-  const { token, terminal, joinsOutput, login } = options;
-  const lines = [compact(functions)];
+/** Shell text that sets the variables and the command. That of a login shell also works in fish. */
+export function ownFileOfJob({ command, variables = {} }: JobOptions): string {
+  const lines: (readonly string[])[] = [];
+  const assignments: string[] = [];
+  for (const [name, value] of Object.entries(variables)) {
+    if (value === null) lines.push(['unset', name]);
+    else if (readOnlyInBash.test(name) && command.length > 0) assignments.push(`${name}=${value}`);
+    else lines.push(['export', `${name}=${value}`]);
+  }
+  if (command.length > 0)
+    lines.push(['set', '--', ...(assignments.length > 0 ? ['/usr/bin/env', ...assignments] : []), ...command]);
+  return lines.map((words) => `${remoteCommand(words)}\n`).join('');
+}
+
+/**
+ * The text works in every login shell, including fish. `functions` defines those of `scriptsOfJob`. `ownFile` is the
+ * path of `ownFileOfJob`, which the launcher opens and deletes first.
+ */
+export function launchOfJob(options: JobOptions, functions: string, ownFile?: string): SshConnection['launch'] {
+  const { command, token, terminal, joinsOutput, login, sudo } = options;
+  const file = ownFile === undefined ? '' : remoteCommand([ownFile]);
+  const lines = [functions.trimEnd()];
   if (joinsOutput) lines.push('exec 2>&1');
+  if (ownFile !== undefined) lines.push(requireStored(ownFile), `exec 7<${file}`, `rm ${file}`);
+  if (login) lines.push('paddock_defaults "$@"', 'shift 4');
+  const defaults = login ? [login.term, login.colorTerm, login.gitConfigDigest, login.gitConfig] : [];
+  if (command.length === 0) {
+    if (login === undefined && file === '') return undefined;
+    lines.push(file === '' ? 'exec "$SHELL" -l' : `paddock_shell ${file}`);
+    return { prelude: '', launcher: `exec sh -c ${remoteCommand([lines.join('\n'), 'sh', ...defaults])}` };
+  }
   // The interactive shell must not take the command's terminal.
-  if (login) lines.push('paddock_defaults "$@"', 'shift 4', `paddock_login ${terminal ? 'setsid' : '""'}`);
-  const disguised = disguise(command);
-  if (disguised !== undefined) lines.push('eval "set -- $1"');
-  lines.push(
-    terminal ? `paddock_run_on_terminal ${token} ${terminal.rows} ${terminal.columns} "$@"` : 'paddock_run "$@"',
-  );
-  const words = remoteCommand([lines.join('\n'), `paddock-job=${token}`, ...(login ? defaultsArguments(login) : [])]);
+  if (login) lines.push(`paddock_login ${terminal ? 'setsid' : '""'} 7<&-`);
+  lines.push(file === '' ? 'eval "set -- $1"' : `set -- ${runOwnFile}`);
+  const run = terminal ? `paddock_run_on_terminal ${token} ${terminal.rows} ${terminal.columns}` : 'paddock_run';
+  lines.push(`${run} ${sudo === true ? 'sudo -n -- ' : ''}"$@"`);
+  const words = [lines.join('\n'), `paddock-job=${token}`, ...defaults, ...(file === '' ? [disguise(command)] : [])];
   const mark = `printf %s ${startMarker(token)}`;
   const prelude = login ? `cd; ${mark}; ${terminal ? '' : `${mark} >&2; `}` : '';
-  return {
-    prelude,
-    launcher: `${inlineInBash}sh -c ${words} `,
-    words: disguised === undefined ? undefined : [disguised],
-  };
+  return { prelude, launcher: `${inlineInBash}sh -c ${remoteCommand(words)}` };
 }
 
 /**
  * Quotes the arguments two characters at a time. They stay on the command line of the command's parent, where
- * `pgrep -f` and `pkill -f` would otherwise find their own pattern. Undefined for a command that must not grow.
+ * `pgrep -f` and `pkill -f` would otherwise find their own pattern.
  */
-function disguise(command: readonly string[]): string | undefined {
-  if (command.length === 0 || remoteCommand(command).length > maxDisguisedLength) return undefined;
+function disguise(command: readonly string[]): string {
   const quote = (piece: string): string => `"${piece.replaceAll(/["$`\\]/gu, '\\$&')}"`;
   return command.map((word) => (word.match(/.{1,2}/gsu) ?? ['']).map(quote).join('')).join(' ');
 }
 
-/** Replaces the command of a login shell. `functions` is that of the script `session-defaults`. */
-export function shellWithDefaults(defaults: SessionDefaults, functions: string): string {
-  const script = `${compact(functions)}\npaddock_defaults "$@"\nexec "$SHELL" -l`;
-  return `exec ${remoteCommand(['sh', '-c', script, 'sh', ...defaultsArguments(defaults)])}`;
-}
-
 export function signalCommand(script: string, token: string, action: readonly string[]): readonly string[] {
-  return ['sh', '-c', compact(script), 'sh', token, ...action];
+  return ['sh', '-c', compactScript(script), 'sh', token, ...action];
 }
 
 /** With `login`, it follows the output of the start-up files on each stream. */
@@ -94,14 +116,4 @@ export function gitDefaults(identity: { readonly [key in 'name' | 'email']?: str
   const quote = (value: string): string => `"${value.replaceAll(/["\\]/gu, '\\$&').replaceAll('\n', '\\n')}"`;
   const lines = Object.entries(identity).map(([key, value]) => `${key}=${quote(value)}\n`);
   return lines.length === 0 ? '' : `[user]\n${lines.join('')}[include]\npath=/etc/gitconfig\n`;
-}
-
-function defaultsArguments({ term, colorTerm, gitConfigDigest, gitConfig }: SessionDefaults): readonly string[] {
-  return [term, colorTerm, gitConfigDigest, gitConfig];
-}
-
-/** Removes comments and indentation, because SSH servers limit the length of a command. */
-function compact(script: string): string {
-  const lines = script.split('\n').map((line) => line.trim());
-  return lines.filter((line) => line !== '' && !line.startsWith('#')).join('\n');
 }

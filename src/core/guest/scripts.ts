@@ -23,11 +23,13 @@ export const guestScripts = {
   'await-cloud-init': ['wait', 'await-cloud-init'],
   'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
-  // Only functions, which core/guest/job.ts calls.
+  // Only functions, which core/guest/job.ts and stored-file.ts call.
   'run-command': ['run-command'],
   'run-command-terminal': ['run-command', 'run-command-terminal'],
   'session-defaults': ['session-defaults'],
   'login-environment': ['session-defaults', 'login-environment'],
+  'run-shell': ['run-shell'],
+  'store-file': ['store-file'],
   'signal-command': ['signal-command'],
   // Only functions, which core/shares/upkeep.ts calls.
   'share-upkeep': ['share-upkeep'],
@@ -100,7 +102,7 @@ export const scriptEnd = '\nexit\n';
 
 /** The guest command that runs a script from stdin as root. `runner` is the text of run-script.sh. */
 export function scriptCommand(runner: string, args: readonly string[]): readonly string[] {
-  return ['sudo', '-n', ...fastShell(withoutComments(runner), args)];
+  return ['sudo', '-n', ...fastShell(compactScript(runner), args)];
 }
 
 /** The first line of input for run-script.sh. */
@@ -121,16 +123,14 @@ export function provisionCommand(
   runner: string,
   { sudo, timeoutSeconds, scriptBytes }: ProvisionCommand & { readonly scriptBytes: number },
 ): readonly string[] {
-  const args = ['sh', '-c', withoutComments(runner), 'paddock', String(timeoutSeconds), String(scriptBytes)];
+  const args = ['sh', '-c', compactScript(runner), 'paddock', String(timeoutSeconds), String(scriptBytes)];
   return sudo ? ['sudo', '-n', ...args] : args;
 }
 
-/** Keeps commands short, because small SSH servers accept only a few thousand characters. */
-function withoutComments(runner: string): string {
-  return runner.replaceAll(/^#.*\n/gmu, '');
-}
-
-/** Also removes indentation and empty lines, so the script must not have them in its strings. */
+/**
+ * Keeps commands short, because small SSH servers accept only a few thousand characters. Removes comments, indentation
+ * and empty lines, so the script must not have them in its strings.
+ */
 export function compactScript(script: string): string {
   return script.replaceAll(/^ *(?:(?:#.*)?\n)?/gmu, '');
 }

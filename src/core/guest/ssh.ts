@@ -24,10 +24,8 @@ export interface SshConnection {
   readonly enterDirectory?: string | undefined;
   /** Letters and digits. A user's command or shell gets it as `PADDOCK_SESSION`, which identifies its processes. */
   readonly sessionId?: string | undefined;
-  /** Shell text before and after `enterDirectory`. `words` or else the command follow it. For a shell it is complete. */
-  readonly launch?:
-    | { readonly prelude: string; readonly launcher: string; readonly words?: readonly string[] | undefined }
-    | undefined;
+  /** Shell text before and after `enterDirectory`. It replaces the command or shell. */
+  readonly launch?: { readonly prelude: string; readonly launcher: string } | undefined;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
   readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' } | undefined;
 }
@@ -120,8 +118,8 @@ function commandArgs(connection: SshConnection, { command, isInternal, prelude =
 
 /** The text that runs a user's command. */
 export function userCommand(connection: SshConnection, command: readonly string[]): string {
-  const { prelude = '', launcher = '', words = command } = connection.launch ?? {};
-  return prelude + enterSession(connection) + launcher + remoteCommand(words);
+  const { prelude = '', launcher = remoteCommand(command) } = connection.launch ?? {};
+  return prelude + enterSession(connection) + launcher;
 }
 
 function enterSession({ enterDirectory = '', sessionId }: SshConnection): string {
@@ -226,19 +224,14 @@ export function classifySshFailure(stderr: string): SshFailure {
   return { kind: 'not_yet', detail: lines.findLast((line) => line !== '') ?? 'ssh gave no reason' };
 }
 
-/** Linux limits one argument to 32 pages, including the final NUL. ssh takes the command as one argument. */
+/** Linux limits one argument to 32 pages, including the final NUL. */
 export const maxArgumentBytes = 131_071;
 
-/** Dropbear's MAX_CMD_LEN. It disconnects without an error message if a command is longer. */
-const maxDropbearBytes = 9_000;
-
-/** Every known SSH server accepts a command of this length. */
-export const safeCommandBytes = maxDropbearBytes;
-
-/** The longest command that a server accepts, based on its SSH banner. */
-export function maxCommandBytes(banner: string | null): number {
-  return banner?.includes('dropbear') === true ? maxDropbearBytes : maxArgumentBytes;
-}
+/**
+ * The longest command line that works everywhere. Dropbear disconnects without a message after 9,000 bytes, and on
+ * macOS a reused connection fails near 8 KiB.
+ */
+export const safeCommandBytes = 7_900;
 
 export interface ScpCopy {
   readonly direction: 'to_node' | 'from_node';

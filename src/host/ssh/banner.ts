@@ -14,8 +14,6 @@ const acceleratedBootMs = 30_000;
 const retryIntervalMs = 100;
 /** QEMU listens for as long as it runs, so persistent refusals mean that it has exited. */
 const maxRefusedMs = 2000;
-/** RFC 4253 allows 255 bytes. */
-const maxBannerLength = 512;
 
 /** `greeted`: a banner arrived. `closed`: the connection ended without one. `silent`: the probe timed out. */
 type ProbeResult = 'greeted' | 'refused' | 'closed' | 'silent';
@@ -109,26 +107,5 @@ function probeBanner(port: number, timeoutMs: number, signal: AbortSignal): Prom
     socket.on('close', () => {
       finish('closed');
     });
-  });
-}
-
-/** Returns the server's banner, such as `SSH-2.0-dropbear_2022.83`, or null if none arrives in time. */
-export function readBanner(port: number, timeoutMs: number): Promise<string | null> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: '127.0.0.1', port });
-    let received = '';
-    const finish = (): void => {
-      clearTimeout(timer);
-      socket.destroy();
-      resolve(/^SSH-[^\r\n]*/u.exec(received)?.[0] ?? null);
-    };
-    const timer = setTimeout(finish, timeoutMs);
-    socket.setEncoding('latin1');
-    socket.on('data', (text: string) => {
-      received += text;
-      if (received.includes('\n') || received.length > maxBannerLength) finish();
-    });
-    socket.on('error', finish);
-    socket.on('close', finish);
   });
 }

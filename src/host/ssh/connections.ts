@@ -1,5 +1,5 @@
 // Reuses SSH connections across commands. A connection serves one command at a time, so the server's session limit is
-// never reached and closing a connection disturbs no other command. A read-only probe precedes each use, and replaces a
+// never reached and closing a connection disturbs no other command. A repeatable probe precedes each use, and replaces a
 // connection that is dead or out of date. A user's command is therefore never retried. A check or a step ends with
 // the probe's listing, which then stands in for the probe of the step or script that follows at once.
 // A connection that is out of date stays open as a spare until a new login works, because it may be the only way in.
@@ -80,7 +80,9 @@ const maxProbeOutputBytes = 128 * 1024;
 /** When each connection of this process last showed unchanged login files after a check or a step, by socket. */
 const listedAtMs = new Map<string, number>();
 
-interface PooledCommand {
+export interface PooledCommand {
+  /** Runs in the probe, perhaps more than once. `run` gets its output, which is empty without a probe. */
+  readonly probe?: Pick<Probe, 'script' | 'stdin'>;
   /** Returns the listing of the login files that the command has printed last, if it has. */
   readonly listing?: () => string | undefined;
   readonly signal: AbortSignal;
@@ -90,7 +92,7 @@ interface PooledCommand {
   readonly onError: (text: string, kind: ConnectionFailure) => unknown;
   /** With this handler, the command falls back to a spare connection. */
   readonly onFailedLogin?: GuestRunOptions['onFailedLogin'];
-  readonly run: (target: GuestTarget & SshConnection) => Promise<Result<number>>;
+  readonly run: (target: GuestTarget & SshConnection, probeOutput: string) => Promise<Result<number>>;
   /** Tried before `run`, if a connection is idle. */
   readonly runGated?: GatedRun | null;
 }
@@ -102,7 +104,7 @@ export async function runPooled(
   command: PooledCommand,
 ): Promise<Result<number>> {
   const prefix = poolPrefix(deps, target.uuid);
-  if (prefix === null) return command.run(target);
+  if (prefix === null) return command.run(target, '');
   const gated = await runThroughGate(deps, { target, prefix }, command);
   if (gated !== null) return gated;
   const { signal } = command;
@@ -111,11 +113,12 @@ export async function runPooled(
     prefix,
     signal,
     script: ':',
+    ...command.probe,
     timeoutMs: loginTimeoutMs,
     acceptsListing: command.listing !== undefined,
   });
   if (connection !== null) {
-    const exit = await runOnSocket(deps, target, connection.socket, command);
+    const exit = await runOnSocket(deps, { target, ...connection }, command, result.ok ? result.value.stdout : '');
     const listing = command.listing?.();
     if (listing !== undefined && loginFingerprint(deps, target, listing) === connection.stamp)
       listedAtMs.set(connection.socket, deps.clock.monotonicMs());
@@ -126,7 +129,7 @@ export async function runPooled(
   const onSpare = result.ok ? await runOnSpare(deps, { target, prefix, login: result.value }, command) : null;
   if (onSpare !== null) return onSpare;
   // A guest that accepts the login but cannot run the probe gets a plain connection.
-  if (!result.ok || result.value.exitStatus !== sshErrorStatus) return command.run(target);
+  if (!result.ok || result.value.exitStatus !== sshErrorStatus) return command.run(target, '');
   await command.onError(`${result.value.stderr.trimEnd()}\n`, 'no_login');
   return ok(sshErrorStatus);
 }
@@ -179,7 +182,7 @@ async function runOnSpare(
     return null;
   }
   command.onFailedLogin(lockout && { ...lockout, hasOpenConnection: true, mayBeBooting: false });
-  const exit = await runOnSocket(deps, target, socket, command);
+  const exit = await runOnSocket(deps, { target, socket }, command, '');
   putSpare(socket);
   return exit;
 }
@@ -333,12 +336,12 @@ function poolPrefix(deps: ConnectionDependencies, uuid: Uuid): string | null {
 
 async function runOnSocket(
   deps: GuestDependencies,
-  target: GuestTarget,
-  socket: string,
+  { target, socket }: { readonly target: GuestTarget; readonly socket: string },
   command: PooledCommand,
+  probeOutput: string,
 ): Promise<Result<number>> {
   const commandResult = closeOnAbort(deps, socket, command.signal, () =>
-    command.run({ ...target, control: { socket, mode: 'reuse' } }),
+    command.run({ ...target, control: { socket, mode: 'reuse' } }, probeOutput),
   );
   const [exit] = await Promise.all([
     commandResult,
@@ -391,6 +394,7 @@ interface Probe {
   readonly acceptsListing?: boolean;
   /** A shell script that is safe to repeat. */
   readonly script: string;
+  readonly stdin?: string;
   readonly timeoutMs: number;
   /** A shorter timeout that ends with the first line of output. */
   readonly silenceMs?: number;
@@ -455,6 +459,7 @@ async function runProbe(
   const target = { ...probe.target, control };
   const session = await runSession(deps, socket, {
     ...sshRequest(deps, target, withLoginFiles(probe.script)),
+    ...(probe.stdin !== undefined && { stdin: probe.stdin }),
     timeoutMs: probe.timeoutMs,
     silenceMs: probe.silenceMs,
     maxStdoutBytes: maxProbeOutputBytes,

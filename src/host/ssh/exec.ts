@@ -23,16 +23,12 @@ import {
   parseScriptOutput,
 } from '../../core/guest/results.ts';
 import {
-  safeCommandBytes,
-  maxCommandBytes,
-  maxArgumentBytes,
   classifySshFailure,
   fastKeyExchange,
   sshArgv,
   type SshConnection,
   sshErrorStatus,
   type SshFiles,
-  userCommand,
 } from '../../core/guest/ssh.ts';
 import { createStartupFilter, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -46,7 +42,6 @@ import type {
 } from '../../ports/guest.ts';
 import type { Clock, Processes, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
 import { anyExitStatus, isExecutable } from '../system/exec.ts';
-import { readBanner } from './banner.ts';
 
 export interface GuestDependencies {
   readonly programs: Programs;
@@ -58,8 +53,6 @@ export interface GuestDependencies {
   readonly scriptsDirectory: string;
   /** Which of this process's streams are terminals. */
   readonly terminal: { readonly stdin: boolean; readonly stdout: boolean; readonly stderr?: boolean };
-  /** Reads the banner on a guest's port, if that port is not on this machine. */
-  readonly readBanner?: typeof readBanner;
 }
 
 /**
@@ -76,8 +69,6 @@ export const checkTimeoutMs = 10_000;
 /** The timeout for user commands and copies. SSH keepalives detect a dead guest much sooner. */
 export const sessionTimeoutMs = 24 * 60 * 60 * 1000;
 export const defaultConnectTimeoutSeconds = 15;
-/** A slow guest takes seconds to send its banner. If none arrives, ssh reports the error later. */
-const bannerTimeoutMs = 10_000;
 /** The guest enforces the provisioning timeout itself. The host waits this much longer in case it does not. */
 const provisionGraceMs = 15_000;
 /** Allows for the login, and for the guest to terminate a script that timed out. */
@@ -86,14 +77,12 @@ const maxCheckOutputBytes = 64 * 1024;
 const maxScriptOutputBytes = 1024 * 1024;
 
 /** Runs a command and streams its output to `onOutput`. Returns its exit status, or 255 if ssh itself failed. */
-export async function captureInGuest(
+export function captureInGuest(
   deps: GuestDependencies,
   target: GuestTarget,
   run: CaptureRequest,
 ): Promise<Result<number>> {
   const { command, isInternal = false, signal, onOutput } = run;
-  const checked = await checkCommandLength(deps, target, command);
-  if (!checked.ok) return checked;
   const request: RelayRequest = {
     ...sshRequest(deps, target, command, { isInternal }),
     timeoutMs: sessionTimeoutMs,
@@ -104,21 +93,6 @@ export async function captureInGuest(
     onOutput,
   };
   return isInternal ? relaySsh(deps, request) : deps.programs.relay(request);
-}
-
-/** The limit depends on the guest's SSH server, so a long command costs an extra connection to read the banner. */
-export async function checkCommandLength(
-  deps: GuestDependencies,
-  target: GuestTarget,
-  command: readonly string[],
-): Promise<Result<void>> {
-  const bytes = Buffer.byteLength(userCommand(target, command));
-  if (bytes <= safeCommandBytes) return ok(undefined);
-  const limit =
-    bytes > maxArgumentBytes
-      ? maxArgumentBytes
-      : maxCommandBytes(await (deps.readBanner ?? readBanner)(target.port, bannerTimeoutMs));
-  return bytes <= limit ? ok(undefined) : fail(failure('command_too_long', { node: target.name, bytes, limit }));
 }
 
 /** Runs a user's script and streams its output to `onOutput`. Returns its exit status, or 255 if ssh itself failed. */

@@ -3,7 +3,6 @@
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { loginGate, splitLoginGate } from '../../core/guest/login-files.ts';
-import { safeCommandBytes, userCommand } from '../../core/guest/ssh.ts';
 import type { CaptureRequest, GuestOutput, GuestTarget } from '../../ports/guest.ts';
 import { type GuestDependencies, sessionTimeoutMs, sshRequest } from './exec.ts';
 
@@ -19,11 +18,10 @@ interface Gate {
 /** Returns null if the command has not started. */
 export type GatedRun = (target: GuestTarget, gate: Gate) => Promise<Result<number> | null>;
 
-/** Returns null for a command that needs a separate probe. */
-export function gatedCapture(deps: GuestDependencies, guest: GuestTarget, request: CaptureRequest): GatedRun | null {
+/** Returns null for a command that needs a separate probe. The command starts only if the shell's `condition` holds. */
+export function gatedCapture(deps: GuestDependencies, request: CaptureRequest, condition = 'true'): GatedRun | null {
   const { command, stdin, isInternal, onOutput } = request;
   if (typeof stdin !== 'object' || isInternal === true) return null;
-  if (Buffer.byteLength(loginGate + userCommand(guest, command)) > safeCommandBytes) return null;
   return async (target, gate) => {
     const session = { hasListed: false, hasStarted: false, stdout: '', stderr: '' };
     let sendInput: (bytes: Uint8Array) => void;
@@ -48,7 +46,7 @@ export function gatedCapture(deps: GuestDependencies, guest: GuestTarget, reques
     };
     const exit = await deps.programs
       .relay({
-        ...sshRequest(deps, target, command, { isInternal: false, prelude: loginGate }),
+        ...sshRequest(deps, target, command, { isInternal: false, prelude: `${condition} || exit; ${loginGate}` }),
         keepsStdinOpen: true,
         finalInput,
         timeoutMs: sessionTimeoutMs,

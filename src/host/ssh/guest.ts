@@ -42,7 +42,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
           return run.onOutput({ from: 'stderr', text });
         },
         run: (connected) => captureInGuest(deps, connected, run),
-        runGated: gatedCapture(deps, target, run),
+        runGated: gatedCapture(deps, run),
       });
     },
     disconnect: (uuid) => disconnect(deps, uuid),

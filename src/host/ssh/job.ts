@@ -32,8 +32,12 @@ interface Session {
   readonly ended: AbortSignal;
 }
 
+export function newToken(): string {
+  return randomBytes(6).toString('hex');
+}
+
 export class Job {
-  readonly token = randomBytes(6).toString('hex');
+  readonly token = newToken();
   readonly #deps: GuestDependencies;
   readonly #caller: AbortSignal;
   readonly #disconnect = new AbortController();

@@ -1,14 +1,7 @@
 // Runs a user's shell or command in a guest, so that it behaves like a job of the user's own shell.
 import { isatty, WriteStream } from 'node:tty';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import {
-  type JobOptions,
-  launchOfJob,
-  scriptsOfJob,
-  shellWithDefaults,
-  startMarker,
-  terminalMarker,
-} from '../../core/guest/job.ts';
+import { fail, failure, type Result } from '../../core/errors/result.ts';
+import { startMarker, terminalMarker } from '../../core/guest/job.ts';
 import { forwardingArgv } from '../../core/guest/session.ts';
 import { sshArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { CaptureRequest, GuestOutput, GuestRunOptions, GuestTarget } from '../../ports/guest.ts';
@@ -19,9 +12,10 @@ import { interruptAtExit, suspendProcess } from '../system/signals.ts';
 import { TerminalInput } from '../system/terminal-input.ts';
 import { withAutoPorts } from './auto-ports.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
-import { assembleScript, captureInGuest, checkCommandLength, defaultConnectTimeoutSeconds, sshFiles } from './exec.ts';
+import { captureInGuest, defaultConnectTimeoutSeconds, sshFiles } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
-import { Job } from './job.ts';
+import { Job, newToken } from './job.ts';
+import { createLauncher } from './launcher.ts';
 import { dropUntil, filtered, splitAt } from './markers.ts';
 
 const interruptedStatus = 130;
@@ -46,11 +40,10 @@ export async function runAttached(
   // A pseudo-terminal would put CRLF line endings into redirected output.
   const wantsTerminal = stdin && stdout && (session.terminal === 'auto' || (guest.login !== undefined && stderr));
   const terminal = wantsTerminal && system.isInForeground() ? terminalSize() : null;
-  const options = { token: job.token, terminal, joinsOutput: terminal === null && hasOneOutput(), login: guest.login };
-  const target = await withLaunch(deps, guest, session.command, options);
-  if (!target.ok) return target;
-  if (terminal !== null && target.value.launch === undefined) return runInOwnJob(deps, guest, session);
-  const run = (connected: GuestTarget): Promise<Result<number>> => {
+  const joinsOutput = terminal === null && hasOneOutput();
+  const launcher = await createLauncher(deps, guest, job, { command: session.command, terminal, joinsOutput });
+  if (!launcher.ok) return launcher;
+  const run = launcher.value.before((connected) => {
     const request = attachRequest(
       deps,
       connected,
@@ -58,14 +51,15 @@ export async function runAttached(
       terminal === null ? false : 'forced',
     );
     return (terminal === null ? runWithoutTerminal : runOnTerminal)(deps, { job, target: connected, request });
-  };
+  });
+  const { probe } = launcher.value;
   const { onFailedLogin } = session;
   const onError = (text: string): boolean => process.stderr.write(text);
   // Escape sequences and forwards act on the whole connection, so `paddock ssh` has its own.
   const exit = await job.run(() =>
     session.terminal === 'auto'
-      ? run(target.value)
-      : runPooled(deps, target.value, { signal: job.signal, streams: 'inherited', onFailedLogin, onError, run }),
+      ? run(guest, '')
+      : runPooled(deps, guest, { signal: job.signal, streams: 'inherited', onFailedLogin, onError, probe, run }),
   );
   if (job.mayBeRunning) onError(unansweredText(guest));
   if (stdin && exit.ok && exit.value === interruptedStatus && session.signal.reason === 'SIGINT')
@@ -80,9 +74,9 @@ export async function runCaptured(
   asked: CaptureRequest,
 ): Promise<Result<number>> {
   const job = new Job(deps, asked.signal);
-  const options = { token: job.token, terminal: null, joinsOutput: false, login: guest.login };
-  const target = await withLaunch(deps, guest, asked.command, options);
-  if (!target.ok) return target;
+  const launcher = await createLauncher(deps, guest, job, { command: asked.command });
+  if (!launcher.ok) return launcher;
+  const { target, probe, condition, before } = launcher.value;
   const filters = guest.login && {
     stdout: dropUntil(startMarker(job.token)),
     stderr: dropUntil(startMarker(job.token)),
@@ -92,16 +86,17 @@ export async function runCaptured(
   const onOutput: CaptureRequest['onOutput'] = ({ from, text }) =>
     show(from, filters?.[from].push(Buffer.from(text)).toString() ?? text);
   const request = { ...asked, signal: job.signal, onOutput };
-  const gated = gatedCapture(deps, target.value, request);
+  const gated = condition === null ? null : gatedCapture(deps, request, condition);
   const exit = await job.run(() =>
-    runPooled(deps, target.value, {
+    runPooled(deps, target, {
+      probe,
       signal: job.signal,
       streams: 'piped',
       onError: (text, kind) => {
         asked.onConnectionFailure?.(kind);
         return show('stderr', text);
       },
-      run: (connected) => job.supervise(connected, () => captureInGuest(deps, connected, request)),
+      run: before((connected) => job.supervise(connected, () => captureInGuest(deps, connected, request))),
       runGated: gated && ((connected, gate) => job.supervise(connected, () => gated(connected, gate))),
     }),
   );
@@ -114,31 +109,16 @@ function unansweredText({ name }: GuestTarget): string {
   return `${name} did not answer, so the command may still be running there.\n`;
 }
 
-/** A command that is too long to be a job runs alone, unless it needs the login environment. */
-async function withLaunch(
-  deps: ConnectionDependencies,
-  guest: GuestTarget,
-  command: readonly string[],
-  options: JobOptions,
-): Promise<Result<GuestTarget>> {
-  const scripts = await Promise.all(scriptsOfJob(options).map((script) => assembleScript(deps, script)));
-  const target = { ...guest, launch: launchOfJob(options, scripts.join(''), command) };
-  const fits = await checkCommandLength(deps, target, command);
-  if (fits.ok || guest.login !== undefined) return fits.ok ? ok(target) : fits;
-  const fitsAlone = await checkCommandLength(deps, guest, command);
-  return fitsAlone.ok ? ok(guest) : fitsAlone;
-}
-
-async function runShell(deps: ConnectionDependencies, guest: GuestTarget, session: Session): Promise<Result<number>> {
-  const launcher = guest.login && shellWithDefaults(guest.login, await assembleScript(deps, 'session-defaults'));
-  const target = launcher === undefined ? guest : { ...guest, launch: { prelude: '', launcher } };
-  return runInOwnJob(deps, target, session);
-}
-
 /** ssh is a part of this process's job here, and handles the terminal itself. */
-function runInOwnJob(deps: ConnectionDependencies, target: GuestTarget, session: Session): Promise<Result<number>> {
-  const request = attachRequest(deps, target, session, session.terminal === 'auto' && deps.terminal.stdin);
-  return withAutoPorts(deps, target, () => deps.programs.attach({ ...request, statusAfterSignal: sshErrorStatus }));
+async function runShell(deps: ConnectionDependencies, guest: GuestTarget, session: Session): Promise<Result<number>> {
+  const launcher = await createLauncher(deps, guest, { token: newToken(), signal: session.signal }, { command: [] });
+  if (!launcher.ok) return launcher;
+  const terminal = session.terminal === 'auto' && deps.terminal.stdin;
+  const run = launcher.value.before((target) => {
+    const request = { ...attachRequest(deps, target, session, terminal), statusAfterSignal: sshErrorStatus };
+    return withAutoPorts(deps, target, () => deps.programs.attach(request));
+  });
+  return run(guest, '');
 }
 
 function attachRequest(
@@ -180,8 +160,7 @@ async function runWithoutTerminal(
   const afterStartup =
     target.login && ((chunks: AsyncIterable<Uint8Array>) => filtered(dropUntil(startMarker(job.token)), chunks));
   input?.resume();
-  const isJoined = target.launch !== undefined && hasOneOutput();
-  const streams = { input: input?.stream, stdout: afterStartup, stderr: afterStartup, isJoined };
+  const streams = { input: input?.stream, stdout: afterStartup, stderr: afterStartup, isJoined: hasOneOutput() };
   const hooks = {
     onSuspend: () => {
       input?.pause();

@@ -3,7 +3,6 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { safeCommandBytes } from '../../../src/core/guest/ssh.ts';
 import { createGuest } from '../../../src/host/ssh/guest.ts';
 import { createClock } from '../../../src/host/system/clock-ids.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
@@ -34,7 +33,7 @@ export function openCopyFixture(tools: string, uid = 0) {
   );
   program(
     'bin/ssh',
-    `for last; do :; done; [ "\${#last}" -lt ${safeCommandBytes - 500} ] || exit 255
+    `for last; do :; done; [ "\${#last}" -lt 8500 ] || exit 255
     [ "$last" != sftp ] || last=/usr/lib/openssh/sftp-server; exec guest sh -c "$last"`,
   );
   program('bin/scp', `exec /usr/bin/scp -S ${at('bin/ssh')} "$@"`);

@@ -26,11 +26,14 @@ async function run({ shell = 'sh', startup = ':', ...changes }) {
     giveUp: () => stop.abort(),
     signal: stop.signal,
   };
-  const capture = gatedCapture({ keysDirectory, programs: { relay } }, fixtureTarget, {
-    command: ['tee', 'ran'],
-    stdin: Buffer.from('\ninput'),
-    onOutput,
-  });
+  const capture = gatedCapture(
+    { keysDirectory, programs: { relay } },
+    {
+      command: ['tee', 'ran'],
+      stdin: Buffer.from('\ninput'),
+      onOutput,
+    },
+  );
   const exit = await capture(fixtureTarget, { ...gate, ...changes });
   return { exit, ...output, hasRun: existsSync(join(keysDirectory, 'ran')) };
 }

@@ -249,15 +249,6 @@ describe('run', () => {
   });
 });
 
-it('leaves the terminal to ssh for a command that is too long to be a job', async () => {
-  vi.spyOn(system, 'isInForeground').mockReturnValueOnce(true);
-  const { programs, attached } = fakeSsh();
-  const terminal = { stdin: true, stdout: true };
-  const guest = createGuest({ programs, keysDirectory: directory, scriptsDirectory: shippedScripts, terminal });
-  await guest.run(target(), ['a'.repeat(131_000)], { terminal: 'auto', signal });
-  expect([attached[0].job, attached[0].arguments.includes('-t')]).toEqual([undefined, true]);
-});
-
 describe('pinHostKeys', () => {
   const entries = [{ uuid, publicKey: 'ssh-ed25519 AAAA' }];
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { launchOfJob, scriptsOfJob, signalCommand } from '../../../../src/core/guest/job.ts';
+import { compactScript } from '../../../../src/core/guest/scripts.ts';
 import { settleSharesCommand } from '../../../../src/core/shares/files-in-use.ts';
 import { findWriterCommand } from '../../../../src/core/shares/writers.ts';
 import { remoteCommand, userCommand } from '../../../../src/core/guest/ssh.ts';
@@ -99,7 +100,6 @@ function recordingGuest(isPooled) {
     keysDirectory: root,
     scriptsDirectory: shippedScripts,
     terminal: { stdin: false, stdout: false },
-    readBanner: async () => 'SSH-2.0-OpenSSH_9.2',
     ...(isPooled && { socketPrefix: () => join(temporaryDirectory('paddock-'), 's') }),
   });
   return { guest, commands };
@@ -122,9 +122,17 @@ test.each(Object.keys(cases))('%s stays below the limit', async (name) => {
 
 test('so do a job on a terminal and its signals', async () => {
   const { guest } = recordingGuest(false);
-  const options = { token: '0'.repeat(12), terminal: { rows: 100, columns: 300 }, joinsOutput: true, login };
+  const options = {
+    command: ['true'],
+    token: '0'.repeat(12),
+    terminal: { rows: 100, columns: 300 },
+    joinsOutput: true,
+    login,
+  };
   const functions = await Promise.all(scriptsOfJob(options).map((name) => guest.readScript(name)));
-  const job = userCommand({ enterDirectory, launch: launchOfJob(options, functions.join('')) }, ['true']);
+  const job = userCommand({ enterDirectory, launch: launchOfJob(options, compactScript(functions.join(''))) }, [
+    'true',
+  ]);
   const resize = signalCommand(await guest.readScript('signal-command'), options.token, ['resize', '100', '300']);
   for (const text of [job, remoteCommand(resize)]) expect(Buffer.byteLength(text)).toBeLessThan(internalCommandLimit);
 });

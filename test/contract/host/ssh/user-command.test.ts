@@ -1,27 +1,219 @@
-// A local shell stands in for the guest's login shell.
-import { spawnSync } from 'node:child_process';
-import { describe, expect, test } from 'vitest';
+// A local shell stands in for the guest's login shell, and a plain file for the control socket.
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import * as fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
+import { withExecOptions } from '../../../../src/core/guest/exec-options.ts';
+import { safeCommandBytes } from '../../../../src/core/guest/ssh.ts';
 import { createGuest } from '../../../../src/host/ssh/guest.ts';
+import { createClock } from '../../../../src/host/system/clock-ids.ts';
+import { createPrograms, isInstalled } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { fixtureTarget, shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const { signal } = new AbortController();
 const login = { term: '', colorTerm: '', gitConfig: '', gitConfigDigest: '' };
+const text = `- '"$(id)" \`id\` \\\\n\\\n\n# é=*\n`;
+const has = (program) => isInstalled(process.env, program);
 
-describe.each(['/bin/dash', '/bin/bash'])('under %s', (shell) => {
-  test.each([undefined, login])('a command and a shell have the ID of their session: %j', async (defaults) => {
-    const home = temporaryDirectory('paddock-job-');
-    const outputs = [];
-    const attach = async (request) => {
-      const options = { env: { HOME: home, SHELL: shell, PATH: '/usr/bin:/bin' }, input: 'printenv PADDOCK_SESSION' };
-      outputs.push(String(spawnSync(shell, ['-c', request.arguments.at(-1)], options).stdout));
-      return ok(0);
-    };
-    const terminal = { stdin: false, stdout: false };
-    const guest = createGuest({ programs: { attach }, scriptsDirectory: shippedScripts, terminal });
-    for (const command of [[], ['printenv', 'PADDOCK_SESSION']])
-      await guest.run({ ...fixtureTarget, login: defaults, sessionId: 'a1' }, command, { terminal: 'auto', signal });
-    expect(outputs).toEqual([expect.stringMatching(/a1\n$/u), expect.stringMatching(/a1\n$/u)]);
+/** `file` is read by an interactive login shell. `hook` runs `$1` before each prompt. */
+const shells = [
+  { name: 'dash', file: '.profile' },
+  { name: 'bash', file: '.bash_profile', hook: "PROMPT_COMMAND='$1; history -w'" },
+  { name: 'zsh', file: '.zshrc', hook: 'f() { $1; }; precmd_functions+=(f); set -u' },
+  { name: 'fish', file: '.config/fish/config.fish', hook: 'function f --on-event fish_prompt; $1; end' },
+].filter(({ name }) => has(name));
+
+function openGuest(name = 'bash') {
+  const home = temporaryDirectory('paddock-job-');
+  const user = `test${randomBytes(4).toString('hex')}`;
+  const store = `/dev/shm/paddock-${user}`;
+  onTestFinished(() => fs.rmSync(store, { recursive: true, force: true }));
+  const shell = execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim();
+  const env = { HOME: home, SHELL: shell, PATH: process.env['PATH'], LANG: 'C.UTF-8', TERM: 'dumb' };
+  // Otherwise fish fills this directory in the background.
+  fs.mkdirSync(join(home, '.local/share/fish/generated_completions'), { recursive: true });
+  const lines: string[] = [];
+  const real = createPrograms();
+  const local = (request) => {
+    const line = request.arguments.at(-1);
+    if (request.arguments.includes('-O')) return { ...request, executable: 'true' };
+    const socket = /ControlPath="(.*?)"/u.exec(request.arguments.join(' '));
+    if (request.arguments.includes('ControlMaster=yes')) fs.writeFileSync(socket[1], '');
+    lines.push(line);
+    return { ...request, executable: shell, arguments: ['-c', line], cwd: home, env };
+  };
+  let attach;
+  const guest = createGuest({
+    programs: {
+      run: (request) => real.run(local(request)),
+      relay: (request) => real.relay(local(request)),
+      attach: (request) => attach(local(request)),
+    },
+    clock: createClock(),
+    keysDirectory: home,
+    scriptsDirectory: shippedScripts,
+    terminal: { stdin: false, stdout: false },
+    socketPrefix: () => join(home, 's'),
   });
+  const target = { ...fixtureTarget, user };
+  return {
+    home,
+    store,
+    /** The command line of each session. */
+    lines,
+    write(path, contents) {
+      fs.mkdirSync(dirname(join(home, path)), { recursive: true });
+      fs.writeFileSync(join(home, path), contents, { mode: 0o755 });
+    },
+    async exec(command, fields = {}, input = '') {
+      let output = '';
+      const onOutput = async (chunk) => void (output += chunk.text);
+      const request = { command, isJob: true, stdin: Buffer.from(input), signal, onOutput };
+      const exit = await guest.capture({ ...target, ...fields }, request);
+      return exit.ok ? `${output}[${exit.value}]` : exit.failures;
+    },
+    /** Types the input into `paddock ssh`, and returns its output. */
+    async ssh(command, fields, { input = '', onTerminal = false } = {}) {
+      let output = '';
+      attach = async (request) => {
+        // Fish cannot read commands from a socket.
+        const line = onTerminal ? `script -qc 'exec "$SHELL" -c "$LINE"' /dev/null` : 'cat | "$SHELL" -c "$LINE"';
+        const wrapper = { executable: 'sh', arguments: ['-c', line], env: { ...env, LINE: request.arguments[1] } };
+        const onOutput = async (chunk) => void (output += chunk.text);
+        return real.relay({
+          ...request,
+          ...wrapper,
+          stdin: input,
+          keepsStdinOpen: onTerminal,
+          timeoutMs: 30_000,
+          onOutput,
+        });
+      };
+      expect(await guest.run({ ...target, ...fields }, command, { terminal: 'auto', signal }), output).toEqual(ok(0));
+      return output;
+    },
+  };
+}
+
+describe.each(shells)('under $name', ({ name, file, hook }) => {
+  test('the scripts are stored once, and again after their loss, and each command gets its input once', async () => {
+    const { exec, lines, store } = openGuest(name);
+    const append = (input) => exec(['sh', '-c', 'cat >>log; cat log'], {}, input);
+    expect(await append('a')).toBe('a[0]');
+    lines.length = 0;
+    expect(await append('b')).toBe('ab[0]');
+    expect(lines).toEqual([expect.not.stringContaining('paddock_start')]);
+    fs.rmSync(store, { recursive: true });
+    expect(await append('c')).toBe('abc[0]');
+    expect([fs.readdirSync(store).length, fs.statSync(store).mode & 0o777]).toEqual([1, 0o700]);
+  });
+
+  test.each([undefined, login])('a command and a shell have the ID of their session: %j', async (defaults) => {
+    const { ssh } = openGuest(name);
+    const fields = { login: defaults, sessionId: 'a1' };
+    expect(await ssh(['printenv', 'PADDOCK_SESSION'], fields)).toMatch(/a1\n$/u);
+    expect(await ssh([], fields, { input: 'printenv PADDOCK_SESSION' })).toBe('a1\n');
+  });
+
+  test('variables stay text, win over start-up files, and are in no command line or file', async () => {
+    const { exec, write, lines, store } = openGuest(name);
+    write(file, 'export A=start B=start C=start\n');
+    const variables = { A: `secret${text}`, B: null, status: '', UID: '7', PATH: '/none' };
+    const output = await exec(['/usr/bin/printenv', 'A', 'B', 'C', 'status', 'UID', 'PATH'], { login, variables });
+    expect(output).toBe(`secret${text}\nstart\n\n7\n/none\n[1]`);
+    expect([lines.join('').includes('secret'), fs.readdirSync(store)]).toEqual([false, []]);
+  });
+
+  test.each([false, true])('the same holds for a shell, on a terminal: %s', async (onTerminal) => {
+    const { ssh, write, lines, store, home } = openGuest(name);
+    write(name === 'zsh' && !onTerminal ? '.zprofile' : file, 'export SEEN="$B" A=start C=start\n');
+    const input = 'printenv A SEEN C EMPTY ENV ZDOTDIR >out; exit 0\n';
+    await ssh([], { variables: { A: `secret${text}`, B: 'b', EMPTY: '' } }, { input, onTerminal });
+    expect(fs.readFileSync(join(home, 'out'), 'utf8')).toBe(`secret${text}\nb\nstart\n\n`);
+    expect([lines.join('').includes('secret'), fs.readdirSync(store)]).toEqual([false, []]);
+  });
+
+  if (hook === undefined) return;
+
+  test("a prompt hook runs in the command's directory, and cannot erase the history", async () => {
+    const { exec, write, home } = openGuest(name);
+    write(file, `${hook.replace('$1', 'export WHERE="$PWD"')}\ncd /\n`);
+    write('.bash_history', 'kept\n');
+    const { target } = withExecOptions([], { cwd: home });
+    expect(await exec(['printenv', 'WHERE'], { login, ...target })).toBe(`${home}\n[0]`);
+    expect(fs.readFileSync(join(home, '.bash_history'), 'utf8')).toBe('kept\n');
+  });
+
+  if (has('direnv'))
+    test("direnv's variables reach a command in their directory", async () => {
+      const { exec, write } = openGuest(name);
+      const load = name === 'fish' ? 'direnv hook fish | source' : `eval "$(direnv hook ${name})"`;
+      write(file, `export PATH='${process.env['PATH']}'\n${load}\n`);
+      write('app/.envrc', 'export A=direnv B=direnv\n');
+      await exec(['direnv', 'allow', 'app']);
+      const { target } = withExecOptions([], { cwd: 'app', env: { B: 'option' } });
+      expect(await exec(['printenv', 'A', 'B'], { login, ...target })).toBe('direnv\noption\n[0]');
+      expect(await exec(['printenv', 'A'], { login })).toBe('[1]');
+    });
+});
+
+test('concurrent first commands all run', async () => {
+  const { exec, store } = openGuest();
+  const numbers = ['1', '2', '3', '4', '5', '6'];
+  expect(await Promise.all(numbers.map((each) => exec(['cat'], {}, each)))).toEqual(numbers.map((n) => `${n}[0]`));
+  expect(fs.readdirSync(store)).toHaveLength(1);
+});
+
+test.each(['link', ...(process.getuid() === 0 ? ['owner'] : [])])(
+  'a foreign directory is not used: %s',
+  async (kind) => {
+    const { exec, store, home } = openGuest();
+    await exec(['true']);
+    const [name] = fs.readdirSync(store);
+    fs.writeFileSync(join(store, name), 'echo foreign; exit');
+    if (kind === 'owner') fs.chownSync(store, 65_534, 65_534);
+    else {
+      execFileSync('mv', [store, join(home, 'moved')]);
+      fs.symlinkSync(join(home, 'moved'), store);
+    }
+    expect(await exec(['cat'], {}, 'input')).toBe('input[0]');
+    expect(await exec(['true'], { variables: { A: 'a' } })).toMatchObject([{ reason: 'session_not_stored' }]);
+    expect(fs.readdirSync(store)).toEqual([name]);
+  },
+);
+
+test('the file of a session that never started is deleted later', async () => {
+  const { exec, store } = openGuest();
+  const { target } = withExecOptions([], { cwd: 'absent', env: { A: 'a' } });
+  expect(await exec(['echo', 'ran'], target)).toMatch(/^[^\n]*absent[^\n]*\n\[125\]$/u);
+  fs.utimesSync(join(store, fs.readdirSync(store)[0]), 0, 0);
+  await exec(['true'], { variables: { A: 'a' } });
+  expect(fs.readdirSync(store)).toEqual([]);
+});
+
+test.each([600, 3000, 9000, 131_000])('a command of %d bytes is a job with a short command line', async (bytes) => {
+  const { exec, ssh, lines } = openGuest();
+  const command = ['sh', '-c', 'grep -c "paddock-jo[b]" /proc/$PPID/cmdline; echo ${#0}', 'x'.repeat(bytes - 100)];
+  expect(await exec(command)).toBe(`1\n${bytes - 100}\n[0]`);
+  expect(await ssh(command, {})).toBe(`1\n${bytes - 100}\n`);
+  expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(safeCommandBytes);
+  expect(lines.join('')).not.toContain('xxx');
+});
+
+test('a longer command is refused', async () => {
+  const { exec, lines } = openGuest();
+  expect(await exec(['x'.repeat(131_070)])).toMatchObject([{ reason: 'command_too_long', bytes: 131_072 }]);
+  expect(lines).toEqual([]);
+});
+
+test('directories and arguments stay text', async () => {
+  const { exec, write, home } = openGuest();
+  write(`${text}/a=b`, '#!/bin/sh\nprintf "%s|" "$PWD" "$@"');
+  for (const cwd of [text, `~/${text}`, join(home, text)]) {
+    const { argv, target } = withExecOptions(['./a=b', text], { cwd, env: { A: 'a' } });
+    expect(await exec(argv, target)).toBe(`${join(home, text)}|${text}|[0]`);
+  }
 });

@@ -110,14 +110,14 @@ withRealQemu(() => {
     });
   });
 
-  it('rejects a command that is too long for the SSH server in the guest', async () => {
+  it('rejects a command that is too long', async () => {
     // Allow for the surrounding `'echo' ''`.
     const words = (bytes: number) => ['exec', 'meta', '--', 'echo', 'a'.repeat(bytes - 9)];
-    expect(await lab.run(words(9000))).toMatchObject({ exit: 0, stdout: `${'a'.repeat(8991)}\n` });
-    const refused = await lab.run(words(9001));
+    expect(await lab.run(words(131_071))).toMatchObject({ exit: 0, stdout: `${'a'.repeat(131_062)}\n` });
+    const refused = await lab.run(words(131_072));
     // Connection failures share this status. All others come from the remote command.
     expect(refused).toMatchObject({ exit: 255, stdout: '' });
-    expect(refused.stderr).toContain('9001 bytes, but the limit is 9000');
+    expect(refused.stderr).toContain('131072 bytes, but the limit is 131071');
   });
 
   describe('cp', () => {

@@ -1,0 +1,62 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { readVariables } from '../../../src/api/variables.ts';
+import { ok } from '../../../src/core/errors/result.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+
+const cwd = temporaryDirectory('paddock-dotenv-');
+const caller = { cwd, env: { HOST: 'host', EMPTY: '' }, streams: {}, signal: new AbortController().signal };
+
+function read(contents, assignments = []) {
+  const files = contents.map((_, index) => `${index}.env`);
+  for (const [index, file] of files.entries()) writeFileSync(join(cwd, file), contents[index]);
+  return readVariables({ files, assignments }, caller);
+}
+
+test.each([
+  ['', {}],
+  ['\uFEFFA=1\r\nB="x\r\ny"\r\n', { A: '1', B: 'x\ny' }],
+  ["# it's A=0\n\n  export A = a b  # note\n\t\nexport=1\n#", { A: 'a b', export: '1' }],
+  ['A=\nB=""\nC= # note\nD=\'\'\nE=', { A: '', B: '', C: '', D: '', E: '' }],
+  ['A="1\\n2"\nB=\'1\\n$A\'\nC=`"\'`\nD="#x" #c\nE=" "', { A: '1\n2', B: '1\\n$A', C: '"\'', D: '#x', E: ' ' }],
+  ['A=${B}é=="\nB={"a": 1}\nC=C:\\new\nD=it\'s', { A: '${B}é=="', B: '{"a": 1}', C: 'C:\\new', D: "it's" }],
+  ['A="x\n# y\n\nB=z\n"\nA2=1\nA2=2', { A: 'x\n# y\n\nB=z\n', A2: '2' }],
+])('reads %j', async (text, variables) => {
+  expect(await read([text])).toEqual(ok(variables));
+});
+
+test.each([
+  'secret',
+  'A: secret',
+  'export A',
+  'A-B=secret',
+  '=secret',
+  'A="secret',
+  'A="secret\nB="b"',
+  'A="a \\"secret\\""',
+  "A='a'secret",
+  'A=a#secret',
+  'A=a"#secret',
+  'A=#secret',
+])('refuses %j with its line, and without its value', async (line) => {
+  const { failures } = await read([`OK="1\n2"\n${line}\nLAST=1\n`]);
+  expect(failures).toEqual([{ reason: 'path_unusable', path: '0.env', problem: expect.stringMatching(/^line 3 /u) }]);
+  expect(failures[0].problem).not.toContain('secret');
+});
+
+test('refuses other encodings, and a missing file', async () => {
+  for (const bytes of [Buffer.from('A=1', 'utf16le'), Buffer.from('A=é', 'latin1')])
+    expect(await read([bytes])).toMatchObject({ failures: [{ reason: 'path_unusable' }] });
+  const missing = await readVariables({ files: ['absent'], assignments: [] }, caller);
+  expect(missing).toMatchObject({ failures: [{ reason: 'path_unusable', path: 'absent' }] });
+});
+
+test('later files win, and options win over files', async () => {
+  const variables = await read(['A=1\nB=1\nC=1', 'B=2\nC=2'], ['C=3', 'C=a=b', 'HOST', 'EMPTY', 'D=']);
+  expect(variables).toEqual(ok({ A: '1', B: '2', C: 'a=b', HOST: 'host', EMPTY: '', D: '' }));
+});
+
+test.each(['UNSET', 'toString', '', '=a', '1=a', 'A B=a'])('refuses -e %j', async (assignment) => {
+  expect(await read([], [assignment])).toMatchObject({ failures: [{ reason: 'usage_error' }] });
+});
