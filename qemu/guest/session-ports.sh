@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Reports the TCP listeners of one session's processes, in a line for each change. Runs as root until its input ends.
+# Reports the TCP listeners of one session's processes, in a line for each change. Runs until its input ends.
 # The line is `listening`, followed by the address and port of each listener as /proc/net/tcp writes them.
 # This needs Bash, which can wait without starting a process. The script itself precedes the input.
 # Usage: SESSION_ID
@@ -33,14 +33,18 @@ count_sockets() {
 # The session's shell has the variable on its command line, and a process that has lost its parent has it in its
 # environment. Their descendants may lack it, after sudo or a change of the process title.
 report_listeners() {
-  local file pid directories=(/dev/null)
+  local file pid directories=(/dev/null) sudo=()
   FOUND=()
   # shellcheck disable=SC2013
   for file in $(grep -ls "PADDOCK_SESSION=$1" /proc/[0-9]*/{cmdline,environ}); do
     add_process "${file//[!0-9]/}"
   done
-  for pid in "${!FOUND[@]}"; do directories+=("/proc/$pid/fd"); done
-  { ls -ln "${directories[@]}"; echo "$2"; } | awk '
+  for pid in "${!FOUND[@]}"; do
+    directories+=("/proc/$pid/fd")
+    # sudo costs more than all the rest, so only another user's process gets it.
+    [ -r "/proc/$pid/fd" ] || [ ! -e "/proc/$pid" ] || sudo=(sudo -n)
+  done
+  { "${sudo[@]}" ls -ln "${directories[@]}"; echo "$2"; } | awk '
     $NF ~ /^socket:/ { held[$NF] }
     $4 == "0A" && ("socket:[" $10 "]") in held { line = line " " $2 }
     END { print "listening" line }'

@@ -61,7 +61,7 @@ async function watchListeners(
   const output = { stdout: '', stderr: '' };
   const sessionEnd = once(ended, 'abort').then(() => null);
   const watching = relaySsh(deps, {
-    ...sshRequest(deps, target, ['sudo', '-n', ...fastShell('exec bash -s "$1"', [sessionId])]),
+    ...sshRequest(deps, target, fastShell('exec bash -s "$1"', [sessionId])),
     stdin,
     keepsStdinOpen: true,
     timeoutMs: watchTimeoutMs,

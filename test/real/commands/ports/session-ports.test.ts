@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { inTerminal } from '../../../lab/in-terminal.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
@@ -116,13 +115,22 @@ test('a port of vm_ports gets no second forward', async () => {
 
 test.each(['exec', 'ssh', '--json exec'])('nothing remains after SIGKILL of %s', async (command) => {
   const port = newPort();
-  const session = lab.start([...command.split(' '), 'meta', '--', 'sh', '-c', serve(port)]);
+  const session = lab.start([
+    ...command.split(' '),
+    'meta',
+    '--',
+    'sh',
+    '-c',
+    `echo $PADDOCK_SESSION >id; ${serve(port)}`,
+  ]);
   await answers(port);
+  // The command that counts may have a search of its own.
+  const searches = () => lab.guest('meta', 'ps -o args | grep -c "^bash -s $(cat id)" || :');
+  expect(Number(await searches())).toBeGreaterThan(0);
   process.kill(-session.child.pid, 'SIGKILL');
   await closes(port);
   expect(await sessionPorts()).toEqual([]);
-  await expect.poll(() => lab.guest('meta', 'ps -o args | grep -c "^bash -[s]" || :'), patiently).toBe('0\n');
-  expect(createProcesses().findByArguments(['cancel'])).toEqual([]);
+  await expect.poll(searches, patiently).toBe('0\n');
 });
 
 test('the last answer of a server arrives whole', async () => {
