@@ -124,6 +124,14 @@ export function composeSshConfig(location: LabLocation): Result<SshConfigPorts> 
   return state.ok ? ok({ ...state.value, sshConfig: createSshConfigFiles(state.value.layout) }) : state;
 }
 
+/** The names of the cached images. Empty if the cache cannot be read. */
+export async function readImageAliases(location: LabLocation): Promise<readonly string[]> {
+  const state = composeState(location);
+  const { readImageRecords } = await import('../host/images/cache.ts');
+  const read = state.ok ? await readImageRecords(state.value.layout.cache) : state;
+  return read.ok ? read.value.records.map(({ alias }) => alias) : [];
+}
+
 /** Loaded on demand, because most sessions forward no agent. */
 export async function composeSshAgent() {
   const { probeAgent, readIdentityAgent } = await import('../host/network/ssh-agent.ts');
@@ -167,13 +175,13 @@ function withProjectManifest(files: ManifestFiles, { selected, env }: LabLocatio
   };
 }
 
-/** Starts every prompt with the lab's name, except for `setup`, which changes the host. */
+/** Starts every prompt with the lab's name, except for the commands that act on a machine. */
 export function withLabName(approver: Approver, { selected }: LabLocation): Approver {
   if (selected === undefined) return approver;
   return {
     confirm(question) {
       const host = selected.remote === undefined ? [] : [`server: ${selected.remote.server}`];
-      const heading = question.command === 'setup' ? host : [describeLab(selected)];
+      const heading = ['setup', 'purge --missing'].includes(question.command) ? host : [describeLab(selected)];
       return approver.confirm({ ...question, lines: [...heading, ...question.lines] });
     },
   };

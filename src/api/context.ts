@@ -16,7 +16,7 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   /** The context of another lab on this machine, for a command that creates it. */
   readonly contextOf: (
     lab: SelectedLab,
-    changes?: Partial<Pick<Environment, 'env' | 'signal' | 'openEvents'>>,
+    changes?: Partial<Pick<Environment, 'env' | 'cwd' | 'signal' | 'openEvents'>>,
   ) => OperationContext;
   /** Receives the output of a command that runs on several nodes. The result then omits the output. */
   readonly onOutput?: OutputSink;

@@ -3,6 +3,7 @@
 import type { Result } from '../core/errors/result.ts';
 import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import type { CallName } from '../core/traits.ts';
+import type { LabsRequest } from './all-labs.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
 import { attachConsole } from './operations/console.ts';
@@ -40,6 +41,10 @@ const table = {
   resume: lifecycle.resume,
   destroy: lifecycle.destroyOperation('destroy'),
   purge: lifecycle.destroyOperation('purge'),
+  'purge --missing': async (request: LabsRequest, context: OperationContext) =>
+    (await import('./all-labs.ts')).purgeMissingLabs(request, context),
+  'stop --all-labs': async (request: LabsRequest, context: OperationContext) =>
+    (await import('./all-labs.ts')).stopAllLabs(request, context),
   'destroy preview': lifecycle.previewDestruction,
   unprotect: lifecycle.unprotect,
   'snapshot save': lifecycle.saveSnapshot,

@@ -21,6 +21,7 @@ export type WorkerOperation =
   | `fault ${'disk' | 'pause' | 'heal'}`
   | 'destroy'
   | 'purge'
+  | 'purge --missing'
   | 'exec'
   | 'node log'
   | 'network log'

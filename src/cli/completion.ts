@@ -14,24 +14,45 @@ interface CompletionEntry {
   /** Words that may come next. */
   readonly words: readonly string[];
   readonly options: readonly CompletionOption[];
-  readonly operands: 'nodes' | 'files' | 'nodes or files' | 'none';
+  readonly operands: readonly (NameKind | 'files')[];
 }
 
 interface CompletionOption {
   /** `--file`, `-f`. */
   readonly names: readonly string[];
-  readonly value: 'none' | 'file' | 'other';
+  readonly value: 'none' | NameKind | 'files' | 'other';
   readonly description: string;
 }
 
-/**
- * Prints one node or group name per line, or nothing if there is no lab. A group name can be any text and bash expands
- * the words that it offers, so only plain names are printed.
- */
-const listNodes =
-  "paddock hosts 2>/dev/null | cut -d ' ' -f 2; paddock groups 2>/dev/null | grep -Eo '^[[:alnum:]_.-]+:' | tr -d :";
+type NameKind = keyof typeof listNames;
 
-/** Generates a completion script. The script looks up node and group names at completion time. */
+/** Shell commands that print one name per line. Bash expands the words that it offers, so they print only plain names. */
+const listNames = {
+  nodes:
+    "paddock hosts 2>/dev/null | cut -d ' ' -f 2; paddock groups 2>/dev/null | grep -Eo '^[[:alnum:]_.-]+:' | tr -d :",
+  labs: 'paddock completion labs 2>/dev/null',
+  images: 'paddock completion images 2>/dev/null',
+};
+
+/** By the name of an argument. */
+const operandKinds: Readonly<Record<string, CompletionEntry['operands']>> = {
+  node: ['nodes'],
+  lab: ['labs'],
+  image: ['images'],
+  file: ['files'],
+  path: ['nodes', 'files'],
+};
+
+/** By the name of an option's value, as in `--from <lab>`. */
+const valueKinds: Readonly<Record<string, CompletionOption['value']>> = {
+  lab: 'labs',
+  image: 'images',
+  path: 'files',
+  file: 'files',
+  directory: 'files',
+};
+
+/** Generates a completion script. The script looks up the names of nodes, groups, labs and images at completion time. */
 export function shellScript(shell: Shell, table: readonly CompletionEntry[]): string {
   const scripts = { bash: bashScript, zsh: zshScript, fish: fishScript } satisfies Record<Shell, unknown>;
   return scripts[shell](table);
@@ -66,7 +87,7 @@ function aliasEntries(command: Command): readonly CompletionEntry[] {
 }
 
 function parentEntry(command: string, { words, summary }: Pick<CompletionEntry, 'words' | 'summary'>): CompletionEntry {
-  return { command, summary, words, options: [...globalOptions, helpOption].map(optionEntry), operands: 'none' };
+  return { command, summary, words, options: [...globalOptions, helpOption].map(optionEntry), operands: [] };
 }
 
 function commandEntry(command: Command): CompletionEntry {
@@ -75,72 +96,49 @@ function commandEntry(command: Command): CompletionEntry {
     summary: command.summary,
     words: [...command.arguments.flatMap((argument) => argument.choices ?? []), ...aliasWords(command.name)],
     options: [...command.options, ...globalOptions, helpOption].map(optionEntry),
-    operands: operandKind(command),
+    operands: command.arguments.flatMap(({ name }) => operandKinds[name] ?? []),
   };
-}
-
-function operandKind(command: Command): CompletionEntry['operands'] {
-  const names = command.arguments.map(({ name }) => name);
-  if (names.includes('path')) return 'nodes or files';
-  if (names.includes('node')) return 'nodes';
-  return names.includes('file') ? 'files' : 'none';
 }
 
 function optionEntry({ flags, description }: OptionSpec): CompletionOption {
   const [, value] = /<(.*)>/.exec(flags) ?? [];
-  const isFile = value !== undefined && /^(path|file|directory)$/.test(value);
   return {
     names: flags.match(/--?[a-z][a-z-]*/gi) ?? [],
-    value: value === undefined ? 'none' : isFile ? 'file' : 'other',
+    value: value === undefined ? 'none' : (valueKinds[value] ?? 'other'),
     description,
   };
 }
 
+/** macOS has Bash 3.2, which lacks `mapfile` and `compopt`, and cannot `source` a pipe. */
 function bashScript(table: readonly CompletionEntry[]): string {
-  return `# Completes paddock in bash: source <(paddock completion bash)
+  return `# Completes paddock in bash: eval "$(paddock completion bash)"
 _paddock() {
   local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD - 1]}
-  local command='' word='' words='' nodes='' files='' skip='' index
+  local command='' word='' offered='' kinds='' skip='' index
   for ((index = 1; index < COMP_CWORD; index++)); do
     word=\${COMP_WORDS[index]}
 ${commandScanner(table)}
   done
-  COMPREPLY=()
-${switchOverrides(table)}
-  case $previous in
-  ${optionPattern(table, 'file')}) compopt -o default 2>/dev/null; return ;;
-  ${optionPattern(table, 'other')}) return ;;
-  esac
-  case $command in
-${commandCases(table)}
-  esac
-  [[ -z $nodes || $current == -* ]] || words="$words $(${listNodes})"
-  mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
-  [[ -z $files || \${#COMPREPLY[@]} -gt 0 ]] || compopt -o default 2>/dev/null
+${wordChooser(table)}
+  COMPREPLY=($(compgen -W "$offered" -- "$current"))
+  [[ $kinds != *files* || \${#COMPREPLY[@]} -gt 0 ]] || compopt -o default 2>/dev/null
 }
-complete -F _paddock paddock`;
+complete -F _paddock paddock
+type compopt >/dev/null 2>&1 || complete -o default -F _paddock paddock`;
 }
 
 function zshScript(table: readonly CompletionEntry[]): string {
   return `#compdef paddock
 # Completes paddock in zsh: source <(paddock completion zsh), after compinit
 _paddock() {
-  local command='' word='' words_='' nodes='' files='' skip=''
-  local previous=\${words[CURRENT-1]}
+  local command='' word='' offered='' kinds='' skip=''
+  local current=\${words[CURRENT]} previous=\${words[CURRENT-1]}
   for word in \${words[2,CURRENT-1]}; do
 ${commandScanner(table)}
   done
-${switchOverrides(table)}
-  case $previous in
-  ${optionPattern(table, 'file')}) _files; return ;;
-  ${optionPattern(table, 'other')}) return ;;
-  esac
-  case $command in
-${commandCases(table).replaceAll(" words='", " words_='")}
-  esac
-  [[ -z $nodes || \${words[CURRENT]} == -* ]] || words_="$words_ $({ ${listNodes}; } | tr '\\n' ' ')"
-  compadd -- \${=words_}
-  [[ -z $files ]] || _files
+${wordChooser(table)}
+  compadd -- \${=offered}
+  [[ $kinds != *files* ]] || _files
 }
 # As a file in $fpath, this script is the body of the function, and must complete on its first call.
 if [[ \${funcstack[1]} == _paddock ]]; then _paddock "$@"; else compdef _paddock paddock; fi`;
@@ -148,43 +146,34 @@ if [[ \${funcstack[1]} == _paddock ]]; then _paddock "$@"; else compdef _paddock
 
 /** Generates the loop body that finds the command before the cursor, skipping options and their values. */
 function commandScanner(table: readonly CompletionEntry[]): string {
+  const withValue = table.flatMap(({ options }) => options.filter(({ value }) => value !== 'none'));
   return `    if [[ -n $skip ]]; then skip=''; continue; fi
     case $word in
-    ${optionPattern(table, 'file')}|${optionPattern(table, 'other')}) skip=1 ;;
+    ${[...new Set(withValue.flatMap(({ names }) => names))].join('|')}) skip=1 ;;
     -*) ;;
     *) case $command in '') command=$word ;; ${groupNames(table)}) command="$command $word" ;; esac ;;
     esac`;
 }
 
-/** Generates the `case` branches that set `words`, `files` and `nodes` for each command. */
-function commandCases(table: readonly CompletionEntry[]): string {
-  const cases = table.map(({ command, words, options, operands }) => {
-    const all = [...words, ...options.flatMap(({ names }) => names)].join(' ');
-    const assignments = [`words='${all}'`];
-    if (operands.includes('nodes')) assignments.push('nodes=1');
-    if (operands.includes('files')) assignments.push('files=1');
-    return `    '${command}') ${assignments.join(' ')} ;;`;
+/** Generates the code that sets `offered` and `kinds`. One option, such as `--from`, can differ between commands. */
+function wordChooser(table: readonly CompletionEntry[]): string {
+  const globalNames = globalOptions.map(optionEntry).flatMap(({ names }) => names);
+  const patterns = new Map<string, Set<string>>();
+  for (const { command, options } of table) {
+    for (const { names, value } of options.filter((option) => option.value !== 'none')) {
+      const own = names.map((name) => (globalNames.includes(name) ? `*':${name}'` : `'${command}:${name}'`));
+      patterns.set(value, new Set([...(patterns.get(value) ?? []), ...own]));
+    }
+  }
+  const values = [...patterns].map(([kind, each]) => `  ${[...each].join('|')}) kinds=${kind} ;;`);
+  const commands = table.map(({ command, words, options, operands }) => {
+    const offered = [...words, ...options.flatMap(({ names }) => names)].join(' ');
+    return `  '${command}:'*) offered='${offered}' kinds='${operands.join(' ')}' ;;`;
   });
-  return cases.join('\n');
-}
-
-/** Generates the exceptions for switches such as `logs -f`, whose name takes a value in other commands. */
-function switchOverrides(table: readonly CompletionEntry[]): string {
-  const optionsWithValue = `${optionPattern(table, 'file')}|${optionPattern(table, 'other')}`.split('|');
-  const lines = table.flatMap(({ command, options }) =>
-    options
-      .flatMap(({ names, value }) => (value === 'none' ? names : []))
-      .filter((name) => optionsWithValue.includes(name))
-      .map((name) => `  [[ "$command $previous" != '${command} ${name}' ]] || previous=''`),
+  const lookups = Object.entries(listNames).map(
+    ([kind, list]) => `  [[ $kinds != *${kind}* || $current == -* ]] || offered="$offered $(${list})"`,
   );
-  return lines.join('\n');
-}
-
-function optionPattern(table: readonly CompletionEntry[], kind: 'file' | 'other'): string {
-  const names = table.flatMap(({ options }) =>
-    options.filter(({ value }) => value === kind).flatMap((option) => option.names),
-  );
-  return [...new Set(names)].join('|');
+  return ['  case "$command:$previous" in', ...values, ...commands, '  esac', ...lookups].join('\n');
 }
 
 function groupNames(table: readonly CompletionEntry[]): string {
@@ -196,7 +185,7 @@ function fishScript(table: readonly CompletionEntry[]): string {
   const lines = table.flatMap((entry) => fishLines(entry));
   return [
     '# Completes paddock in fish: paddock completion fish | source',
-    `function __paddock_nodes; ${listNodes}; end`,
+    ...Object.entries(listNames).map(([kind, list]) => `function __paddock_${kind}; ${list}; end`),
     'complete -c paddock -f',
     ...lines,
   ].join('\n');
@@ -210,14 +199,13 @@ function fishLines({ command, words, options, operands, summary }: CompletionEnt
   const line = (rest: string) => `complete -c paddock -n '${condition}' ${rest}`;
   return [
     ...(words.length === 0 ? [] : [`${line(`-a '${words.join(' ')}'`)}${comment}`]),
-    ...(operands.includes('nodes') ? [line("-a '(__paddock_nodes)'")] : []),
-    ...(operands.includes('files') ? [line('-F')] : []),
+    ...[...new Set(operands)].map((kind) => line(kind === 'files' ? '-F' : `-a '(__paddock_${kind})'`)),
     ...options.map((option) => line(fishOption(option))),
   ];
 }
 
 function fishOption({ names, value, description }: CompletionEntry['options'][number]): string {
   const flags = names.map((name) => (name.startsWith('--') ? `-l ${name.slice(2)}` : `-s ${name.slice(1)}`));
-  const valueFlags = { none: '', file: ' -r -F', other: ' -x' } as const;
-  return `${flags.join(' ')}${valueFlags[value]} -d '${description.replaceAll("'", "\\'")}'`;
+  const valueFlags: Record<string, string> = { none: '', files: ' -r -F', other: ' -x' };
+  return `${flags.join(' ')}${valueFlags[value] ?? ` -x -a '(__paddock_${value})'`} -d '${description.replaceAll("'", "\\'")}'`;
 }

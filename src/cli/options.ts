@@ -18,7 +18,7 @@ export const globalOptions: readonly OptionSpec[] = [
   { flags: '--yaml', description: 'Print the result as YAML' },
   { flags: '-v, --verbose', description: 'Print detailed progress, and every finding and note' },
   {
-    flags: '--lab <name>',
+    flags: '--lab <lab>',
     description: "Lab name, or . for the project's main lab (default: $PADDOCK_LAB or .)",
   },
   {
@@ -39,7 +39,7 @@ export const fileOption: OptionSpec = {
 };
 
 export const imageOption: OptionSpec = {
-  flags: '--image <name>',
+  flags: '--image <image>',
   description: 'Replace the default vm_image (default: $PADDOCK_IMAGE)',
 };
 

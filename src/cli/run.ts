@@ -157,7 +157,7 @@ async function execute(
   const { input, lab } = await splitQualifiedNode(command, typed, location);
   const isDryRun = flag(input, 'dryRun');
   const interactive = isInteractive(input, presentation);
-  const name = flag(input, 'purge') ? 'purge' : command.name;
+  const name = callName(command, input);
   const choice = await chooseLab({
     ...location,
     lab,
@@ -186,6 +186,13 @@ async function execute(
     commandOptions,
     offer,
   };
+}
+
+/** Some options turn a command into another operation, with other traits. */
+function callName({ name }: Command, input: CommandInput): CallName {
+  if (flag(input, 'missing')) return 'purge --missing';
+  if (flag(input, 'allLabs')) return 'stop --all-labs';
+  return flag(input, 'purge') ? 'purge' : name;
 }
 
 /** A command in a node is checked only after it has failed on a terminal, so that it stays fast and scripts stay quiet. */
@@ -254,7 +261,8 @@ function needsManifest(command: Command, input: CommandInput): boolean {
 }
 
 /** Adds the lab's details, and starts the text of some commands with the lab's name or its server. */
-function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name }, invocation }: Call): CommandOutcome {
+function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command, invocation }: Call): CommandOutcome {
+  const name = callName(command, invocation);
   if (outcome.kind !== 'result' && outcome.kind !== 'failed') return outcome;
   const detailed = withLabDetails(outcome, name, lab);
   const heading = headingOf(lab, name, flag(invocation, 'dryRun'));

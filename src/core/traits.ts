@@ -77,6 +77,9 @@ export const traits = {
   destroy: discardingChange,
   purge: { ...discardingChange, lab: 'optional' },
   'destroy preview': query,
+  // They run `purge` or `stop` in each lab.
+  'purge --missing': { ...clientChange, lab: 'unused' },
+  'stop --all-labs': { ...clientChange, lab: 'unused' },
   unprotect: labChange,
 
   'snapshot save': snapshotChange,
@@ -184,7 +187,7 @@ export const traits = {
   'network uninstall': { ...clientChange, lab: 'optional' },
   'hosts install': { ...clientChange, manifest: 'definitions' },
   'hosts uninstall': { ...clientChange, lab: 'optional' },
-  completion: clientQuery,
+  completion: { ...clientQuery, lab: 'unused' },
   explain: clientQuery,
   version: clientQuery,
 } as const satisfies Record<string, Traits>;

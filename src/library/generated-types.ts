@@ -413,6 +413,7 @@ export type ReasonCode =
   | 'keys_not_replaced'
   | 'kvm_unusable'
   | 'lab_ambiguous'
+  | 'lab_failed'
   | 'lab_name_taken'
   | 'lab_not_empty'
   | 'lab_not_exportable'

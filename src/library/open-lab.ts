@@ -9,6 +9,7 @@ import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions } from './arguments.ts';
 import { localError } from './error.ts';
 import { type Call, openSession, type Session } from './session.ts';
+import { callWorker } from './worker-client.ts';
 import type * as Public from './public-api.ts';
 
 export { PaddockError } from './error.ts';
@@ -47,6 +48,7 @@ const commands = {
   resume: { accepts: ['nodes', 'keepClock', 'setClock', 'wait', 'parallel'] },
   destroy: { accepts: ['nodes', 'yes', 'approve', 'parallel'] },
   purge: { accepts: ['yes', 'approve', 'parallel'] },
+  'purge --missing': { accepts: ['yes', 'approve', 'parallel', 'env'] },
   exec: { accepts: ['input', 'env', 'cwd', 'sudo'], concurrent: true },
   'network log': { accepts: ['nodes', 'source', 'lines'], concurrent: true },
   'node log': { accepts: ['source', 'lines'], concurrent: true },
@@ -95,6 +97,21 @@ export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<
   const problem = describeOldNode(process.version);
   if (problem !== null) throw localError('tool_missing', problem);
   return labMethods(await openSession(openOptions));
+}
+
+export async function purgeMissing(options: Public.PurgeMissingOptions = {}): ReturnType<typeof Public.purgeMissing> {
+  const problem = describeOldNode(process.version);
+  if (problem !== null) throw localError('tool_missing', problem);
+  const operation = 'purge --missing';
+  checkOptions('purgeMissing', options, commands[operation].accepts);
+  const { yes, parallel, approve, onEvent, signal = new AbortController().signal } = options;
+  // The call needs no lab, so nothing may select one.
+  const unset = { NODE_OPTIONS: undefined, PADDOCK_LAB: undefined, PADDOCK_REMOTE: undefined };
+  const env = { ...process.env, ...options.env, ...unset };
+  const call = { operation, request: { yes, parallel } } as const;
+  const request = { call, cwd: '/', home: null, lab: null, remote: null };
+  const result = await callWorker(request, { env, signal, approve, listeners: [onEvent] });
+  return (result as JsonOf<typeof operation>).labs;
 }
 
 function labMethods(session: Session): Public.Lab {

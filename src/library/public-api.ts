@@ -4,6 +4,21 @@
 /** Selects a lab, as the CLI does. Starts no nodes. */
 export declare function openLab(options?: OpenOptions): Promise<Lab>;
 
+/** Purges the labs whose project directory is gone, as `paddock purge --missing` does. */
+export declare function purgeMissing(options?: PurgeMissingOptions): Promise<readonly MissingLab[]>;
+
+export interface PurgeMissingOptions extends ApprovalOptions, ParallelOptions, Pick<OpenOptions, 'env'> {}
+
+export interface MissingLab {
+  readonly name: string | null;
+  readonly project: string | null;
+  readonly diskBytes: number;
+  /** `purged` or `skipped`. */
+  readonly outcome: string;
+  /** Why the lab was skipped, such as `protected`. */
+  readonly reason: string | null;
+}
+
 /** The error of every failed call. `reason` belongs to the most severe of its failures. */
 export declare class PaddockError extends Error {
   private constructor();

@@ -18,10 +18,15 @@ export interface RegisteredLab {
   readonly isSecondary?: true | undefined;
   /** The project's `Directories.repositoryMarks`, which recognize a new clone. Absent if they were never read. */
   readonly repository?: readonly string[] | undefined;
+  /** The identity of the project's parent directory, which tells a deleted project from an unmounted one. */
+  readonly parent?: string | undefined;
+  /** The project was the root of a checkout, so no change of branch removes it. */
+  readonly isCheckout?: true | undefined;
 }
 
 /** Without `identity`, the lab belongs to the directory that is now at `project`. */
-export interface LabRecord extends Pick<RegisteredLab, 'name' | 'priority' | 'isSecondary' | 'repository'> {
+export interface LabRecord
+  extends Pick<RegisteredLab, 'name' | 'priority' | 'isSecondary' | 'repository' | 'parent' | 'isCheckout'> {
   readonly project: string;
   readonly identity?: string | null | undefined;
 }

@@ -3,6 +3,7 @@ import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf, type ResultOf } from '../api/operations.ts';
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
 import { connectionInventory } from '../core/ansible/connections.ts';
+import { labsOutcome } from '../ui/all-labs.ts';
 import { type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { changeOutcome, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
 
@@ -29,6 +30,7 @@ const renderers: { readonly [Name in WorkerOperation]?: Renderer<Name> } = {
   resume: changeOutcome,
   destroy: changeOutcome,
   purge: changeOutcome,
+  'purge --missing': (_operation, _request, result, view) => labsOutcome('purge', result, view.commandOptions),
   'snapshot save': changeOutcome,
   'snapshot restore': changeOutcome,
   'snapshot delete': changeOutcome,

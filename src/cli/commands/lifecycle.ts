@@ -1,6 +1,8 @@
 // Lifecycle commands that need no manifest, such as `start`, `stop` and `destroy`.
-import { operations } from '../../api/operations.ts';
+import { localOperations, operations } from '../../api/operations.ts';
+import { noServer } from '../../api/remote/locate.ts';
 import { commandLine } from '../../core/command-line.ts';
+import { labsOutcome } from '../../ui/all-labs.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
 import { formatCommand } from '../../ui/errors.ts';
@@ -35,12 +37,13 @@ export const stopCommand: Command = {
   arguments: [nodesArgument],
   options: [
     { flags: '--force', description: 'Skip the guest shutdown, and discard suspended memory' },
+    { flags: '--all-labs', description: 'Stop every lab on this machine' },
     { ...dryRunOption, description: 'Show which nodes would stop, and what they would lose' },
     stepParallelOption,
   ],
-  examples: ['paddock stop', 'paddock stop --force node-1'],
+  examples: ['paddock stop', 'paddock stop --force node-1', 'paddock stop --all-labs'],
   showsProgress: true,
-  run: (invocation) => runLifecycle(invocation, 'stop'),
+  run: (invocation) => (flag(invocation, 'allLabs') ? runInLabs : runLifecycle)(invocation, 'stop'),
 };
 
 export const restartCommand: Command = {
@@ -116,10 +119,17 @@ export const purgeCommand: Command = {
   summary: 'Delete the lab, including all disks, keys and state',
   details: 'Releases the name of a local lab, and keeps the image cache. Asks for confirmation.',
   arguments: [],
-  options: [yesOption, ignoreManifestOption, dryRunOption, expectPlanOption, stepParallelOption],
-  examples: ['paddock purge', 'paddock purge --dry-run'],
+  options: [
+    yesOption,
+    { flags: '--missing', description: 'Delete the labs whose project directory is gone' },
+    ignoreManifestOption,
+    dryRunOption,
+    expectPlanOption,
+    stepParallelOption,
+  ],
+  examples: ['paddock purge', 'paddock purge --dry-run', 'paddock purge --missing'],
   showsProgress: true,
-  run: (invocation) => runLifecycle(invocation, 'purge'),
+  run: (invocation) => (flag(invocation, 'missing') ? runInLabs : runLifecycle)(invocation, 'purge'),
 };
 
 export const unprotectCommand: Command = {
@@ -148,6 +158,27 @@ export const unprotectCommand: Command = {
     return success({ json: result.value, text });
   },
 };
+
+async function runInLabs(invocation: Invocation, command: 'stop' | 'purge'): Promise<CommandResult> {
+  const name = command === 'stop' ? 'stop --all-labs' : 'purge --missing';
+  const shared = changeRequest(invocation);
+  if (!shared.ok) return shared;
+  const { nodes, expectPlan, yes, parallel } = shared.value;
+  const { lab, home, remote = noServer } = invocation.global;
+  const given = {
+    'node names': nodes !== null,
+    '--lab': lab !== undefined,
+    '--home': home !== null,
+    '--remote': remote !== noServer,
+    '--expect-plan': expectPlan !== null,
+    '--ignore-manifest': flag(invocation, 'ignoreManifest'),
+  };
+  const [conflict] = Object.entries(given).find(([, isGiven]) => isGiven) ?? [];
+  if (conflict !== undefined) return usageError(`${name} selects its own labs on this machine; omit ${conflict}`);
+  const request = { yes, parallel, force: flag(invocation, 'force'), dryRun: flag(invocation, 'dryRun') };
+  const result = await localOperations[name](request, invocation);
+  return result.ok ? labsOutcome(command, result.value, invocation.commandOptions) : result;
+}
 
 type LifecycleCommand = 'start' | 'stop' | 'restart' | 'suspend' | 'resume' | 'destroy' | 'purge';
 

@@ -50,7 +50,7 @@ export const initCommand: Command = {
   options: [
     { flags: '-f, --file <path>', description: `File to create (default: ./${defaultFile})` },
     {
-      flags: '--image <name>',
+      flags: '--image <image>',
       description:
         'Base image, such as d13 (default: $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
       repeatable: true,
@@ -349,12 +349,23 @@ export function completionCommand(commands: () => readonly Command[]): Command {
     name: 'completion',
     summary: 'Print a shell completion script',
     arguments: [
-      { name: 'shell', required: true, variadic: false, description: `One of ${shells.join(', ')}`, choices: shells },
+      {
+        name: 'shell',
+        required: true,
+        variadic: false,
+        description: `One of ${shells.join(', ')}. The scripts pass labs or images to list those names`,
+        choices: shells,
+      },
     ],
     options: [],
     examples: ['paddock completion bash', 'paddock completion fish'],
     async run(invocation) {
       const requested = invocation.arguments[0] ?? '';
+      if (requested === 'labs' || requested === 'images') {
+        const { namesToComplete } = await import('../../api/completion.ts');
+        const names = await namesToComplete(requested, invocation);
+        return success({ json: { names }, text: names.join('\n'), verbatim: true });
+      }
       const shell = shells.find((each) => each === requested);
       if (shell === undefined) {
         const problem = `unsupported shell ${JSON.stringify(requested)}; expected one of ${shells.join(', ')}`;

@@ -77,6 +77,15 @@ export const labTexts = {
     explanation: 'The lab still has nodes, disks or state. Purge it before you forget it or copy a lab into it.',
     commands: ['list'],
   }),
+  lab_failed: defineError<{ command: string; name: string | null; home: string; message: string | null }>({
+    class: 'partial',
+    left: 'known',
+    message: (f) => `lab ${f.name ?? f.home}: ${f.message ?? ''}`,
+    next: (f) => [f.name === null ? [f.command, '--home', f.home] : [f.command, '--lab', f.name]],
+    explanation:
+      'purge --missing or stop --all-labs failed in one lab, and went on with the others. Run the command in that lab for the full error.',
+    commands: ['list'],
+  }),
   lab_record_damaged: defineError<{ name: string; path: string }>({
     class: 'integrity',
     message: (f) => `${f.path}: damaged. Delete the file, then run paddock attach ${f.name} in the project directory`,

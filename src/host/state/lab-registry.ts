@@ -34,6 +34,8 @@ const recordSchema = z.object({
   isSecondary: z.literal(true).optional(),
   /** Recognizes a new clone at the project's path. */
   repository: z.array(z.string()).optional(),
+  parent: z.string().optional(),
+  isCheckout: z.literal(true).optional(),
 });
 
 export const labRegistry: LabRegistry = {
@@ -97,12 +99,14 @@ async function storeRecord(
   if (!created.ok) return created;
   const path = recordPath(env, name);
   const isInRepository = ancestorsOf(project).some((directory) => existsSync(join(directory, '.git')));
-  const repository =
-    isInRepository && identity === directoryIdentity(project) ? await repositoryMarks(project) : known.repository;
+  const isInPlace = identity === directoryIdentity(project) && existsSync(project);
+  const repository = isInRepository && isInPlace ? await repositoryMarks(project) : known.repository;
+  const parent = isInPlace ? (directoryIdentity(dirname(project)) ?? undefined) : known.parent;
+  const isCheckout = isInPlace ? existsSync(join(project, '.git')) || undefined : known.isCheckout;
   try {
     await replacePrivateFile(
       path,
-      `${JSON.stringify({ project, identity, priority, isSecondary, repository })}\n`,
+      `${JSON.stringify({ project, identity, priority, isSecondary, repository, parent, isCheckout })}\n`,
       publish,
     );
     return ok(true);

@@ -106,7 +106,7 @@ test('the library prints nothing, leaves the process unchanged and lets it exit'
 
 describe('the package', () => {
   test('exports two values, and every file by its path', () => {
-    expect(Object.keys(paddock).sort()).toEqual(['PaddockError', 'openLab']);
+    expect(Object.keys(paddock).sort()).toEqual(['PaddockError', 'openLab', 'purgeMissing']);
     for (const path of ['package.json', 'schemas/manifest.schema.json', 'dist/paddock.cjs'])
       expect(createRequire(import.meta.url).resolve(`paddock/${path}`)).toBe(join(checkout, path));
   });

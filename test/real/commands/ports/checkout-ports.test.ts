@@ -1,10 +1,11 @@
 // Worktrees of one repository that ask for the same fixed host ports.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, renameSync } from 'node:fs';
+import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { paddock } from '../../../contract/library/built-library.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { readSshBanner } from '../../../lab/ssh/ssh-banner.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
@@ -55,4 +56,18 @@ test("another program's port is an error", async () => {
   const refused = await owner.runJson('start');
   holder.close();
   expect(refused).toMatchObject({ json: { reason: 'port_taken' } });
+});
+
+test('the library purges the running lab of a deleted worktree, and stop --all-labs ends the rest', async () => {
+  for (const checkout of [shop, fix]) await checkout.check('start');
+  rmSync(at('fix'), { recursive: true });
+  const options = { env: lab.env };
+  await expect(paddock.purgeMissing(options)).rejects.toMatchObject({ reason: 'confirmation_required' });
+  expect(await paddock.purgeMissing({ ...options, approve: () => true })).toMatchObject([
+    { name: 'fix', outcome: 'purged' },
+  ]);
+  expect(lab.vms()).toHaveLength(1);
+  expect((await lab.json('list')).labs).toMatchObject([{ name: 'shop' }]);
+  expect((await lab.json('stop --all-labs')).labs).toMatchObject([{ name: 'shop', outcome: 'stopped' }]);
+  expect(lab.vms()).toEqual([]);
 });

@@ -17,6 +17,7 @@ writeFileSync(
 case $1 in
 hosts) printf '10.10.10.10 meta\\n10.10.10.11 node-1 pg.lab\\n' ;;
 groups) printf 'pg_main: node-1\\npg$HOME: meta\\npg two: meta\\n' ;;
+completion) [ $2 = labs ] && printf 'shop\\nfix\\n' || printf 'u24\\nlocal-mini\\n' ;;
 esac
 `,
   {
@@ -24,9 +25,9 @@ esac
   },
 );
 
-/** Returns the completions that bash offers for the last word. */
+/** Returns the completions that bash offers for the last word, without the builtins that Bash 3.2 lacks. */
 function offered(...words: readonly string[]): readonly string[] {
-  const script = `source ${join(folder, 'bash')}; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _paddock; printf '%s\\n' "\${COMPREPLY[@]}"`;
+  const script = `enable -n mapfile readarray compopt; source ${join(folder, 'bash')}; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _paddock; printf '%s\\n' "\${COMPREPLY[@]}"`;
   const ended = spawnSync('bash', ['--norc', '-c', script, 'bash', 'paddock', ...words], {
     encoding: 'utf8',
     env: { PATH: `${folder}:${process.env['PATH'] ?? ''}` },
@@ -34,6 +35,15 @@ function offered(...words: readonly string[]): readonly string[] {
   expect(ended.stderr).toBe('');
   return ended.stdout.split('\n').filter((line) => line !== '');
 }
+
+const namedValues = [
+  ['--lab ', ['shop', 'fix']],
+  ['snapshot list --lab s', ['shop']],
+  ['forget fi', ['fix']],
+  ['up --image ', ['u24', 'local-mini']],
+  ['image rm lo', ['local-mini']],
+  ['init --from sho', []],
+] as const;
 
 describe('completion in bash', () => {
   it('offers every command', () => {
@@ -78,6 +88,10 @@ describe('completion in bash', () => {
     expect(offered('stop', 'pg')).toEqual(['pg_main']);
   });
 
+  it.each(namedValues)('offers labs or images after %s', (line, names) => {
+    expect(offered(...line.split(' '))).toEqual(names);
+  });
+
   it('offers no words for a file or free-form value', () => {
     expect(offered('up', '-f', '')).toEqual([]);
     expect(offered('provision', '--timeout', '')).toEqual([]);
@@ -97,6 +111,18 @@ describe('completion in other shells', () => {
       else process.stdout.write(`not parsed: the completion for ${shell}, which is not installed\n`);
     },
   );
+
+  it('fish offers labs and images if it is installed', () => {
+    const file = join(folder, 'names.fish');
+    writeFileSync(file, shellScript('fish', table));
+    const env = { PATH: `${folder}:${process.env['PATH'] ?? ''}`, HOME: folder };
+    for (const [line, names] of namedValues) {
+      const script = `source ${file}; complete -C 'paddock ${line}'`;
+      const ended = spawnSync('fish', ['--no-config', '-c', script], { encoding: 'utf8', env, cwd: folder });
+      if (ended.error !== undefined) return void process.stdout.write('not run: fish, which is not installed\n');
+      expect(ended.stdout.match(/^\S+/gmu)?.toSorted() ?? [], line).toEqual(names.toSorted());
+    }
+  });
 
   it('the completion command supports three shells', async () => {
     const typed = await runInProcess(['completion', 'bash'], createTestDirectory());
