@@ -147,6 +147,7 @@ const guestTests = [
   'real/commands/sessions/offers',
   'real/commands/ansible/playbook-routes',
   'real/commands/ansible/project-remedies',
+  'real/commands/provision/packages',
   'real/commands/provision/provision',
   'real/commands/reconfigure/reload-disks',
   'real/commands/reconfigure/resize',

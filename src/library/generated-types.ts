@@ -126,6 +126,8 @@ export interface ManifestVariables {
   readonly vm_auto_ports?: boolean | string;
   /** Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete. Default: false. */
   readonly vm_protect?: boolean | string;
+  /** Packages that apt or dnf installs before the steps. Default: none. */
+  readonly vm_packages?: OneOrMany<string>;
   /** Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars. Default: none. */
   readonly vm_provision?: OneOrMany<ManifestStep | {
     /** steps that take the other options of this block as their defaults */
@@ -467,6 +469,8 @@ export type ReasonCode =
   | 'outcome_unrecorded'
   | 'output_failed'
   | 'owner_unverifiable'
+  | 'package_manager_missing'
+  | 'package_unknown'
   | 'packages_incomplete'
   | 'packages_need_root'
   | 'packages_unmanaged'

@@ -22,7 +22,14 @@ export function plannedSteps({ steps = [], nodes }: Plan): PlannedSteps {
       ...step,
       nodes: nodes.flatMap(({ name, steps: own }) => {
         const plan = own?.find((each) => each.name === step.name);
-        return plan === undefined ? [] : [{ name, status: plan.status, willRun: plan.willRun }];
+        if (plan === undefined) return [];
+        const { status, willRun, packages } = plan;
+        return {
+          name,
+          status,
+          willRun,
+          ...(packages && { packages: { added: [...packages.added], removed: [...packages.removed] } }),
+        };
       }),
     }))
     .filter((step) => step.nodes.length > 0);
@@ -47,12 +54,21 @@ export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): 
     return [
       `  ${willRun ? '>' : ' '} ${step.name}: ${details.join('; ')}`,
       ...`${step.command}${places[step.runsOn]}`.split('\n').map((line) => `      ${oneLine(line)}`),
+      ...step.nodes.flatMap(packageLines),
     ];
   });
   const skipped = steps
     .filter(({ manual }) => manual !== true)
     .map((step) => ({ ...step, nodes: step.nodes.filter(({ willRun }) => !willRun) }));
   return [...lines, ...skippedStepNotes(skipped, ['changed', 'unknown'], options)];
+}
+
+function packageLines({ name, packages }: PlannedSteps[number]['nodes'][number]): readonly string[] {
+  const { added = [], removed = [] } = packages ?? {};
+  return [
+    ...(added.length === 0 ? [] : [`      + ${name}: ${added.join(', ')}`]),
+    ...(removed.length === 0 ? [] : [`      - ${name}: ${removed.join(', ')} (removing a name uninstalls nothing)`]),
+  ];
 }
 
 /** Empty if every step was already done. After an incomplete command, a changed step may still be due. */

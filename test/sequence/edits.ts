@@ -83,6 +83,7 @@ const edits = {
   hostPorts: onNode('vm_host_ports', undefined, [5432], [5432, 6379], 'all'),
   sshPort: onNode('vm_ssh_port', undefined, 2222, 2200),
   rootLogin: onNode('vm_root_login', undefined, true),
+  packages: onNode('vm_packages', undefined, ['git']),
   timezone: onNode('vm_timezone', undefined, 'Europe/Berlin'),
   defaultImage: onLab('vm_image', 'local-base', 'local-other'),
   user: onLab('node_admin_username', undefined, 'operator1'),

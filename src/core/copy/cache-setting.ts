@@ -1,7 +1,7 @@
 // Decides from `--cache`, `--no-cache` and `vm_cache` whether a command turns to the cache.
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { Plan, PlannedCommand } from '../plan/model.ts';
-import { settingsStepName } from '../provision/model.ts';
+import { isBuiltInStep } from '../provision/model.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
 
@@ -27,7 +27,7 @@ export function predictsRebuild({ nodes }: Plan, choice: CacheChoice): boolean {
   return nodes.some(
     ({ action, steps = [] }) =>
       action === 'recreate' ||
-      steps.some(({ name, status, manual }) => status === 'changed' && manual !== true && name !== settingsStepName),
+      steps.some(({ name, status, manual }) => status === 'changed' && manual !== true && !isBuiltInStep(name)),
   );
 }
 

@@ -4,7 +4,7 @@ import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { type Infer, nodeName, text } from '../base/schema.ts';
 import { compareText } from '../base/text.ts';
 import { specVariables } from '../manifest/variables.ts';
-import { type ProvisionStep, settingsStepName, type Variables } from '../provision/model.ts';
+import { isBuiltInStep, type ProvisionStep, type Variables } from '../provision/model.ts';
 import { byVariable, type Part, partSchema, partsOf } from '../provision/parts.ts';
 import { noSettings } from '../provision/settings.ts';
 import { accessOf, type InternetAccess } from '../spec/nics.ts';
@@ -135,7 +135,7 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     const block = serialBlock === undefined ? null : source.steps.filter((each) => each.serialBlock === serialBlock);
     const order = { ...(serial && { serial }), ...(block && { block: block.map((each) => each.name) }) };
     // Any step may read a share, and every template with such a step has the first.
-    const isFirst = step.action.kind !== 'settings' && steps.every((each) => each.name === settingsStepName);
+    const isFirst = !isBuiltInStep(name) && steps.every((each) => isBuiltInStep(each.name));
     const shared = [...(isFirst ? shareParts(shares, sha256) : []), ...mentionedParts(shares, step, sha256)];
     const files = { declared: declared?.map(({ digest }) => digest) ?? null, ...(shared.length > 0 && { shared }) };
     const extras = sha256(canonicalJson({ reboot, ...files, ...order }));

@@ -5,7 +5,7 @@ import { oneLine } from '../base/text.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { templateFormat } from '../migrations/files.ts';
 import { liftsRefusal } from '../network/refusals.ts';
-import { settingsStepName } from '../provision/model.ts';
+import { isBuiltInStep } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
 import { entriesOnlyIn } from '../spec/nics.ts';
@@ -249,7 +249,7 @@ function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss 
 function changesOfStep(stored: KeyStep, wanted: KeyStep): readonly string[] {
   const hostsOf = ({ nodes }: KeyStep): readonly string[] => nodes.map(({ name }) => name);
   // With other nodes, every inherited variable differs too.
-  if (stored.name !== settingsStepName && !isSame(hostsOf(stored), hostsOf(wanted))) return ['hosts'];
+  if (!isBuiltInStep(stored.name) && !isSame(hostsOf(stored), hostsOf(wanted))) return ['hosts'];
   const changes = stored.parts && wanted.parts ? changedParts(stored.parts, wanted.parts) : [];
   // The edit of an option is also an edit of the manifest.
   return changes.length > 1 ? changes.filter((name) => name !== manifestPart) : changes;

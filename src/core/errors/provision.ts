@@ -1,3 +1,4 @@
+import { formatPosition, type Position } from '../base/primitives.ts';
 import { adviseOnRefusals, type Refusal } from '../network/refusals.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import { defineError } from './classes.ts';
@@ -30,7 +31,8 @@ export const provisionTexts = {
   }),
   bad_setting: valueError<{ rule: string }>({
     message: (f) => f.rule,
-    explanation: 'The value of a guest setting, such as vm_proxy, is not valid. The error states the rule.',
+    explanation:
+      'The value of a guest setting, such as vm_proxy, or a name in vm_packages is not valid. The error states the rule.',
   }),
   proxy_unreachable: valueError<{ entry?: string }>({
     message: ({ entry }) =>
@@ -93,6 +95,27 @@ export const provisionTexts = {
       'The failure or unknown outcome of a manual step does not stop other steps.',
     ],
     commands: ['logs --source provision <node>', 'up'],
+  }),
+  package_unknown: defineError<{ node: string; name: string; at: Position }>({
+    class: 'runtime',
+    left: 'known',
+    message: (f) =>
+      `${formatPosition(f.at)}: node ${f.node} has no package ${f.name} in its repositories. Correct the name in vm_packages, then run up again`,
+    explanation:
+      "A name in vm_packages is not a package that the guest's apt or dnf can install. None of the new names was installed.",
+    details: [
+      'Names differ between distributions. For a virtual package that several packages provide, name one of those.',
+      'Packages are installed before the steps. If a step adds the repository, install its packages in a step too.',
+    ],
+    commands: ['logs --source provision <node>', 'up'],
+  }),
+  package_manager_missing: defineError<{ node: string; at: Position }>({
+    class: 'runtime',
+    left: 'known',
+    message: (f) =>
+      `${formatPosition(f.at)}: vm_packages needs apt or dnf, and node ${f.node} has neither. Set vm_packages: [] for this node, or use an image such as u24`,
+    explanation:
+      'The guest has neither apt nor dnf. local-mini has no package manager. With any other, install packages in a step.',
   }),
   up_required: defineError<{ nodes: readonly string[]; variable: string; scope: readonly string[] }>({
     class: 'conflict',

@@ -43,6 +43,7 @@ export const guestScripts = {
   'step-clock': ['clock', 'step-clock'],
   reseed: ['entropy', 'reseed'],
   'inotify-usage': ['inotify-usage'],
+  'install-packages': ['install-packages'],
   'shut-down': ['shut-down'],
   'saved-shares': ['wait', 'set-up-report', 'set-up-look', 'share-guards', 'saved-shares'],
   'set-up': [

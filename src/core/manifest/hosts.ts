@@ -10,7 +10,7 @@ import { describeForeignHost } from './foreign-hosts.ts';
 import type { Assignment, AssignmentOf, ConnectionAssignment, Group, HostEntry, Manifest } from './inventory.ts';
 import { isLocalConnection, localNames } from './this-computer.ts';
 import { isNodeName, nodeNameRule, showText } from './value-readers.ts';
-import type { VariableName } from './variables.ts';
+import { isVariableName, type VariableName, variables, writeValue } from './variables.ts';
 
 export interface Host {
   /** The host's name in the inventory, not an SSH key. */
@@ -290,8 +290,11 @@ function findConflict(assignment: Assignment, layer: Layer, previous: Winner | u
 }
 
 /** An invalid value has its own error and conflicts with nothing. */
-function sameValue({ value: left }: Assignment, { value: right }: Assignment): boolean {
-  return left === undefined || right === undefined || canonicalJson(left) === canonicalJson(right);
+/** Compares the written forms, because a value that was read can hold its position. */
+function sameValue({ name, value: left }: Assignment, { value: right }: Assignment): boolean {
+  const written = (value: unknown): string =>
+    canonicalJson(isVariableName(name) ? writeValue(variables[name], value) : value);
+  return left === undefined || right === undefined || written(left) === written(right);
 }
 
 function reportConflict(

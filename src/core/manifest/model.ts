@@ -1,7 +1,13 @@
 // The resolved manifest: the desired lab after inheritance, defaults and validation.
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
-import type { AnsibleOptions, GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
+import type {
+  AnsibleOptions,
+  DeclaredPackage,
+  GuestSettings,
+  ResolvedStep,
+  StepEnvironment,
+} from '../provision/model.ts';
 import type { ImageUrls } from '../image/selector.ts';
 import type { WithSessions } from '../spec/sessions.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
@@ -63,6 +69,8 @@ export interface ResolvedNode extends WithSessions {
   readonly extraHosts?: readonly ExtraHost[];
   /** Unhashed: applied inside the running guest. */
   readonly settings?: GuestSettings;
+  /** Unhashed: `vm_packages`. Never empty. */
+  readonly packages?: readonly DeclaredPackage[];
   /** Unhashed: `vm_env`, merged from the node's groups and its own entry. Never empty. */
   readonly env?: StepEnvironment;
   /** Unhashed: the `inputs` of the shares that have them, by guest path. Only the key of a template covers them. */

@@ -11,7 +11,7 @@ import { writeNic } from './nic-readers.ts';
 import { writeEnvironment, writeSettings, writeSteps } from './provisioning.ts';
 import { writeShares } from './share-fields.ts';
 import { isNodeName } from './value-readers.ts';
-import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
+import { type DerivedField, specVariables, type VariableName, variables, writeValue } from './variables.ts';
 
 /**
  * Renders a resolved lab as a manifest that gives the same specs, hashes and groups when read from any directory. It
@@ -96,6 +96,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     ...(hasAutoPorts(node) && { vm_auto_ports: true }),
     ...(node.isStandIn && { vm_address: spec.address }),
     ...(node.isHidden && { vm_hidden: true }),
+    ...(node.packages && { vm_packages: writeValue(variables.vm_packages, node.packages) }),
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
     ...(bootTimeoutSeconds !== undefined && { vm_boot_timeout: bootTimeoutSeconds }),

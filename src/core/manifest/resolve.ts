@@ -126,6 +126,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   const extraHosts = vars.get('vm_hosts')?.value;
   const bootTimeoutSeconds = vars.get('vm_boot_timeout')?.value;
   const settings = resolveSettings(named.name, vars, report);
+  const packages = vars.get('vm_packages')?.value ?? [];
   const shares = vars.get('vm_shares')?.value ?? [];
   const shareInputs = shares.flatMap(({ guest, inputs }) => (inputs === undefined ? [] : [[guest, inputs] as const]));
   return {
@@ -150,6 +151,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,
     ...(extraHosts === undefined ? {} : { extraHosts }),
     ...(settings && { settings }),
+    ...(packages.length > 0 && { packages }),
     ...resolveEnvironment(vars),
     ...resolveSessions(vars),
     ...(shareInputs.length > 0 && { shareInputs: Object.fromEntries(shareInputs) }),

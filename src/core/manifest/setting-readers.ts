@@ -1,5 +1,6 @@
-// Readers for the guest settings. Each returns undefined after reporting an error.
+// Readers for the guest settings and `vm_packages`. Each returns undefined after reporting an error.
 import { failure } from '../errors/result.ts';
+import type { DeclaredPackage } from '../provision/model.ts';
 import { locateValue, type ReadContext, readMatching, readText } from './value-readers.ts';
 import type { YamlNode } from './yaml-tree.ts';
 
@@ -28,4 +29,14 @@ export function readTimezone(node: YamlNode, context: ReadContext): string | und
     toFailure: (about) =>
       failure('bad_setting', { ...about, rule: 'expected a time zone such as Europe/Berlin or UTC' }),
   });
+}
+
+/** apt takes a final hyphen for a removal, and dnf takes a name that ends in .rpm for a file. */
+export function readPackage(node: YamlNode, context: ReadContext): DeclaredPackage | undefined {
+  const rule = 'expected one package name such as git or g++, without options, patterns, a version or a file name';
+  const name = readMatching(node, context, {
+    pattern: /^[A-Za-z\d][\w.+-]{0,199}(?<!-|\.rpm|\.deb)$/u,
+    toFailure: (about) => failure('bad_setting', { ...about, rule }),
+  });
+  return name === undefined ? undefined : { name, at: locateValue(node, context).at };
 }

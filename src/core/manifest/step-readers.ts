@@ -5,7 +5,7 @@ import {
   type HostTerm,
   parseTimeout,
   type SecretSource,
-  settingsStepName,
+  isBuiltInStep,
   type StepAction,
   type StepDefinition,
   type StepEnvironment,
@@ -272,7 +272,7 @@ export function readPath(node: YamlNode, context: ReadContext): string | undefin
 
 function readStepName(node: YamlNode, context: ReadContext): string | undefined {
   const name = readScalar(node, context, 'a name')?.text.trim();
-  if (name === settingsStepName) {
+  if (name !== undefined && isBuiltInStep(name)) {
     refuse(node, context, 'this is the name of a built-in step; choose another');
     return undefined;
   }

@@ -29,7 +29,7 @@ import { internetExample, readHostPorts, readInternet } from './internet-readers
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { readServerAddresses, serverAddressesExample } from './server-address-readers.ts';
 import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
-import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
+import { readPackage, readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readEnvironment, readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
   readAddress,
@@ -93,6 +93,11 @@ const inventoryPaths = valueType(
 const nameServers = valueType(
   (node, context) => readList(node, context, { example: '[192.0.2.53]', item: readAddress }),
   (s) => s.oneOrMany(s.address),
+);
+const packages = valueType(
+  (node, context) => readList(node, context, { example: '[git, make]', item: readPackage }),
+  (s) => s.oneOrMany(s.text),
+  (declared) => declared.map(({ name }) => name),
 );
 const timeout = valueType(
   (node, context) => readTimeout(node, context, 'bad_setting'),
@@ -313,6 +318,19 @@ export const variables = {
     example: 'true',
     default: false,
     change: 'record',
+  }),
+  vm_packages: variable(packages, {
+    help: 'Packages that apt or dnf installs before the steps.',
+    details: [
+      'Recommended packages are left out. A listed package that is installed is upgraded only if a new package needs that.',
+      'The list of a host or a group replaces the list that it inherits.',
+      'The built-in step vm_packages does the work. It waits for cloud-init and for the locks of the package manager, and times out after two hours.',
+      'apt removes a package that conflicts with a new one, as it does when you run it.',
+    ],
+    example: '[git, make]',
+    default: [],
+    change: 'record',
+    changeHelp: 'up installs added names and reruns none of your steps; removing a name uninstalls nothing',
   }),
   vm_provision: variable(
     valueType(readSteps, (s) => s.oneOrMany(s.step)),

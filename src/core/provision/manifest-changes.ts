@@ -6,7 +6,7 @@ import { updateNode } from '../state/nodes.ts';
 import { withProvisioning } from '../state/provisioning.ts';
 import type { SavedNode } from '../state/saved-vm.ts';
 import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
-import type { Provisioning } from './model.ts';
+import { isBuiltInStep, type Provisioning } from './model.ts';
 import type { Selection } from './progress.ts';
 import { matchResults } from './results.ts';
 
@@ -69,8 +69,6 @@ function isHiddenFrom({ nodes, steps }: Provisioning, node: NodeName, step: stri
 
 /** Once that holds, a rebuilt state has caught up, and a step without a result is new. */
 function coversEveryStep({ steps }: Provisioning, node: NodeName, results: readonly StepResult[]): boolean {
-  const own = steps.filter(
-    ({ action, digests, manual }) => action.kind !== 'settings' && manual !== true && digests.has(node),
-  );
+  const own = steps.filter(({ name, digests, manual }) => !isBuiltInStep(name) && manual !== true && digests.has(node));
   return own.length > 0 && own.every(({ name }) => results.some(({ step }) => step === name));
 }

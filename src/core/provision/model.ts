@@ -6,6 +6,13 @@ import type { Part } from './parts.ts';
 
 /** The built-in first step, which applies `GuestSettings`. The state stores this name. */
 export const settingsStepName = 'guest settings';
+/** The built-in second step. The state stores this name. */
+export const packagesStepName = 'vm_packages';
+
+/** A built-in step runs no code of the user, reads no share, and is safe to repeat. */
+export function isBuiltInStep(name: string): boolean {
+  return name === settingsStepName || name === packagesStepName;
+}
 
 export type Rerun = 'never' | 'changed' | 'always';
 
@@ -105,6 +112,19 @@ export interface GuestSettings {
   readonly mtu?: number;
 }
 
+/** An entry of `vm_packages`. */
+export interface DeclaredPackage {
+  readonly name: string;
+  readonly at: Position;
+}
+
+/** How `vm_packages` differs from the list of the step's last run on a node. */
+export interface PackageChanges {
+  readonly added: readonly string[];
+  /** These stay installed. */
+  readonly removed: readonly string[];
+}
+
 export type Variables = { readonly [name: string]: string };
 
 /** Paths are absolute. */
@@ -120,7 +140,8 @@ export type LoadedAction =
       readonly mode: number;
       readonly to: string;
     })
-  | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> };
+  | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> }
+  | { readonly kind: 'packages'; readonly packages: ReadonlyMap<NodeName, readonly DeclaredPackage[]> };
 
 export interface FileProblem {
   readonly path: string;
@@ -146,7 +167,7 @@ export interface ProvisionStep extends StepOptions {
 
 /** Everything that the steps of a manifest need. */
 export interface Provisioning {
-  /** The first is the built-in step. */
+  /** The first two are the built-in steps. */
   readonly steps: readonly ProvisionStep[];
   readonly nodes: readonly ProvisionedHost[];
   readonly groups: ReadonlyMap<string, readonly NodeName[]>;
@@ -216,6 +237,8 @@ export interface NodeStepPlan {
   /** Whether `up` runs the step, or waits for it. */
   readonly willRun: boolean;
   readonly manual?: true;
+  /** Only for `vm_packages`. */
+  readonly packages?: PackageChanges;
 }
 
 export interface StepDescription {

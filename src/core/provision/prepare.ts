@@ -15,6 +15,7 @@ import type {
   StepAction,
   StepEnvironment,
 } from './model.ts';
+import { packagesStep } from './packages.ts';
 import { byVariable, type Part, partsOf } from './parts.ts';
 import { type HostEnvironment, proxyPasswords, proxyVariables, settingsStep } from './settings.ts';
 import { directorySource } from './trees.ts';
@@ -54,7 +55,11 @@ export interface StepInputs {
 export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provisioning {
   const { env, inventory, policy, excluded } = inputs;
   return {
-    steps: [settingsStep(lab, inputs), ...(lab.steps ?? []).map((step) => prepareStep(step, lab, inputs))],
+    steps: [
+      settingsStep(lab, inputs),
+      packagesStep(lab, inputs.sha256),
+      ...(lab.steps ?? []).map((step) => prepareStep(step, lab, inputs)),
+    ],
     nodes: lab.nodes.map((node) => ({
       name: node.spec.name,
       hostKey: node.hostKey,

@@ -1,7 +1,7 @@
 // Matches the recorded results of a node with the steps of a manifest, which may have renamed or edited them.
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
-import type { Provisioning, ProvisionStep } from './model.ts';
+import { isBuiltInStep, type Provisioning, type ProvisionStep } from './model.ts';
 
 export function findResult(
   provisioning: Provisioning,
@@ -35,7 +35,10 @@ export function matchResults(
   const ownerOf = (result: StepResult): ProvisionStep | undefined =>
     provisioning.steps.find(({ name }) => name === result.step);
   const isRenamed = (result: StepResult, step: ProvisionStep): boolean =>
-    result.latestDigest !== null && hasContents(result, step, node) && ownerOf(result)?.digests.has(node) !== false;
+    !isBuiltInStep(step.name) &&
+    result.latestDigest !== null &&
+    hasContents(result, step, node) &&
+    ownerOf(result)?.digests.has(node) !== false;
 
   match((step) => findUnchanged(step, node, results));
   match((step) => {

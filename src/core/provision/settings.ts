@@ -8,7 +8,7 @@ import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
 import { byVariable, partsOf } from './parts.ts';
 
-/** The digest of a node without settings. The step then runs only to remove earlier settings. */
+/** The digest of a built-in step that has nothing for a node. The step then runs only if it had something before. */
 export const noSettings = 'none';
 
 /** Rebuilding the trust store takes minutes under software emulation. */

@@ -2,7 +2,15 @@
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeRecord } from '../state/model.ts';
 import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
-import type { Provisioning, ProvisionStep, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
+import {
+  isBuiltInStep,
+  type Provisioning,
+  type ProvisionStep,
+  type NodeStepPlan,
+  type StepStatus,
+  type StepDescription,
+} from './model.ts';
+import { packageChanges } from './packages.ts';
 import { findResult } from './results.ts';
 import { noSettings } from './settings.ts';
 
@@ -27,10 +35,15 @@ export function planStep(
   const status = statusOf(step, digest, result, record);
   if (digest === noSettings && (status === 'pending' || status === 'done')) return null;
   if (step.manual === true) return { name, digest, status, willRun: false, manual: true };
-  // Unlike a user's step, the built-in step is safe to repeat.
-  if (status === 'unknown') return { name, digest, status, willRun: action.kind === 'settings' };
+  const plan = {
+    name,
+    digest,
+    status,
+    ...(action.kind === 'packages' && { packages: packageChanges(digest, result) }),
+  };
+  if (status === 'unknown') return { ...plan, willRun: isBuiltInStep(name) };
   const isRepeated = rerun === 'always' || (rerun === 'changed' && status === 'changed');
-  return { name, digest, status, willRun: isRepeated || (status !== 'done' && status !== 'changed') };
+  return { ...plan, willRun: isRepeated || (status !== 'done' && status !== 'changed') };
 }
 
 function statusOf(

@@ -292,6 +292,12 @@ const plannedStep = z.strictObject({
       name: z.string(),
       status: z.enum(['pending', 'running', 'done', 'changed', 'failed', 'unknown']),
       willRun: z.boolean().describe('True if up would run the step on this node, or wait for it'),
+      packages: z
+        .strictObject({ added: z.array(z.string()), removed: z.array(z.string()) })
+        .optional()
+        .describe(
+          'For the step vm_packages: the names that up installs, and those that have left the list but stay installed',
+        ),
     }),
   ),
 });

@@ -6,6 +6,7 @@ import { lockoutOf, readSudoRefusal } from '../../core/guest/lockout.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { HostRecap } from '../../core/ansible/playbook-report.ts';
+import { packageFailures } from '../../core/provision/packages.ts';
 import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
@@ -126,7 +127,16 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
       timedOut: end.kind === 'late',
       stderr: output.tail(),
     };
-    return { job, status: 'failed', failures: [failure('step_failed', { ...about, problem, command })] };
+    const action = job.step?.action;
+    const causes =
+      action?.kind === 'packages'
+        ? about.nodes.flatMap((node) => packageFailures(node, action.packages.get(node) ?? [], command.stderr))
+        : [];
+    return {
+      job,
+      status: 'failed',
+      failures: causes.length > 0 ? causes : [failure('step_failed', { ...about, problem, command })],
+    };
   };
   switch (end.kind) {
     case 'exit':

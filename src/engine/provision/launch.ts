@@ -98,6 +98,11 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
         variables: { ...action.variables.get(site.name), ...macs },
       });
     }
+    case 'packages': {
+      const names = (action.packages.get(site.name) ?? []).map(({ name }) => name);
+      const payload = new TextEncoder().encode(await context.ports.guest.readScript('install-packages'));
+      return ok({ command: 'exec sh "$1"', payload, variables: { PADDOCK_PACKAGES: names.join(' ') } });
+    }
     case 'copy': {
       const payload = await openPayload(context, job.step);
       const id = context.ports.identifiers.sha256(JSON.stringify([job.step.name, action.to])).slice(0, 16);

@@ -1,7 +1,7 @@
 // Steps that replace the contents of a root disk or a data disk with those of a file.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import { settingsStepName } from '../../core/provision/model.ts';
+import { isBuiltInStep } from '../../core/provision/model.ts';
 import { clearedReformatOutputs, diskPath, reformatSnapshotOutput } from '../../core/spec/disks.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
@@ -18,7 +18,7 @@ const timeoutMs = 24 * 60 * 60_000;
 // harmless for the previous contents.
 
 const importRootDisk: Effect<'import_root_disk'> = async (context, permit, record) => {
-  const recorded = await record({ change: updateNode(context.name, forgetGuestSettings) });
+  const recorded = await record({ change: updateNode(context.name, forgetBuiltInSteps) });
   if (!recorded.ok) return recorded;
   const replaced = await replaceContents(context, permit, labPaths.rootDisk(getNodeRecord(context).folder));
   return replaced.ok ? ok({}) : replaced;
@@ -48,11 +48,11 @@ async function replaceContents(
   return orDiskFull({ ports }, file, imported);
 }
 
-/** The next `up` applies the guest settings again. The user's steps keep their results. */
-function forgetGuestSettings(record: NodeRecord): NodeRecord {
+/** The next `up` applies the guest settings and the packages again. The user's steps keep their results. */
+function forgetBuiltInSteps(record: NodeRecord): NodeRecord {
   const { provisioning } = record;
   if (provisioning === undefined) return record;
-  const results = provisioning.results.filter(({ step }) => step !== settingsStepName);
+  const results = provisioning.results.filter(({ step }) => !isBuiltInStep(step));
   return { ...record, provisioning: { ...provisioning, results } };
 }
 

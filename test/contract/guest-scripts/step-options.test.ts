@@ -48,7 +48,7 @@ async function contentOf(provisioning, step) {
 /** Evaluates the launch text as run-step.sh does. */
 async function run(definition: object, vars = {}) {
   const provisioning = valueOf(await read(definition, vars));
-  const [, step] = provisioning.steps;
+  const [, , step] = provisioning.steps;
   const { command, payload } = await contentOf(provisioning, step);
   sh('rm -f payload');
   write('payload', payload);
@@ -104,7 +104,7 @@ test.each([{ copy: 'later', to: '.' }, { script: 'later' }, { playbook: 'later' 
 
     write('later', 'true');
     expect((await check([{ step: 'a', node: 'a' }])).ok).toBe(true);
-    const digest = valueOf(await read(manual)).steps[1].digests.get('a');
+    const digest = valueOf(await read(manual)).steps[2].digests.get('a');
     sh('rm later');
     const record = { provisioning: { results: [{ step: 'a', digest, status: 'done' }] } };
     expect(planNodeSteps(valueOf(await read(manual)), 'a', record)).toMatchObject([{ name: 'a', status: 'done' }]);
@@ -138,7 +138,7 @@ describe('a login shell', () => {
 describe('a copy', () => {
   const list = (format: string) =>
     sh(`cd home; find . -mindepth 1 -printf '%P ${format}\\n' | LC_ALL=C sort`).trimEnd().split('\n');
-  const digestOf = async (step: object) => valueOf(await read(step)).steps[1].digests.get('a');
+  const digestOf = async (step: object) => valueOf(await read(step)).steps[2].digests.get('a');
 
   beforeEach(() => {
     sh(

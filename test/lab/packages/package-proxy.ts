@@ -31,12 +31,12 @@ write_files:
  * Serves the packages and their dependencies from a proxy on the loopback interface of the lab's network. `url` is the
  * value for `vm_proxy`, and `served` lists the files that guests have fetched. Call `prepareDebianImage` first.
  */
-export async function startPackageProxy(
-  lab: Pick<Lab, 'folder' | 'enterNetwork'>,
-  packages: readonly string[],
-  suite = '',
-) {
-  const repository = downloadPackages(packages, suite);
+export function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'>, packages: readonly string[], suite = '') {
+  return startRepositoryProxy(lab, downloadPackages(packages, suite));
+}
+
+/** The same for a directory with a flat repository. */
+export async function startRepositoryProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'>, repository: string) {
   const program = join(lab.folder, 'package-proxy.cjs');
   const entryPoints = [join(here, 'proxy.program.ts')];
   buildSync({ entryPoints, outfile: program, bundle: true, platform: 'node' });

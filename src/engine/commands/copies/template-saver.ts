@@ -13,7 +13,7 @@ import { describeFailures } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { Lockout } from '../../../core/guest/lockout.ts';
-import { settingsStepName } from '../../../core/provision/model.ts';
+import { isBuiltInStep } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
@@ -302,7 +302,7 @@ export class TemplateSaver {
 
   #checkDeclarations({ steps }: TemplateKey): Refusal | null {
     const share = this.#build.key.shares.find(({ inputs }) => inputs === null);
-    if (share === undefined || steps.every(({ name }) => name === settingsStepName)) return null;
+    if (share === undefined || steps.every(({ name }) => isBuiltInStep(name))) return null;
     const problem = `the share ${share.guest} has no inputs. List the files in it that steps read, or set inputs: []`;
     return { reason: 'undeclared_inputs', problem };
   }

@@ -5,7 +5,7 @@ import type { DiskFileInfo, ImageInfo } from '../../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../../core/plan/authorize-disk.ts';
 import type { ManifestProtection } from '../../../core/plan/authorize-state.ts';
 import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
-import { settingsStepName } from '../../../core/provision/model.ts';
+import { isBuiltInStep } from '../../../core/provision/model.ts';
 import { parseSavedManifest } from '../../../core/recovery/rebuild.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { formatSize } from '../../../core/spec/units.ts';
@@ -70,11 +70,11 @@ async function warnAboutPendingSteps({ events, store }: EnginePorts, name: strin
   const manifest = parseSavedManifest((await store.readSavedManifest(last.operation)) ?? '');
   const defined = manifest?.steps?.filter(({ nodes }) => nodes.includes(node)) ?? [];
   const own = defined.filter(({ manual }) => manual !== true).map((step) => step.name);
-  const ignored = new Set([
-    settingsStepName,
-    ...defined.filter(({ manual }) => manual === true).map((step) => step.name),
-  ]);
-  const ran = provisioning?.results.filter(({ step, status }) => !ignored.has(step) && status !== 'failed') ?? [];
+  const ignored = new Set(defined.filter(({ manual }) => manual === true).map((step) => step.name));
+  const ran =
+    provisioning?.results.filter(
+      ({ step, status }) => !isBuiltInStep(step) && !ignored.has(step) && status !== 'failed',
+    ) ?? [];
   // A rename needs no operation, so equal counts mean that no step is pending.
   if (ran.length >= own.length) return;
   const steps = own.filter((step) => ran.every((result) => result.step !== step));

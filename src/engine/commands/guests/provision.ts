@@ -32,7 +32,7 @@ import { openProxyPorts, requireContained, withRefusals } from './internet.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
-/** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
+/** The steps that an applying command may run. `--no-provision` leaves only the guest settings. */
 export function allowedProvisionSteps({ command, wait, provisioning, provision }: StepChoice): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
   return automaticSteps(provisioning).filter(({ action }) => provision !== false || action.kind === 'settings');

@@ -125,7 +125,7 @@ test.each(['later', 'spare', '10.10.10.20', 'node-21'])(
     write('paddock.yml', spare('vm_skip: true'));
     expect(
       valueOf(await read())
-        .provisioning.steps.slice(1)
+        .provisioning.steps.slice(2)
         .map((step) => step.digests.size),
     ).toEqual([0, 0, 0]);
     write('paddock.yml', spare(''));

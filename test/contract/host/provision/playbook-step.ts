@@ -71,7 +71,7 @@ export async function runPlaybookStep(
   const run = { provisioning, secrets, signal: new AbortController().signal };
   const payloads = new RoundPayloads(ports);
   const context = { ports, run, state: { lab: { id: 'lab', applied }, nodes: { a, b } }, payloads };
-  const job = { step: provisioning.steps[1], records: onBoth ? [a, b] : [a], attempt: { digest: 'digest' } };
+  const job = { step: provisioning.steps[2], records: onBoth ? [a, b] : [a], attempt: { digest: 'digest' } };
   if (job.step.action.runOn === 'host') {
     let output = '';
     const end = await runPlaybookOnHost(context, job, { add: (text) => (output += text) });

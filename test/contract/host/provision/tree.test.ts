@@ -30,7 +30,7 @@ async function read(...steps) {
 /** The digest of the first step, and the files that its archive creates. */
 async function send(...steps) {
   const provisioning = await read(...steps);
-  const [, step] = provisioning.steps;
+  const [, , step] = provisioning.steps;
   const payload = await packed(sentTree(provisioning, step));
   const [line = '', stage = 'none', listBytes = 0] = /^(\.paddock-\w+) (\d+)\n/u.exec(payload.toString()) ?? [];
   const archive = payload.subarray(line.length + Number(listBytes));
@@ -109,7 +109,7 @@ test.each([
   host.steps.secrets.set('conf/token', 't');
   const up = async (provisioning) => valueOf(await apply(ports, provisioning.inventory.text, { provisioning }));
   const old = await read(copy(path), secretStep);
-  const { legacyDigest: _, ...step } = old.steps[1];
+  const { legacyDigest: _, ...step } = old.steps[2];
   await up({ ...old, steps: old.steps.with(1, { ...step, digests: new Map([['meta', released]]) }) });
   host.steps.runs.length = 0;
 

@@ -17,6 +17,7 @@ test.each([
   ['name: a, copy: x', 'bad_step'],
   ['name: a, run: x, run_on: control', 'bad_step'],
   ['name: guest settings, run: x', 'bad_step'],
+  ['name: vm_packages, run: x', 'bad_step'],
   ['name: a, run: x }, { name: a, run: y', 'bad_step'],
   ['name: a, run: x, timeout: 2d', 'bad_step'],
   ['name: a, run: x, env: { A-B: c }', 'bad_step'],
@@ -33,6 +34,9 @@ test.each([
   ['vm_proxy: "http://u:hunter2@proxy:1"', 'bad_setting'],
   ['vm_proxy: "http://a b"', 'bad_setting'],
   ['vm_timezone: ../etc', 'bad_setting'],
+  ...['-y', 'foo-', 'lib.*', '"git make"', '"a;b"', 'git=1', '"@tools"', './a', 'a.rpm', '"?installed"', '"a\\n"'].map(
+    (name) => [`vm_packages: [${name}]`, 'bad_setting'],
+  ),
   ['vm_dns: [ns1]', 'bad_address'],
   ['vm_mtu: 10', 'out_of_range'],
   ['vm_mtu: 9000\n    vm_network: bridge', 'out_of_range'],

@@ -8,7 +8,7 @@ import { resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
 const withOptions = (options: string) => withSteps([`name: a, playbook: p, ${options}`]);
-const stepOf = (options: string) => provisioningOf(withOptions(options)).steps[1];
+const stepOf = (options: string) => provisioningOf(withOptions(options)).steps[2];
 
 test.each([
   ...['[-l, db]', '[-ldb]', '[-vvl, db]', '[--limit=db]', '--lim db', '[--]', `"it's"`, String.raw`'a\'`].map(
@@ -66,14 +66,14 @@ test('Jinja gets no warning, and the plan shows the arguments and only the names
 
 test('the plan and a saved manifest have localhost and galaxy', () => {
   const saved = renderSavedManifest(resolved(withOptions('localhost: false, galaxy: install -r r.yml')));
-  expect(provisioningOf(saved).steps[1].summary).toMatch(/\nlocalhost: false\ngalaxy: \["install","-r","r.yml"\]$/u);
+  expect(provisioningOf(saved).steps[2].summary).toMatch(/\nlocalhost: false\ngalaxy: \["install","-r","r.yml"\]$/u);
 });
 
 test('a saved manifest lacks the variables, and refuses to run the step without them', async () => {
   const saved = renderSavedManifest(resolved(withOptions('args: -v, extra_vars: { password: hunter2 }')));
   expect(saved).not.toContain('hunter2');
   const provisioning = provisioningOf(saved);
-  expect(provisioning.steps[1].args).toEqual(['-v']);
+  expect(provisioning.steps[2].args).toEqual(['-v']);
   const ports = { stepHost: { requireAnsible: () => ({ ok: true }) } };
   expect(await checkSteps(ports, provisioning, [])).toMatchObject({ ok: true });
   expect(await checkSteps(ports, provisioning, [{ step: 'a', node: 'meta' }])).toMatchObject({

@@ -8,7 +8,7 @@ import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
 const resolve = (text: string) => resolveManifest(valueOf(parseManifest(text, 'paddock.yml')));
 const stepOf = (step: string) => resolved(withSteps([`name: a, ${step}`], { dbNodes: 2 })).steps[0];
-const digestsOf = (text: string) => Object.fromEntries(provisioningOf(text).steps[1].digests);
+const digestsOf = (text: string) => Object.fromEntries(provisioningOf(text).steps[2].digests);
 
 test.each([
   ['copy: f, to: g, args: [x]', 'bad_step'],
