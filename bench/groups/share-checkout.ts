@@ -102,7 +102,7 @@ async function openProject(subject: Subject): Promise<Project> {
   const lab = opened.with({ cwd: directory, timeoutMs: commandTimeoutMs });
   writeSources(directory);
   execFileSync('git', ['init', '--quiet', directory]);
-  const image = ['--image', 'local-debian'];
+  const image = ['--image', 'local-debian', '--cpu', '1', '--mem', '4GiB'];
   // A build without the preset offers this manifest instead.
   await run(lab, ['init', 'dev', ...image]);
   await run(lab, ['up']);

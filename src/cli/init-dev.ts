@@ -1,13 +1,14 @@
 // Builds the manifest of `init dev`, which `up` also offers to write.
-import { availableParallelism, userInfo } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { directories, findDependencyDirectories, findTrackedFiles, inspectShare } from '../api/compose.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { noServer, requestedServer } from '../api/remote/locate.ts';
 import { findCheckout } from '../api/selection/project.ts';
+import { isBelow } from '../core/base/paths.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result } from '../core/errors/result.ts';
-import { guestUserName, type PresetSettings, projectManifest, sizesForHost } from '../core/manifest/presets.ts';
+import { projectManifest } from '../core/manifest/presets.ts';
+import type { FoundDirectory } from '../core/manifest/project-tools.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { describeOldGit, imageWithNewGit } from '../core/shares/git-formats.ts';
 import { type Invocation, usageError } from './command.ts';
@@ -26,27 +27,27 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
   const extensions = shared === null ? [] : (await inspectShare(shared, [])).gitExtensions;
   const needsNewGit = describeOldGit(downloadedImage, extensions);
   const chooseImage = () => projectImage(invocation, needsNewGit === null ? downloadedImage : imageWithNewGit);
-  const settings = await readSettings(invocation, chooseImage, await fittingSizes(invocation));
+  // A team commits the manifest, so nothing in it depends on this host or its user.
+  const settings = await readSettings(invocation, chooseImage, { memoryBytes: variables.vm_mem.default });
   if (!settings.ok) return settings;
   const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
-  const user = userName();
-  const found = shared === null ? [] : await findGuestDirs(shared);
-  const guestDirs = found.slice(0, maxGuestDirs).sort(compareText);
+  const found = shared === null ? [] : await findDependencyDirectories(shared);
+  const usable = shared === null ? [] : usableGuestDirs(shared, found);
+  const guestDirs = usable.slice(0, maxGuestDirs).sort(compareText);
   const notes = shared === null ? [unsharedNote] : [];
   if (shared !== null && shared !== findCheckout(invocation))
     notes.push(`note: this is a submodule, so the node shares its superproject ${oneLine(shared)}, which Git needs`);
-  if (found.length > guestDirs.length)
+  if (usable.length > guestDirs.length)
     notes.push(
-      `note: guest_dirs lists ${guestDirs.length} of ${found.length} dependency directories. Add the others that you use`,
+      `note: guest_dirs lists ${guestDirs.length} of ${usable.length} dependency directories. Add the others that you use`,
     );
   const oldGit = describeOldGit(settings.value.image, extensions);
   if (oldGit !== null)
     notes.push(`note: Git will fail in the node, because ${oldGit}. Set vm_image: ${imageWithNewGit}`);
   else if (needsNewGit !== null && settings.value.image === imageWithNewGit)
     notes.push(`note: the image is ${imageWithNewGit}, because ${needsNewGit}`);
-  notes.push(...userNotes(user));
   return ok({
-    text: projectManifest({ ...settings.value, user, sharedDirectory, guestDirs }),
+    text: projectManifest({ ...settings.value, sharedDirectory, guestDirs, found }),
     origin: 'one node',
     exit: 0,
     json: { template: 'dev' },
@@ -54,18 +55,12 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
   });
 }
 
-async function findGuestDirs(checkout: string): Promise<readonly string[]> {
-  const found = await findDependencyDirectories(checkout);
-  const tracked = findTrackedFiles(checkout, found).value;
-  return found.filter((entry) => !tracked.has(entry));
-}
-
-function userNotes(user: string): readonly string[] {
-  const login = guestUserName(user);
-  if (login === user) return [];
-  const cause = user === '' ? 'your account has no name' : `a node cannot have the login user ${JSON.stringify(user)}`;
-  const name = login ?? variables.node_admin_username.default;
-  return [`note: ${cause}, so you log in as ${name}. For another name, set node_admin_username before the first up`];
+/** Omits a directory with a tracked file, and one that is inside another. */
+function usableGuestDirs(checkout: string, found: readonly FoundDirectory[]): readonly string[] {
+  const paths = [...new Set(found.map(({ path }) => path))];
+  const tracked = findTrackedFiles(checkout, paths).value;
+  const untracked = paths.filter((path) => !tracked.has(path));
+  return untracked.filter((path) => !untracked.some((outer) => isBelow(path, outer)));
 }
 
 /** The directory that `init dev` shares. The Git directory of a submodule is in its outermost superproject. */
@@ -85,21 +80,4 @@ export async function devCheckout(invocation: Invocation): Promise<string | null
 function isForServer({ global, env }: Invocation): boolean {
   const server = requestedServer(global.remote ?? null, env);
   return server.ok && (server.value ?? noServer) !== noServer;
-}
-
-async function fittingSizes(invocation: Invocation): Promise<Partial<PresetSettings>> {
-  const ports = invocation.readOnlyPorts();
-  if (!ports.ok || isForServer(invocation)) return {};
-  const { resources } = await ports.value.inspection();
-  const { totalBytes, belowLimitBytes = totalBytes } = resources.memory();
-  return sizesForHost(availableParallelism(), Math.min(totalBytes, belowLimitBytes));
-}
-
-/** Empty without a passwd entry. */
-function userName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return '';
-  }
 }

@@ -65,6 +65,7 @@ test('init dev keeps its manifest', async () => {
     ...valuesOf(resolved, /^\.(envelope|nodes)/u),
     `data disks = ${resolved.nodes[0].disks.length}`,
   ];
+  // In 0.10, these depended on the host.
   const dependsOnHost = /\.(vm_cpu|vm_mem|node_admin_username|cpus|memoryBytes|user) = /u;
   expectBaseline('init-dev.txt', [
     ...keysOf(JSON.parse(stdout)).map((key) => `init: ${key}`),

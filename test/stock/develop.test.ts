@@ -56,7 +56,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   terminal.type('\n');
   expect(await terminal.ended, terminal.screen()).toBe(0);
   expect((await run('cd api && paddock exec -- cat note')).stdout).toBe('from the host');
-  expect((await run('paddock exec -- id -un')).stdout).toBe('tester');
+  expect((await run('paddock exec -- id -un')).stdout).toBe('dba');
 
   const proxy = await startPackageProxy(lab, packages, 'trixie');
   onTestFinished(proxy.close);
@@ -122,8 +122,9 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('cd ~/sandbox');
   expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
   await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
-  editVariables(join(lab.folder, 'sandbox'), (vars) => {
-    Object.assign(vars, { vm_shares: undefined, vm_ports: undefined, vm_forward_agent: undefined });
+  editVariables(join(lab.folder, 'sandbox'), (vars, node) => {
+    delete node.vm_shares;
+    Object.assign(vars, { vm_ports: undefined, vm_forward_agent: undefined });
     // The worktree has shown that the whole step works on a new node.
     vars.vm_provision[0].run = vars.vm_provision[0].run.replace(' make nodejs npm', '');
   });
@@ -211,6 +212,6 @@ function addBlock(vars, block) {
 function editVariables(directory, edit) {
   const file = join(directory, 'paddock.yml');
   const manifest = parse(readFileSync(file, 'utf8'));
-  edit(manifest.all.vars);
+  edit(manifest.all.vars, manifest.all.hosts['10.10.10.10']);
   writeFileSync(file, stringify(manifest));
 }

@@ -37,7 +37,7 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset, inventory or Vagrantfile',
   details:
-    'The preset dev has one node that works in this Git checkout. It uses your user name and up to half of this host, and goes to the root of the checkout. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. The project gets a lab that is named after its directory. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    'The preset dev has one node that works in this Git checkout. Its manifest goes to the root of the checkout, and also fits your colleagues. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. The project gets a lab that is named after its directory. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',

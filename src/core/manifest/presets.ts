@@ -1,6 +1,6 @@
 // The starter manifests that `paddock init` writes.
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
-import { userNamePattern } from './value-readers.ts';
+import type { FoundDirectory } from './project-tools.ts';
 
 const presets = { web, single, meta: single, dual, trio, full } as const;
 
@@ -39,56 +39,63 @@ export function settingsFor(image: string, imageBytes = 0): PresetSettings {
   return { ...common, cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes, dataDiskBytes: 128 * GiB };
 }
 
-/** Half of the host, up to 4 CPUs and 4 GiB. */
-export function sizesForHost(cpus: number, memoryBytes: number): Pick<PresetSettings, 'cpus' | 'memoryBytes'> {
-  const halve = (value: number, max: number): number => Math.min(max, Math.max(1, Math.floor(value / 2)));
-  const stepBytes = 512 * MiB;
-  return { cpus: halve(cpus, 4), memoryBytes: halve(memoryBytes / stepBytes, 8) * stepBytes };
-}
-
 export interface ProjectSettings extends PresetSettings {
-  /** The name of the host's user, which may be unusable in a guest. */
-  readonly user: string;
   /** Relative to the manifest. Null to share nothing. */
   readonly sharedDirectory: string | null;
   readonly guestDirs: readonly string[];
+  /** The candidates for `guestDirs`, with the steps that their tools need. */
+  readonly found: readonly FoundDirectory[];
 }
 
-/** Images have these accounts, with a home or a shell that allows no login. */
-const systemAccountPattern =
-  /^(?:_.*|systemd-.*|adm|backup|bin|chrony|daemon|dbus|ftp|games|halt|irc|list|lp|lxd|mail|man|messagebus|news|nobody|operator|proxy|shutdown|sshd|sync|sys|syslog|tss|uucp|uuidd|www-data)$/u;
-
-/** The manifest of `init dev`. */
-export function projectManifest({ user, sharedDirectory, guestDirs, ...settings }: ProjectSettings): string {
-  const vars = [machineVars(settings)];
-  const login = guestUserName(user);
-  if (login !== null) vars.push(`node_admin_username: ${JSON.stringify(login)}`);
-  if (sharedDirectory !== null) vars.push(...devShareVars(sharedDirectory, guestDirs));
-  vars.push(commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'));
+/** The manifest of `init dev`. `all.vars` has only what a node cannot have, and the image, which `--image` replaces there. */
+export function projectManifest({ sharedDirectory, guestDirs, found, ...settings }: ProjectSettings): string {
+  const isShared = sharedDirectory !== null;
+  const labVars = [
+    imageVar(settings),
+    ...(isShared ? [commented('node_admin_uid: host', 'the login user has your uid, and so owns your files')] : []),
+    ...cleanSteps(found, guestDirs),
+  ];
+  const nodeVars = [
+    commented('vm_packages: []', 'to install with apt or dnf, for example [git, make]'),
+    ...sizeVars(settings),
+    ...(isShared ? devShareVars(sharedDirectory, guestDirs) : []),
+    commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'),
+    commented('vm_auto_ports: true', 'a server that you start with exec or ssh answers on localhost'),
+    commented('# vm_host_ports: [5432]', 'the node reaches these ports of your computer at host.paddock.internal'),
+    '# vm_forward_agent: true',
+  ];
   return `# One node for this project. After a change, run: paddock plan
 all:
   vars:
-    ${vars.join('\n    ')}
-    # vm_ports: ["3000:localhost:3000"]
-    ${commented('# vm_host_ports: [5432]', 'the node reaches these ports of your computer at host.paddock.internal')}
-    # vm_forward_agent: true
+    ${labVars.join('\n    ')}
   hosts:
-    ${settings.network}.10: { nodename: dev }
+    ${settings.network}.10:
+      nodename: dev
+      ${nodeVars.join('\n      ')}
 `;
 }
 
-/** The nearest name that every image accepts, such as `john-doe` for `John.Doe`. Null if there is none. */
-export function guestUserName(hostUser: string): string | null {
-  // A directory service writes DOMAIN\name or name@domain.
-  const account = hostUser.replace(/^.*\\|@.*$/gu, '');
-  const unaccented = account.normalize('NFD').replaceAll(/\p{M}/gu, '');
-  const name = unaccented.toLowerCase().replaceAll(/[. ]/gu, '-');
-  return userNamePattern.test(name) && !systemAccountPattern.test(name) ? name : null;
+function cleanSteps(found: readonly FoundDirectory[], guestDirs: readonly string[]): readonly string[] {
+  const lines: string[] = [];
+  for (const step of new Set(found.flatMap(({ cleanStep }) => cleanStep ?? []))) {
+    const own = found.filter(({ path, cleanStep }) => cleanStep === step && guestDirs.includes(path));
+    lines.push(commented(`  - name: ${step.name}`, step.purpose), '    hosts: dev');
+    if (step.takesDirectories && own.length > 0)
+      lines.push(`    args: [${own.map(({ path }) => yamlPath(path)).join(', ')}]`);
+    lines.push('    run: |', ...step.lines.map((line) => `      ${line}`));
+  }
+  return lines.length === 0
+    ? []
+    : [commented('vm_provision:', 'the node cannot delete a directory of guest_dirs'), ...lines];
+}
+
+function yamlPath(path: string): string {
+  return /^[a-z._][\w./-]*$/iu.test(path) ? path : JSON.stringify(path);
 }
 
 function devShareVars(directory: string, guestDirs: readonly string[]): readonly string[] {
   const purpose = "kept on the node's disk, apart from the host's copy";
-  const entries = guestDirs.map((path) => (/^[a-z.][\w./-]*$/iu.test(path) ? path : JSON.stringify(path)));
+  const entries = guestDirs.map(yamlPath);
   const isShort = entries.join(', ').length <= 40;
   const list = isShort
     ? [
@@ -99,7 +106,6 @@ function devShareVars(directory: string, guestDirs: readonly string[]): readonly
       ]
     : [commented('    guest_dirs:', purpose), ...entries.map((entry) => `      - ${entry}`)];
   return [
-    commented('node_admin_uid: host', 'the login user has your uid, and so owns your files'),
     'vm_shares:',
     `  - host: ${/^\.[./]*$/u.test(directory) ? directory : JSON.stringify(directory)}`,
     '    guest: /src',
@@ -115,14 +121,21 @@ function commented(line: string, comment: string): string {
   return `${line.padEnd(27)} # ${comment}`;
 }
 
-function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings): string {
+function machineVars(settings: PresetSettings): string {
+  return [imageVar(settings), ...sizeVars(settings)].join('\n    ');
+}
+
+function imageVar({ image }: PresetSettings): string {
+  return commented(`vm_image: ${image}`, 'see: paddock image list');
+}
+
+function sizeVars({ cpus, memoryBytes, rootDiskBytes }: PresetSettings): readonly string[] {
   return [
-    commented(`vm_image: ${image}`, 'see: paddock image list'),
     `vm_cpu: ${cpus}`,
     commented(`vm_mem: ${formatSize(memoryBytes)}`, 'a plain number is MiB'),
     commented(`vm_disk: ${rootDiskBytes / GiB}`, 'root disk; a plain number is GiB'),
     commented('vm_disks: []', 'data disks, for example [{ path: /data, size: 10, persistent: true }]'),
-  ].join('\n    ');
+  ];
 }
 
 function web({ image, cpus, memoryBytes, rootDiskBytes, dataDiskBytes, network }: PresetSettings): string {

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { gitCommand } from '../../core/base/git.ts';
 import { compareText } from '../../core/base/text.ts';
+import { type FoundDirectory, toolDirectories } from '../../core/manifest/project-tools.ts';
 import { findGuestDirProblem } from '../../core/manifest/share-fields.ts';
 import { isFilePath } from '../../core/manifest/value-readers.ts';
 import { createPrograms } from '../system/exec.ts';
@@ -44,26 +45,17 @@ export async function readGitIdentity({
   return Object.fromEntries(matches.map(([, key = '', value = '']) => [key, value]));
 }
 
-/** The directory in which the tools of each project file install dependencies. */
-const dependencyDirectories: ReadonlyMap<string, string> = new Map([
-  ['package.json', 'node_modules'],
-  ['pyproject.toml', '.venv'],
-  ['requirements.txt', '.venv'],
-  ['setup.py', '.venv'],
-  ['Pipfile', '.venv'],
-]);
-
 /** Project files below these belong to dependencies or to test data. */
 const foreignDirectory = /(?:^|\/)(?:node_modules|\.?venv|vendor|_*fixtures_*|testdata)\//u;
 const maxProjectDepth = 4;
 const maxCandidates = 200;
 
 /**
- * The dependency directories that the project files of a checkout imply, relative to it and shallowest first. Without
+ * The build and dependency directories that the project files of a checkout imply, relative to it and shallowest first. Without
  * Git, only the top directory counts.
  */
-export async function findDependencyDirectories(checkout: string): Promise<readonly string[]> {
-  const names = [...dependencyDirectories.keys()];
+export async function findDependencyDirectories(checkout: string): Promise<readonly FoundDirectory[]> {
+  const names = [...new Set(toolDirectories.flatMap(({ files }) => files))];
   const list = (...options: string[]): Promise<readonly string[]> =>
     gitLines(checkout, [
       '-c',
@@ -74,17 +66,33 @@ export async function findDependencyDirectories(checkout: string): Promise<reado
       ...names.map((name) => `*/${name}`),
     ]);
   const nested = await Promise.all([list('--recurse-submodules'), list('--others', '--exclude-standard')]);
-  const candidates = new Set<string>();
-  for (const file of [...names, ...nested.flat()]) {
-    const name = dependencyDirectories.get(basename(file));
-    if (name === undefined || foreignDirectory.test(file) || depthOf(file) > maxProjectDepth) continue;
-    const path = join(dirname(file), name);
-    const isValid = isFilePath(path) && !path.startsWith('~') && findGuestDirProblem(path) === null;
-    if (isValid && existsSync(join(checkout, file))) candidates.add(path);
+  const has = (...parts: string[]): boolean => existsSync(join(checkout, ...parts));
+  const projectFiles = [...names, ...nested.flat()].filter(
+    (file) => !foreignDirectory.test(file) && depthOf(file) <= maxProjectDepth && has(file),
+  );
+  const candidates: FoundDirectory[] = [];
+  for (const { files, directory, rootFiles, cleanStep } of toolDirectories) {
+    const projects = new Set(projectFiles.filter((file) => files.includes(basename(file))).map(dirname));
+    for (const project of projects) {
+      const path = join(project, directory);
+      const isMember = rootFiles?.every((file) => !has(project, file)) === true && isInside(project, projects);
+      // Go takes any directory named vendor for its own, and fails if that lacks its modules.
+      const breaksGo = directory.startsWith('vendor') && (has(project, 'go.mod') || has(project, 'go.work'));
+      const isValid = isFilePath(path) && !path.startsWith('~') && findGuestDirProblem(path) === null;
+      if (isValid && !isMember && !breaksGo) candidates.push({ path, cleanStep });
+    }
   }
-  const sorted = [...candidates].sort((a, b) => depthOf(a) - depthOf(b) || compareText(a, b)).slice(0, maxCandidates);
-  const { blocked } = await inspectShare(checkout, sorted);
-  return sorted.filter((path) => blocked.every(({ entry }) => entry !== path));
+  candidates.sort((a, b) => depthOf(a.path) - depthOf(b.path) || compareText(a.path, b.path));
+  const shallowest = candidates.slice(0, maxCandidates);
+  const { blocked } = await inspectShare(
+    checkout,
+    shallowest.map(({ path }) => path),
+  );
+  return shallowest.filter(({ path }) => blocked.every(({ entry }) => entry !== path));
+}
+
+function isInside(path: string, directories: ReadonlySet<string>): boolean {
+  return path !== '.' && (directories.has(dirname(path)) || isInside(dirname(path), directories));
 }
 
 function depthOf(path: string): number {

@@ -3,15 +3,15 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { projectManifest, settingsFor } from '../../../src/core/manifest/presets.ts';
 import { replaceBuiltin } from '../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { runInProcess } from '../../unit/cli/run-in-process.ts';
 import { createRepository, git, writeFiles } from '../core/manifest/checkouts.ts';
 import { deploymentIn } from '../core/manifest/read-directory.ts';
 
-let hostUser = 'tester';
-replaceBuiltin([os, { userInfo: () => ({ ...os.userInfo(), username: hostUser }) }]);
+const host = { username: 'tester', uid: 1234, cpus: 2 };
+const realUser = os.userInfo();
+replaceBuiltin([os, { userInfo: () => ({ ...realUser, ...host }), availableParallelism: () => host.cpus }]);
 
 const emptyFiles = (...names: string[]) => Object.fromEntries(names.map((name) => [name, '']));
 
@@ -23,7 +23,8 @@ function project(files?: Record<string, string>) {
     expect(exit).toBe(0);
     const { nodes, notices } = await deploymentIn(cwd);
     const text = readFileSync(join(cwd, 'paddock.yml'), 'utf8');
-    return { stdout, text, notices, vars: parse(text).all.vars, shares: nodes[0].spec.shares };
+    const { vars, hosts } = parse(text).all;
+    return { stdout, text, notices, vars: { ...vars, ...hosts['10.10.10.10'] }, shares: nodes[0].spec.shares };
   };
   return { home, shop, init };
 }
@@ -39,7 +40,8 @@ test('init dev writes a share that works like the checkout', async () => {
 test('without project files, guest_dirs is an example that works once it is uncommented', async () => {
   const { text, shares } = await project().init();
   expect(shares[0]).not.toHaveProperty('guestDirs');
-  expect(parse(text.replace('# guest_dirs', 'guest_dirs')).all.vars.vm_shares[0].guest_dirs).toEqual(['node_modules']);
+  const { hosts } = parse(text.replace('# guest_dirs', 'guest_dirs')).all;
+  expect(hosts['10.10.10.10'].vm_shares[0].guest_dirs).toEqual(['node_modules']);
 });
 
 test('guest_dirs follows the project files, apart from ignored, tracked and foreign directories', async () => {
@@ -107,27 +109,38 @@ test('a repository that only lies inside another is shared by itself', async () 
   expect((await init(inner)).shares).toMatchObject([{ host: inner }]);
 });
 
-test.each([
-  ['tester', 'tester'],
-  ['John', 'john'],
-  ['john.doe', 'john-doe'],
-  ['CORP\\José', 'jose'],
-  ['jo@corp.example', 'jo'],
-  ['root', undefined],
-  ['Backup', undefined],
-  ['12345', undefined],
-  ['', undefined],
-])('init dev gives the host user %j the login user %s', (user, expected) => {
-  const text = projectManifest({ ...settingsFor('u24'), user, sharedDirectory: '.', guestDirs: [] });
-  expect(parse(text).all.vars.node_admin_username).toBe(expected);
+test('another user on another host gets the same text', async () => {
+  const write = async () => (await project(emptyFiles('Cargo.toml')).init()).text;
+  const text = await write();
+  Object.assign(host, { username: 'colleague', uid: 4321, cpus: 64 });
+  expect(await write()).toBe(text);
+  expect(text).not.toMatch(/tester|node_admin_username|paddock-init-/u);
+});
+
+test('a second node inherits only the image', async () => {
+  const { shop, init } = project(emptyFiles('Cargo.toml'));
+  const { text } = await init();
+  const edited = text.replace('vm_packages: []', 'vm_packages: [git]');
+  writeFiles(shop, { 'paddock.yml': `${edited}    10.10.10.11: { nodename: db }\n` });
+  const { nodes, steps } = await deploymentIn(shop);
+  expect(nodes[0]).toMatchObject({ packages: [{ name: 'git' }], sessions: { autoPorts: true, loginShell: true } });
+  expect([nodes[1].spec.shares, nodes[1].packages, nodes[1].sessions]).toEqual([[], undefined, undefined]);
+  expect(steps).toMatchObject([{ nodes: ['dev'] }]);
 });
 
 test.each([
-  ['tester', undefined],
-  ['john.doe', 'john-doe'],
-  ['root', 'dba'],
-])('for the host user %s, a note names the login user %s', async (username, login) => {
-  hostUser = username;
-  const { stdout } = await project().init();
-  expect(/you log in as ([\w-]+)/u.exec(stdout)?.[1]).toBe(login);
+  ['Cargo.toml crates/a/Cargo.toml fuzz/Cargo.toml fuzz/Cargo.lock', 'fuzz/target target', ['cargo']],
+  ['Gemfile vendor/.keep', 'vendor/bundle', []],
+  ['Gemfile composer.json', 'vendor', []],
+  ['Gemfile composer.json vendor/autoload.php', 'vendor/bundle', []],
+  ['Gemfile composer.json go.mod docs/Gemfile', 'docs/vendor/bundle', []],
+  ['pom.xml core/pom.xml', 'core/target target', ['maven']],
+  ['pom.xml Cargo.toml', 'target', ['cargo', 'maven']],
+  ['settings.gradle.kts app/build.gradle.kts build/release.sh', '.gradle app/build', ['gradle']],
+  ['mix.exs apps/web/mix.exs deps/own/mix.exs', '_build', []],
+  ['mix.exs', '_build deps', []],
+])('a checkout with %s gets the guest_dirs %s and the steps %j', async (files, guestDirs, steps) => {
+  const { shares, vars, notices } = await project(emptyFiles(...files.split(' '))).init();
+  expect([shares[0].guestDirs.join(' '), notices]).toEqual([guestDirs, []]);
+  expect((vars.vm_provision ?? []).map(({ name }) => name)).toEqual(steps);
 });

@@ -94,7 +94,8 @@ withRealQemu(() => {
       lab = lab.with({ cwd: project, env });
       await lab.check(['init', 'dev', '--image', is9p ? 'local-whole' : 'local-mini']);
       const manifest = parseDocument(readFileSync(join(project, 'paddock.yml'), 'utf8'));
-      for (const [key, value] of Object.entries(share)) manifest.setIn(['all', 'vars', 'vm_shares', 0, key], value);
+      for (const [key, value] of Object.entries(share))
+        manifest.setIn(['all', 'hosts', '10.10.10.10', 'vm_shares', 0, key], value);
       writeFileSync(join(project, 'paddock.yml'), String(manifest));
       await lab.check('up');
       await installHostGit(lab, 'dev');

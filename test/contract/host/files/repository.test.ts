@@ -29,7 +29,11 @@ test("Paddock's Git commands run no program that the repository configures", asy
   const env = { PATH: process.env.PATH, HOME: home };
   execFileSync('sh', ['-ec', setUp], { cwd: home, env });
 
-  expect(await findDependencyDirectories(project)).toEqual(['lib/node_modules', 'new/.venv', 'web/node_modules']);
+  expect((await findDependencyDirectories(project)).map(({ path }) => path)).toEqual([
+    'lib/node_modules',
+    'new/.venv',
+    'web/node_modules',
+  ]);
   expect(await repositoryMarks(project)).toHaveLength(1);
   expect(await readGitIdentity({ env, cwd: project })).toEqual({ name: 'Name', email: 'name@example.test' });
   expect([...findTrackedFiles(project, ['web']).value.keys()]).toEqual(['web']);

@@ -108,7 +108,7 @@ withRealQemu(() => {
     const file = join(lab.folder, 'wiki/paddock.yml');
     const manifest = parseDocument(readFileSync(file, 'utf8'));
     // The virtiofs of older hosts cannot be suspended.
-    expect(manifest.deleteIn(['all', 'vars', 'vm_shares'])).toBe(true);
+    expect(manifest.deleteIn(['all', 'hosts', '10.10.10.10', 'vm_shares'])).toBe(true);
     writeFileSync(file, String(manifest));
     await expectShell(await answer('cd wiki/api && paddock ssh', '\n'));
   });
