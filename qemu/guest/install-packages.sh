@@ -27,12 +27,12 @@ main() {
 }
 
 install_with_apt() {
-  local name damage installed_before='' has_missing='' has_lists=yes
+  local name damage installed='' has_missing='' has_lists=yes
   # This fails if a dependency has yet to be unpacked, which --fix-broken then does.
   when_unlocked dpkg --force-confdef --force-confold --configure -a
   damage=$(dpkg --audit)
   for name; do
-    if is_deb_installed "$name"; then installed_before="$installed_before $name"; else has_missing=yes; fi
+    if is_deb_installed "$name"; then installed="$installed $name"; else has_missing=yes; fi
   done
   # The other repositories may have the packages, so one that cannot be read is no failure yet.
   [ -z "$has_missing$damage" ] || run_apt update -o APT::Update::Error-Mode=any || has_lists=''
@@ -42,18 +42,24 @@ install_with_apt() {
     set -- "$@" "$name:native"
     shift
   done
-  if ! run_apt install --no-upgrade "$@"; then
-    if [ -n "$has_lists" ]; then
-      sed -n -e 's/^E: Unable to locate package \([^:]*\).*/\1/p' \
-        -e "s/^E: Package '\([^:']*\).* has no installation candidate/\1/p" "$ERRORS" | report_unknown
-    else
-      echo 'paddock: apt could not download all package lists. Check the network, vm_proxy and vm_internet'
-    fi
-    return 1
+  [ -z "$has_missing" ] || [ -z "$installed" ] || require_kept "$installed" "$@" || return
+  run_apt install --no-upgrade "$@" && return
+  if [ -n "$has_lists" ]; then
+    sed -n -e 's/^E: Unable to locate package \([^:]*\).*/\1/p' \
+      -e "s/^E: Package '\([^:']*\).* has no installation candidate/\1/p" "$ERRORS" | report_unknown
+  else
+    echo 'paddock: apt could not download all package lists. Check the network, vm_proxy and vm_internet'
   fi
-  for name in $installed_before; do
-    is_deb_installed "$name" && continue
-    echo "paddock: apt has removed $name, because it conflicts with another name in vm_packages. List only one of them"
+  return 1
+}
+
+# require_kept INSTALLED ARGUMENT...: apt would remove a package that --no-upgrade skips, to make room for a new one.
+require_kept() {
+  local installed="$1" name
+  shift
+  for name in $(run_apt install --simulate --no-upgrade "$@" | sed -n 's/^Remv \([^ :]*\).*/\1/p'); do
+    case "$installed " in *" $name "*) ;; *) continue ;; esac
+    echo "paddock: $name conflicts with a new name in vm_packages. Remove one of the two from the list"
     return 1
   done
 }

@@ -325,7 +325,7 @@ export const variables = {
       'Recommended packages are left out. A listed package that is installed is upgraded only if a new package needs that.',
       'The list of a host or a group replaces the list that it inherits.',
       'The built-in step vm_packages does the work. It waits for cloud-init and for the locks of the package manager, and times out after two hours.',
-      'apt removes a package that conflicts with a new one, as it does when you run it.',
+      'apt removes a package that conflicts with a new one, unless the list has both.',
     ],
     example: '[git, make]',
     default: [],

@@ -107,5 +107,6 @@ test('apt installs the declared packages, whatever comes in between', { timeout 
 
   declare('demo++', 'demo-rival');
   expect(await lab.json('up', { exit: 1 })).toMatchObject({ reason: 'step_failed' });
+  expect(await installed()).toBe('demo++ demo-base demo-extra demo-provider demo-slow');
   expect(await lab.guest('box', 'cat ~/mine')).toBe('run\n');
 });

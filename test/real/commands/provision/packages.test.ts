@@ -16,7 +16,7 @@ const manifest = (names: readonly string[]) => `all:
 
 /** Files in /fake are the state. Each call is logged without its options. */
 const readWords = `cd /fake; words=
-for word; do case $word in -* | *=*) ;; *) words="$words \${word%:native}" ;; esac; done
+for word; do case $word in --simulate) exit ;; -* | *=*) ;; *) words="$words \${word%:native}" ;; esac; done
 set -- $words; verb=$1; shift`;
 const apt = {
   'apt-get': `${readWords}
