@@ -25,7 +25,9 @@ const cargoStep: CleanStep = {
   lines: [
     'sudo mkdir -p /.cargo',
     'echo "build.target-dir = \'$HOME/.cache/target\'" | sudo tee /.cargo/config.toml',
-    'for dir; do ! mountpoint -q "/src/$dir" || ln -sf ~/.cache/target/{debug,release,doc} "/src/$dir"; done',
+    'for dir; do   # only where the node has its own directory',
+    '  [ "$(stat -c %d "/src/$dir")" = "$(stat -c %d /src)" ] || ln -sf ~/.cache/target/{debug,release,doc} "/src/$dir"',
+    'done',
   ],
   takesDirectories: true,
 };

@@ -101,7 +101,7 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
     case 'packages': {
       const names = (action.packages.get(site.name) ?? []).map(({ name }) => name);
       const payload = new TextEncoder().encode(await context.ports.guest.readScript('install-packages'));
-      return ok({ command: 'exec sh "$1"', payload, variables: { PADDOCK_PACKAGES: names.join(' ') } });
+      return ok({ command: 'exec /bin/sh "$1"', payload, variables: { PADDOCK_PACKAGES: names.join(' ') } });
     }
     case 'copy': {
       const payload = await openPayload(context, job.step);
