@@ -10,7 +10,7 @@ import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 withRealQemu(() => {
   test("the node's build output has its usual path, and never meets the host's", async () => {
-    const opened = openLab({ manifest: '', ordinaryUser: true, qemu10: true });
+    const opened = openLab({ manifest: '', ordinaryUser: true });
     onTestFinished(() => opened.close());
     rmSync(opened.manifest);
     const cwd = join(opened.folder, 'shop');
