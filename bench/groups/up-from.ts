@@ -63,13 +63,13 @@ async function timeCopy(subject: Subject, series: string): Promise<Lab> {
   return copy;
 }
 
-/** From the start of the step that pauses to the end of the step that continues, which is an upper bound. */
+/** Each of the two steps begins with its monitor command. The second then spends its time on the running guest. */
 async function lastPauseMs(source: Lab): Promise<number> {
   const { operations } = await source.json('history');
   const [{ id }] = operations;
   const { steps } = await source.json(['history', 'show', id]);
   const step = (kind: string) => steps.find((each) => each.kind === kind);
-  return Date.parse(step('continue_vm').endedAt) - Date.parse(step('pause_vm').startedAt);
+  return Date.parse(step('continue_vm').startedAt) - Date.parse(step('pause_vm').startedAt);
 }
 
 async function openProjects(subject: Subject): Promise<{ source: Lab; copy: Lab }> {

@@ -62,7 +62,7 @@ export async function findOffer(
 export async function offerCopy(invocation: Invocation): Promise<Result<string | undefined>> {
   const lab = await (await import('../api/up-from.ts')).findSource(invocation);
   if (lab === null) return ok(undefined);
-  const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Start from a copy of its disks, which includes any secrets on them? No builds new nodes.`;
+  const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Instead of building new nodes, copy its disks, including any secrets on them?`;
   const answer = await askUser(invocation.environment, question);
   if (answer === null) return fail(failure('declined', { command: 'up', typed: null, expected: 'y' }));
   return ok(answer ? lab.name : undefined);
