@@ -62,12 +62,12 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   onTestFinished(proxy.close);
   const blocks = codeBlocks(page);
   /** Follows the page up to the block with this text, and returns the output of the last command. */
-  const followUntil = async (text, directory = cwd) => {
+  const followUntil = async (text) => {
     const end = text === null ? blocks.length : blocks.findIndex((block) => block.text.includes(text));
     expect(end, text).toBeGreaterThan(0);
     let output;
     for (const block of blocks.splice(0, end)) {
-      if (block.language === 'yaml') editVariables(directory, (vars) => addBlock(vars, parse(block.text)));
+      if (block.language === 'yaml') editVariables(cwd, (vars, node) => addBlock(vars, node, parse(block.text)));
       else output = [...(await follow([block])).values()].at(-1);
     }
     return output;
@@ -83,7 +83,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('make test');
   expect(readdirSync(join(cwd, 'node_modules'))).toEqual([]);
 
-  editVariables(cwd, (vars) => vars.vm_ports.push('3001:localhost:3001'));
+  editVariables(cwd, (_, node) => Object.assign(node, { vm_ports: ['3001:localhost:3001'] }));
   await run('paddock up && paddock exec -- sudo systemd-run python3 /src/server.py');
   await run("paddock exec -- sh -c 'until ss -Hltn | grep -q :3001; do sleep 1; done'");
   const client = spawn([
@@ -96,23 +96,30 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   ]);
   await expect.poll(() => client.stdout() || client.stderr(), { timeout: 300_000 }).toBe('true\nfirst\n');
 
-  const server = spawn([...enter, 'sh', '-c', `exec ${codeBlocks(page, ['shell'])[1].text}`]);
-  const readPage = async () => (await run('curl -s http://localhost:3000 || true')).stdout;
+  const [typed, printed] = codeBlocks(page, ['shell'])[1].text.split('\n');
+  const serve = (directory) => spawn([...enter, 'sh', '-c', `cd ${directory} && exec ${typed.replace(/^\S+ /u, '')}`]);
+  const server = serve('.');
+  const readPage = async (url = 'http://localhost:3000') => (await run(`curl -s ${url} || true`)).stdout;
   await expect.poll(readPage, { timeout: 300_000, interval: 2_000 }).toBe('Hello, shop');
+  expect(server.stderr()).toContain(printed);
   await run('sed -i s/Hello/Welcome/ web.js');
   await expect.poll(readPage, { timeout: 300_000, interval: 2_000 }).toBe('Welcome, shop');
 
   await followUntil('vm_forward_agent');
   expect((await run('git status --short; git log -1 --format="%an: %s"')).stdout).toBe('Tester: Develop in a node');
   expect((await run('! paddock exec -- git push')).stderr).toContain('Permission denied (publickey');
-  await followUntil('auto:localhost');
+  await followUntil('git worktree add');
   expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('Develop in a node\nFirst');
 
-  const worktree = join(lab.folder, 'fix');
-  await followUntil('cd ../fix', worktree);
-  await useRepository(reader, '../fix', proxy);
-  await followUntil('purge --lab fix');
+  await followUntil('git worktree remove');
   expect((await run('cd ../fix && paddock exec -- git branch --show-current')).stdout).toBe('fix');
+  await run('sed -i s/Welcome/Fixed/ ../fix/web.js');
+  const second = serve('../fix');
+  await expect.poll(second.stderr, { timeout: 300_000 }).toMatch(/http:\/\/fix\.localhost:\d+/u);
+  expect(await readPage(/http:\S+/u.exec(second.stderr())[0])).toBe('Fixed, shop');
+  second.child.kill('SIGINT');
+  await second.finished;
+  await run('git -C ../fix restore web.js');
   expect(await readPage()).toBe('Welcome, shop');
   expect(await client.finished).toMatchObject({ exit: 0, stdout: 'true\nfirst\nlast\n' });
   server.child.kill('SIGINT');
@@ -122,11 +129,10 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('cd ~/sandbox');
   expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
   await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
-  editVariables(join(lab.folder, 'sandbox'), (vars, node) => {
+  editVariables(join(lab.folder, 'sandbox'), (_, node) => {
     delete node.vm_shares;
-    Object.assign(vars, { vm_ports: undefined, vm_forward_agent: undefined });
-    // The worktree has shown that the whole step works on a new node.
-    vars.vm_provision[0].run = vars.vm_provision[0].run.replace(' make nodejs npm', '');
+    // The first node has shown that the whole list works on a new node.
+    Object.assign(node, { vm_packages: ['git'], vm_ports: undefined, vm_forward_agent: undefined });
   });
   await useRepository(reader, '~/sandbox', proxy, '--lab sandbox');
   await followUntil('git fetch');
@@ -137,6 +143,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await run('git push dev.sandbox:shop result:work');
   expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Result');
   await run('paddock purge --lab sandbox --yes');
+  editVariables(cwd, (_, node) => node.vm_packages.push('docker.io', 'docker-cli'));
   expect(await followUntil(null)).toBe('from the host');
 
   // The test has no systemd user instance, so it runs the unit's command itself.
@@ -195,18 +202,18 @@ for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`
   await expect.poll(() => run('ssh-add ~/user-key && ssh-keyscan -p 2222 127.0.0.1')).toBeDefined();
 }
 
-/** Starts the node without its steps, and replaces its apt sources. Debian only recommends the Docker client with its daemon. */
+/** Starts the node without its steps, and replaces its apt sources. */
 async function useRepository({ lab, run }, directory, proxy, options = '') {
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
-echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}"; APT::Install-Recommends "true";' >/etc/apt/apt.conf.d/99zz-test`;
+echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test`;
   writeFileSync(join(lab.folder, 'prepare.sh'), script);
   await run(`cd ${directory} && paddock up --no-provision ${options} && paddock exec -- sudo sh -e <~/prepare.sh`);
 }
 
 /** A block has either variables or further steps. */
-function addBlock(vars, block) {
-  if (Array.isArray(block)) vars.vm_provision.push(...block);
-  else Object.assign(vars, block);
+function addBlock(vars, node, block) {
+  if (Array.isArray(block)) (vars.vm_provision ??= []).push(...block);
+  else Object.assign(node, block);
 }
 
 function editVariables(directory, edit) {
