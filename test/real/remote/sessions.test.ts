@@ -25,6 +25,14 @@ test("tunnel reaches a server on the guest's loopback interface", async () => {
   expect((await shell('curl -sS http://127.0.0.1:3000/hostname')).stdout).toBe('meta\n');
 });
 
+test("the client's variables reach one node and all nodes", async () => {
+  hosts.write('.env', 'A="a é"\n');
+  for (const command of ['exec', 'ssh', 'exec --all']) {
+    const { stdout } = await shell(`B=b paddock ${command} --dotenv .env -e B -- sh -c 'echo "<$A|$B>"'`);
+    expect(stdout).toContain('<a é|b>');
+  }
+});
+
 test("the agent is forwarded only while the client's manifest agrees with the server", async () => {
   const probe = async () => (await shell(`ssh-agent paddock exec -- sh -c 'test -S "$SSH_AUTH_SOCK"'`)).exit;
   expect([await probe(), await output('ssh-config')]).toEqual([0, expect.stringContaining('ForwardAgent yes')]);

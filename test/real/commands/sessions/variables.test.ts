@@ -67,6 +67,14 @@ test('an assignment before the command gets a hint', async () => {
   expect([exit, stderr]).toEqual([127, expect.stringContaining('-e A=')]);
 });
 
+test('a command runs once after the restore of memory that has no scripts', async () => {
+  await lab.guest('meta', 'rm -r /dev/shm/*');
+  await lab.check('snapshot save empty');
+  await lab.check('exec -- true');
+  await lab.check('snapshot restore empty --yes');
+  expect(await lab.guest('meta', 'cat >>once; cat once', { stdin: 'input' })).toBe('input');
+});
+
 test('commands run after a restart, with a read-only disk, and with a full /dev/shm', async () => {
   const asRoot = (script) => lab.guest('meta', script, { sudo: true, errexit: true });
   const echo = (options = '') => lab.run(`exec ${options}-- cat`, { stdin: 'input' });
