@@ -12,7 +12,7 @@ import { requireConfirmation } from '../engine/runtime/confirmation.ts';
 import { labRegistry } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import { labAt, type LabPorts, type SelectedLab } from './environment.ts';
-import { finishCall } from './open-context.ts';
+import { finishCall } from './finish-call.ts';
 import { type Doubt, findDoubt } from './selection/missing.ts';
 import { isInPlace, type KnownLab, readLabs } from './selection/records.ts';
 import {

@@ -2,7 +2,8 @@
 import type { Environment } from '../api/environment.ts';
 import { chooseLab } from '../api/selection/lab-choice.ts';
 import { withLabAdvice } from '../api/selection/advice.ts';
-import { finishCall, openContext } from '../api/open-context.ts';
+import { finishCall } from '../api/finish-call.ts';
+import { openContext } from '../api/open-context.ts';
 import { suggestedManifest } from '../api/operations.ts';
 import type { OperationCall, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
 import type { Failure } from '../core/errors/result.ts';
