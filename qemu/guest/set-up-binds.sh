@@ -18,19 +18,26 @@ remove_old_binds() {
   return 0
 }
 
-# discard_foreign_build PATH: a virtual environment names the path of its checkout. Cargo, CMake, Maven and make compare
-# only times, so they would take another checkout's newer outputs for current. The rename keeps a part from surviving.
+# discard_foreign_builds PATH USER: the step of `init dev` keeps Cargo's outputs in the home directory.
+discard_foreign_builds() {
+  discard_foreign_build "$GUEST_DIRS$1" "$1"
+  find_account "$2"
+  discard_foreign_build "${REPLY#* }/.cache/target" "${REPLY#* }/.cache/target"
+}
+
+# discard_foreign_build DIRECTORY NAME: a virtual environment names the path of its checkout. Cargo, CMake, Maven and make
+# compare only times, so they would take another checkout's newer outputs for current. The rename keeps a part from surviving.
 discard_foreign_build() {
-  local store="$GUEST_DIRS$1" discarded="$GUEST_DIRS.discarded" marker
-  marker=$(find "$store" -maxdepth 2 -name node_modules -prune -o \( -name pyvenv.cfg -o -name .rustc_info.json \
+  local discarded="$1.paddock-discarded" marker
+  marker=$(find "$1" -maxdepth 2 -name node_modules -prune -o \( -name pyvenv.cfg -o -name .rustc_info.json \
     -o -name CMakeCache.txt -o -name maven-status -o -name '*.o' \) -print 2>/dev/null | head -n 1)
   rm -rf "$discarded"
   [ -n "$marker" ] || return 0
-  if mv "$store" "$discarded"; then
-    repair "$1 starts empty, because it was built for another checkout"
+  if mv "$1" "$discarded"; then
+    repair "$2 starts empty, because it was built for another checkout"
     rm -rf "$discarded"
   else
-    warn "$1: was built for another checkout, and cannot be emptied"
+    warn "$2: was built for another checkout, and cannot be emptied"
   fi
 }
 

@@ -18,7 +18,7 @@ stage_shares() {
   remove_old_binds "$WORK_DIR/shares.input" </dev/null
   while read -r keyword tag mode path; do
     case $keyword in
-      moved) discard_foreign_build "$path" ;;
+      moved) discard_foreign_builds "$path" "$user" ;;
       git) make_git_mount_point "$path" "$user" 2>/dev/null ;;
       share) prepare_share "$tag" "$type" "$path" "$mode" "$user" ;;
       dir) [ -z "$SHARE_PATH" ] || prepare_guest_dir "$path" "$user" ;;

@@ -50,6 +50,7 @@ withRealQemu(() => {
     const boot = await sh('shop', bootId);
     const fill = 'echo module >node_modules/a; touch .venv/pyvenv.cfg target/.rustc_info.json; echo home >$HOME/a';
     await sh('shop', `${fill}; echo data | sudo tee /data/a`);
+    await sh('shop', 'mkdir -p $HOME/.cache/target; cd $HOME/.cache; touch other target/.rustc_info.json');
 
     const { nodes } = await from('fix').json('up --from shop');
     expect(nodes).toMatchObject([{ action: 'created', state: 'running', warnings: [] }]);
@@ -57,6 +58,7 @@ withRealQemu(() => {
       [at('fix'), 'module', 'home', 'data', 'ran', 'fix'].join('\n'),
     );
     expect(await sh('fix', 'find .venv target -mindepth 1')).toBe('');
+    expect(await sh('fix', 'ls -A $HOME/.cache')).toBe('other');
     expect(Number(await sh('fix', "df -m /data | awk 'END { print $2 }'"))).toBeGreaterThan(200);
     // Git refuses a checkout of root's, in which it would otherwise find every file deleted.
     expect(await sh('fix', `ls -A ${at('shop')}; stat -c %u ${at('shop')}`)).toBe('.git\n0');
