@@ -35,12 +35,16 @@ export const cloneTexts = {
   /** Without `changes`, the source has none of the manifest's nodes. */
   source_differs: defineError<{ lab: string; changes: readonly Change[] }>({
     class: 'conflict',
-    message: (f) =>
+    message: (f, run) =>
       f.changes.length === 0
-        ? `lab ${f.lab} has none of this manifest's nodes, so there is nothing to copy. Name another lab, or run up without --from`
-        : `lab ${f.lab} cannot be copied, because this manifest needs new nodes (${f.changes.map(describeFieldChange).join('; ')}). Use that lab's settings, or run up without --from`,
+        ? `lab ${f.lab} has none of this manifest's nodes, so there is nothing to copy. Name another lab, or run ${run(['up'])}`
+        : `lab ${f.lab} cannot be copied, because this manifest needs new nodes (${f.changes.map(describeFieldChange).join('; ')}). Use that lab's settings, or run ${run(['up'])}`,
     explanation:
-      'up --from copies the nodes that both the lab and the manifest have. It refuses a difference that would need recreate, such as another image, address or login user, or a smaller disk. It also never gives the copy of a closed node more internet access. Nothing was copied.',
+      'The lab that up --from names has none of these nodes, or differs in a way that a copy cannot follow. Nothing was copied.',
+    details: [
+      'Another image, address or login user, or a smaller disk, would need a recreate.',
+      'The copy of a closed node never gets more internet access.',
+    ],
   }),
   /** `cause` is the reason code of the source's own failure. */
   source_not_copied: defineError<{ lab: string; cause: string; problem: string; next: readonly NextCommand[] }>({

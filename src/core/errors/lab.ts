@@ -70,9 +70,9 @@ export const labTexts = {
   /** `isTarget`: the lab was to become a copy. `from`: the source of `up --from`. */
   lab_not_empty: defineError<{ name: string; isTarget?: true; isRemote?: true; from?: string }>({
     class: 'conflict',
-    message: (f) =>
+    message: (f, run) =>
       f.from !== undefined
-        ? `lab ${f.name} is not empty, so it cannot start from lab ${f.from}. To keep it, run up without --from, or name a second lab with --lab. To replace it, purge it first`
+        ? `lab ${f.name} is not empty, so it cannot start from lab ${f.from}. To keep it, run ${run(['up'])}, or name a second lab with --lab. To replace it, purge it first`
         : `lab ${f.name} is not empty. ${f.isTarget ? 'Choose another name, or purge that lab first' : 'Only a purged lab can be forgotten'}${f.isRemote ? '. To leave it on its server instead, add --detach' : ''}`,
     explanation: 'The lab still has nodes, disks or state. Purge it before you forget it or copy a lab into it.',
     commands: ['list'],
@@ -83,7 +83,7 @@ export const labTexts = {
     message: (f) => `lab ${f.name ?? f.home}: ${f.message ?? ''}`,
     next: (f) => [f.name === null ? [f.command, '--home', f.home] : [f.command, '--lab', f.name]],
     explanation:
-      'purge --missing or stop --all-labs failed in one lab, and went on with the others. Run the command in that lab for the full error.',
+      'A command for several labs failed in one lab, and went on with the others. Run the command in that lab for the full error.',
     commands: ['list'],
   }),
   lab_record_damaged: defineError<{ name: string; path: string }>({

@@ -99,8 +99,8 @@ export const provisionTexts = {
   package_unknown: defineError<{ node: string; name: string; at: Position }>({
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      `${formatPosition(f.at)}: node ${f.node} has no package ${f.name} in its repositories. Correct the name in vm_packages, then run up again`,
+    message: (f, run) =>
+      `${formatPosition(f.at)}: node ${f.node} has no package ${f.name} in its repositories. Correct the name in vm_packages, then run ${run(['up'])}`,
     explanation:
       "A name in vm_packages is not a package that the guest's apt or dnf can install. None of the new names was installed.",
     details: [
@@ -115,7 +115,7 @@ export const provisionTexts = {
     message: (f) =>
       `${formatPosition(f.at)}: vm_packages needs apt or dnf, and node ${f.node} has neither. Set vm_packages: [] for this node, or use an image such as u24`,
     explanation:
-      'The guest has neither apt nor dnf. local-mini has no package manager. With any other, install packages in a step.',
+      'The guest has neither apt nor dnf, as with local-mini. For another package manager, install packages in a step.',
   }),
   up_required: defineError<{ nodes: readonly string[]; variable: string; scope: readonly string[] }>({
     class: 'conflict',

@@ -1,6 +1,7 @@
 // Without a terminal, a command that asks for confirmation suggests the same request with `--yes`.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import * as hostNetwork from '../../../src/api/host-network.ts';
+import * as calls from '../../../src/api/finish-call.ts';
 import * as contexts from '../../../src/api/open-context.ts';
 import * as owners from '../../../src/api/selection/lab-owner.ts';
 import { commands } from '../../../src/cli/command-table.ts';
@@ -137,7 +138,7 @@ async function runWithoutTerminal(name: string, form: Form, option: string) {
   }
   const cli = form.prepare?.(saved) ?? saved;
   vi.spyOn(contexts, 'openContext').mockReturnValue(contextOf({ ...cli, ports: withoutTerminal(cli.ports) }));
-  vi.spyOn(contexts, 'finishCall').mockResolvedValue([]);
+  vi.spyOn(calls, 'finishCall').mockResolvedValue([]);
   const { stdout } = await runInProcess(['--json', ...wordsOf(line)], createTestDirectory(), {
     env: { PADDOCK_HOME: undefined },
   });

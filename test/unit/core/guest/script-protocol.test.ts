@@ -6,9 +6,9 @@ import { fastShell } from '../../../../src/core/guest/shell.ts';
 
 describe('scriptCommand', () => {
   it('puts the runner, without its comments, before the arguments', () => {
-    expect(scriptCommand('#!/bin/sh\n# why\nset -u # kept\n  # kept too\n', ['/data', 'a b'])).toEqual([
+    expect(scriptCommand('#!/bin/sh\n# why\nset -u # kept\n  # why\n', ['/data', 'a b'])).toEqual([
       ...['sudo', '-n'],
-      ...fastShell('set -u # kept\n  # kept too\n', ['/data', 'a b']),
+      ...fastShell('set -u # kept\n', ['/data', 'a b']),
     ]);
   });
 });
