@@ -14,7 +14,8 @@ const common = {
   aloneReason: 'version 0.10 has no vm_auto_ports',
 };
 const idleMs = 30_000;
-const settleMs = 5000;
+/** The guest's checks have slowed down by then. */
+const settleMs = 8000;
 
 const server = `use IO::Socket::INET; $| = 1; select undef, undef, undef, $ARGV[0];
   my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:3000", Listen => 5, ReuseAddr => 1) or die $!;
@@ -39,7 +40,7 @@ function firstAnswer(rounds: number): Measurement {
     open: (subject) => async (round) => {
       const lab = await subject.once(openNode);
       // The delays cover every phase of the guest's checks.
-      for (const [series, seconds] of Object.entries({ answer: 3 + round / rounds, firstAnswer: 0 })) {
+      for (const [series, seconds] of Object.entries({ answer: settleMs / 1000 + round / rounds, firstAnswer: 0 })) {
         const command = ['exec', 'meta', '--', 'perl', '-e', server, String(seconds)];
         subject.record(series, Number(await lab.output(command, { under: ['bash', '-c', client, 'bash'] })) / 1000);
       }

@@ -3,31 +3,27 @@
 # The line is `listening`, followed by the address and port of each listener as /proc/net/tcp writes them.
 # This needs Bash, which can wait without starting a process. The script itself precedes the input.
 # Usage: SESSION_ID
-# Global COUNTS: the numbers of TCP sockets.
 # Global FOUND: the processes of the session, as the indexes of an array.
 
-# The counts miss a socket that opens while another closes, so every twentieth check lists the sockets anyway.
+# Each check costs an emulated guest milliseconds, so it reads only the numbers of TCP sockets, and slows down when they
+# rest. They miss a socket that opens while another closes, so every twentieth check lists the sockets anyway.
 watch_listeners() {
-  local counted='' listeners reported='' skipped=0
+  local ipv4 ipv6 counted listeners reported='' unchanged=0 seconds
+  cd /proc/net || exit
   while :; do
-    count_sockets
-    if [ "$COUNTS" != "$counted" ] || ((++skipped == 20)); then
-      counted=$COUNTS skipped=0
-      listeners=$(grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6)
+    mapfile ipv4 <sockstat
+    mapfile ipv6 <sockstat6
+    [ "${ipv4[1]}${ipv6[0]}" = "$counted" ] || counted=${ipv4[1]}${ipv6[0]} unchanged=0
+    if ((unchanged++ % 20 == 0)); then
+      listeners=$(grep -hs ' 0A ' tcp tcp6)
       [ "$listeners" = "$reported" ] || report_listeners "$1" "$listeners"
       reported=$listeners
+      ((unchanged == 1)) && seconds=0.25 || seconds=0.7
     fi
-    read -r -t 0.25 _
+    read -r -t "$seconds" _
     [ "$?" -gt 128 ] || exit 0
   done
 }
-
-count_sockets() {
-  local ipv4='' ipv6=''
-  read -r -d '' ipv4 </proc/net/sockstat
-  read -r -d '' ipv6 </proc/net/sockstat6
-  COUNTS=${ipv4%% orphan*}${ipv6%%UDP*}
-} 2>/dev/null
 
 # Usage: report_listeners SESSION_ID LISTENERS
 # The session's shell has the variable on its command line, and a process that has lost its parent has it in its
@@ -48,7 +44,7 @@ report_listeners() {
     $NF ~ /^socket:/ { held[$NF] }
     $4 == "0A" && ("socket:[" $10 "]") in held { line = line " " $2 }
     END { print "listening" line }'
-} 2>/dev/null
+}
 
 # Usage: add_process PID
 add_process() {
@@ -62,4 +58,5 @@ add_process() {
   done
 }
 
-watch_listeners "$1"
+LC_ALL=C
+watch_listeners "$1" 2>/dev/null

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { ConnectionDependencies } from './connections.ts';
 
-const startDelayMs = 400;
+/** Outlasts a trivial command in an emulated guest. A port that opens at once still answers within a second. */
+const startDelayMs = 600;
 
 export async function withAutoPorts<T>(
   deps: ConnectionDependencies,
