@@ -28,7 +28,6 @@ import { formatForward } from '../core/state/queries.ts';
 import { describeWarning, type Warning, warning } from '../core/warnings/catalog.ts';
 import { findYieldingForwards } from '../engine/assess/host-ports.ts';
 import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
-import { checkSource } from '../engine/commands/copies/up-from.ts';
 import { computePlan, withStartAdvice } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/shares/inspect.ts';
@@ -90,7 +89,11 @@ export async function planLab(
   if (!untracked.ok) return untracked;
   const provisioning = await loadProvisioning(ports, manifest.value, env);
   if (!provisioning.ok) return provisioning;
-  const copy = from ? await checkSource(from, ports, { desired, source, sha256: ports.identifiers.sha256 }) : ok(null);
+  const compared = { desired, source, sha256: ports.identifiers.sha256 };
+  // The code that copies labs stays out of the start-up of a plain plan.
+  const copy = from
+    ? await (await import('../engine/commands/copies/up-from.ts')).checkSource(from, ports, compared)
+    : ok(null);
   if (!copy.ok) return copy;
   const plan = computePlan(ports, {
     desired,
