@@ -10,7 +10,8 @@ import { nodeArgument, nodesArgument, selectedNodes } from '../options.ts';
 export const portCommand: Command = {
   name: 'port',
   summary: 'Print the host port of a forwarded guest port',
-  details: 'Without a guest port, lists the forwards of the node. A stopped node shows the ports of its next start.',
+  details:
+    'Without a guest port, lists the forwards of the node, including those of vm_auto_ports. A stopped node shows the ports of its next start.',
   arguments: [
     { ...nodeArgument, required: false, description: 'Node name (default: the control node)' },
     { name: 'guest-port', required: false, variadic: false, description: 'Port in the guest: 5432 or 5353/udp' },

@@ -83,7 +83,7 @@ export const labTexts = {
     message: (f) => `lab ${f.name ?? f.home}: ${f.message ?? ''}`,
     next: (f) => [f.name === null ? [f.command, '--home', f.home] : [f.command, '--lab', f.name]],
     explanation:
-      'A command for several labs failed in one lab, and went on with the others. Run the command in that lab for the full error.',
+      'A command for several labs failed in one lab, and continued with the other labs. Run the command in that lab for the full error.',
     commands: ['list'],
   }),
   lab_record_damaged: defineError<{ name: string; path: string }>({
