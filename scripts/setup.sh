@@ -74,6 +74,7 @@ need_test_packages() {
   need fdisk sfdisk
   need uidmap newuidmap
   need acl setfacl
+  need systemd-standalone-tmpfiles systemd-tmpfiles
   need busybox busybox
   need mksh lksh
   need entr entr

@@ -60,6 +60,8 @@ main() {
   for value in /etc/subuid /etc/subgid; do grant_subordinate_ids "$user" "$value" 2>/dev/null; done
   run_stages "$user"
   stage_lines=$REPLY
+  # User data or a data disk may have provided the directory.
+  grant_journal_access "$user" /var/log/journal "${MARKER_FILE%/*}" >/dev/null 2>&1
   [ -z "$route" ] || leave_management_nic "$route" </dev/null
   if [ -n "$is_recorded" ] && [ ! -e "$WORK_DIR/time.limited" ]; then return 0; fi
   [ -z "$list_command" ] || run_in_home "$user" "$list_command" | print_rewritten_files "$files_before"

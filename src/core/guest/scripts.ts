@@ -56,7 +56,7 @@ export const guestScripts = {
     'boot-nics',
     'set-up-nics',
     'set-up-accounts',
-    'set-up-subordinate-ids',
+    'set-up-low-uid',
     'set-up-control',
     'set-up-keys',
     'set-up-disown',

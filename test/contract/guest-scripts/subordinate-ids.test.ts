@@ -14,6 +14,6 @@ test.each([
   const file = join(temporaryDirectory('paddock-subuid-'), 'subuid');
   writeFileSync(file, before);
   const script = 'NL="\n"; . "$0"; grant_subordinate_ids dba "$1"; grant_subordinate_ids dba "$1"';
-  execFileSync('sh', ['-uc', script, join(checkout, 'qemu/guest/set-up-subordinate-ids.sh'), file]);
+  execFileSync('sh', ['-uc', script, join(checkout, 'qemu/guest/set-up-low-uid.sh'), file]);
   expect(readFileSync(file, 'utf8')).toBe(before + added);
 });
