@@ -15,7 +15,7 @@ source="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror"
 case $version in
   10) set -- "$source trixie main" ;;
   11)
-    packages="$packages qemu-system-arm qemu-efi-aarch64"
+    packages="$packages qemu-system-arm qemu-efi-aarch64 lsof"
     pin='Package: src:qemu src:seabios\nPin: release n=trixie-backports\nPin-Priority: 990\n'
     set -- --setup-hook="printf '$pin' >\"\$1/etc/apt/preferences.d/qemu\"" \
       "$source trixie main" "$source trixie-backports main"

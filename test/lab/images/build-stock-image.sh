@@ -1,5 +1,5 @@
 #!/bin/sh
-# Usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu OUTPUT.qcow2
+# Usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu|arm64 OUTPUT.qcow2
 #
 # Builds an image from Debian packages that stands in for a publisher's cloud image. It must have none of the
 # tuning of the images in qemu/images, and no setting that exists for Paddock's sake.
@@ -8,6 +8,7 @@
 #   debian11 Debian 11 with cloud-init 20.4, ifupdown, resolvconf and DHCP on every unconfigured NIC; UEFI only
 #   rocky    SELinux enforcing, NetworkManager, chrony, an XFS root and GRUB; UEFI only
 #   ubuntu   sudo-rs, uutils, dracut, socket-activated SSH, a separate /boot and GRUB; UEFI only
+#   arm64    Debian 13 for arm64 with netplan, GRUB and the kernel that has 9p; UEFI only. Its build needs Linux 6.7.
 # Needs root, a Debian apt source, mmdebstrap, fdisk, mtools, e2fsprogs and QEMU. Mounts no disk on the host.
 set -eu
 umask 022
@@ -27,23 +28,30 @@ SELINUX_PACKAGES='selinux-policy-default policycoreutils auditd python3-selinux'
 ROOT_MIB=1900
 
 main() {
-  usage='usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu OUTPUT.qcow2'
+  usage='usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu|arm64 OUTPUT.qcow2'
   variant=${1:?$usage} output=${2:?$usage} suite=trixie kernel_package=linux-image-cloud-amd64
+  arch=amd64 grub_target=x86_64-efi boot_file=BOOTX64.EFI console=ttyS0
   [ "$variant" != generic ] || variant=debian kernel_package=linux-image-amd64
   case $variant in
     debian) packages="$NETPLAN_PACKAGES $GENERICCLOUD_PACKAGES sudo initramfs-tools btrfs-progs" ;;
     debian11) suite=bullseye packages="$IFUPDOWN_PACKAGES chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
     rocky) packages="$SELINUX_PACKAGES network-manager chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
     ubuntu) packages="$NETPLAN_PACKAGES sudo-rs rust-coreutils dracut grub-efi-amd64-bin" ;;
+    arm64)
+      arch=arm64 grub_target=arm64-efi boot_file=BOOTAA64.EFI console=ttyAMA0 kernel_package=linux-image-arm64
+      packages="$NETPLAN_PACKAGES sudo initramfs-tools grub-efi-arm64-bin"
+      ;;
     *) die "$usage" ;;
   esac
   [ "$(id -u)" -eq 0 ] || die 'building the stock image needs root'
+  [ "$arch" = amd64 ] || [ -n "${IN_USER_NAMESPACE-}" ] || restart_in_user_namespace "$@"
   work=$(mktemp -d "$output.XXXXXX")
   root=$work/root disk=$work/disk.raw
   trap 'rm -rf --one-file-system "$work"' EXIT
   trap 'exit 130' INT TERM HUP
 
   mkdir "$work/early"
+  [ "$arch" = amd64 ] || emulate_arm64
   [ "$variant" != ubuntu ] || configure_dracut "$work/early"
   install_system "$kernel_package $COMMON_PACKAGES $packages"
   configure_system
@@ -58,15 +66,42 @@ die() {
   exit 1
 }
 
-# Copies the files of $work/early into the root before it installs the packages.
-install_system() {
+# A user namespace has its own binfmt_misc, so the host's stays as it is. Only a process outside can map every ID.
+restart_in_user_namespace() {
+  IN_USER_NAMESPACE=1 unshare --user sh -c \
+    'until grep -q . /proc/self/uid_map; do sleep 0.1; done; exec unshare --mount sh "$@"' sh "$0" "$@" &
+  while [ "$(readlink "/proc/$!/ns/user")" = "$(readlink /proc/self/ns/user)" ]; do sleep 0.1; done
+  for map in gid_map uid_map; do echo '0 0 65536' >"/proc/$!/$map"; done
+  wait $!
+  exit
+}
+
+# Debian 13's emulator is static, and comes with its rule for binfmt_misc. The host's package would register it globally.
+emulate_arm64() {
+  bootstrap "$work/emulator" --variant=extract --include=qemu-user
+  mount -t binfmt_misc binfmt_misc /proc/sys/fs/binfmt_misc
+  sed "s|:/usr/|:$work/emulator/usr/|" "$work/emulator/usr/share/qemu/binfmt.d/qemu-aarch64.conf" \
+    >/proc/sys/fs/binfmt_misc/register
+  # The default CPU has pointer authentication, which is slow to emulate.
+  export QEMU_CPU=cortex-a72
+}
+
+# bootstrap DIRECTORY MMDEBSTRAP_OPTION...
+bootstrap() {
+  directory=$1
+  shift
   # shellcheck disable=SC2016 # apt expands the variable.
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -n 1)
   [ -n "$mirror" ] || die 'apt has no Debian package lists; add a Debian source and run apt-get update'
   # The mount namespace keeps an interrupted build from leaving mounts behind.
-  unshare --mount mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --include="$1" \
-    --setup-hook="sync-in '$work/early' /" "$suite" "$root" \
+  unshare --mount mmdebstrap "$@" "$suite" "$directory" \
     "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
+}
+
+# Copies the files of $work/early into the root before it installs the packages.
+install_system() {
+  bootstrap "$root" --variant=minbase --architectures="$arch" --skip=check/qemu --dpkgopt=force-unsafe-io \
+    --include="$1" --setup-hook="sync-in '$work/early' /"
 }
 
 configure_system() {
@@ -170,18 +205,23 @@ configure_ubuntu() {
   done
 }
 
+configure_arm64() {
+  echo 'LABEL=root / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1' >"$root/etc/fstab"
+  chroot "$root" systemctl --quiet enable systemd-networkd
+}
+
 # install_grub LABEL DIRECTORY KERNEL_OPTIONS: the kernel is in DIRECTORY of the file system LABEL.
 install_grub() {
   kernel=$(basename "$root"/boot/vmlinuz-*)
   cat >"$work/grub.cfg" <<CONFIG
 search --label --set=root $1
-linux $2/$kernel root=LABEL=root ro console=ttyS0 quiet $3
+linux $2/$kernel root=LABEL=root ro console=$console quiet $3
 initrd $2/initrd.img-${kernel#vmlinuz-}
 boot
 CONFIG
-  chroot "$root" grub-mkimage -O x86_64-efi -p /EFI/BOOT part_gpt fat ext2 xfs search normal linux >"$work/grub.efi"
+  chroot "$root" grub-mkimage -O "$grub_target" -p /EFI/BOOT part_gpt fat ext2 xfs search normal linux >"$work/grub.efi"
   mmd -i "$esp" ::/EFI ::/EFI/BOOT
-  mcopy -i "$esp" "$work/grub.efi" ::/EFI/BOOT/BOOTX64.EFI
+  mcopy -i "$esp" "$work/grub.efi" "::/EFI/BOOT/$boot_file"
   mcopy -i "$esp" "$work/grub.cfg" ::/EFI/BOOT/
 }
 
@@ -213,6 +253,8 @@ write_debian11_disk() {
   install_grub root /boot ''
   write_ext4 root "$root" 128 "$ROOT_MIB"
 }
+
+write_arm64_disk() { write_debian11_disk; }
 
 # mkfs.xfs cannot copy a labeled tree, and the host may be unable to mount XFS, so a temporary guest fills the root.
 write_rocky_disk() {

@@ -12,19 +12,20 @@ interface StockLabOptions {
   /** Only `debian` boots under BIOS. */
   readonly boot?: 'uefi' | 'bios';
   readonly ordinaryUser?: boolean;
+  readonly qemu11?: boolean;
   /** The image names its NICs eth0, eth1 and so on. */
   readonly kernelNames?: boolean;
 }
 
 /** Opens an isolated lab that has a stand-in as the image `local-stock`, and checks its units after each boot. */
 export async function openStockLab(options: StockLabOptions): Promise<Lab> {
-  const { manifest, variant = 'debian', boot = 'uefi', ordinaryUser = false } = options;
+  const { manifest, variant = 'debian', boot = 'uefi', ordinaryUser = false, qemu11 = false } = options;
   buildCommand();
   const image = options.kernelNames ? stockImageWithKernelNames(variant) : stockImage(variant);
   const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
   recordLab(cache);
   mkdirSync(join(cache, 'images'), { mode: 0o700 });
-  const lab = openLab({ manifest, cache, ordinaryUser, isolateNetwork: true, checkUnits: true }).with({
+  const lab = openLab({ manifest, cache, ordinaryUser, qemu11, isolateNetwork: true, checkUnits: true }).with({
     timeoutMs: 60 * 60_000,
   });
   const close = () => lab.close(() => rmSync(cache, { recursive: true, force: true }));
@@ -32,7 +33,8 @@ export async function openStockLab(options: StockLabOptions): Promise<Lab> {
     // An ordinary user may be unable to read the checkout.
     const file = ordinaryUser ? join(lab.folder, 'stock.qcow2') : image;
     if (ordinaryUser) copyFileSync(image, file);
-    await lab.check(['image', 'import', file, '--name', 'stock', '--boot', boot]);
+    const arch = variant === 'arm64' ? 'arm64' : 'amd64';
+    await lab.check(['image', 'import', file, '--name', 'stock', '--boot', boot, '--arch', arch]);
   } catch (error) {
     await close();
     throw error;

@@ -15,13 +15,14 @@ export function installQemuWrapper(
   lab: Lab,
   name: string,
   scriptFor: (at: { readonly real: string; readonly bin: string }) => string,
+  emulator: 'qemu-system-x86_64' | 'qemu-system-aarch64' = 'qemu-system-x86_64',
 ): QemuWrapper {
   const searchPath = process.env['PATH'] ?? '';
-  const real = findTool('qemu-system-x86_64', { searchPath, platform: 'linux', arch: 'amd64' });
+  const real = findTool(emulator, { searchPath, platform: 'linux', arch: 'amd64' });
   if (!real.ok) throw new Error('there is no QEMU');
   const bin = join(lab.folder, name);
   mkdirSync(bin);
-  const script = join(bin, 'qemu-system-x86_64');
+  const script = join(bin, emulator);
   writeFileSync(script, scriptFor({ real: real.value, bin }));
   chmodSync(script, 0o755);
   return { bin, path: `${bin}:${searchPath}` };
