@@ -171,6 +171,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   observe(target: VmTarget, options?: { readonly monitorTimeoutMs: number }): Promise<Evidence>;
   /** Queries the run state and current size of a running VM. */
   inspectVm(target: VmTarget): Promise<Result<VmInfo>>;
+  /** The time since the guest last read or wrote a disk. Zero if the guest is paused, or the VM cannot be asked. */
+  diskIdleMs(target: VmTarget): Promise<number>;
   /**
    * Passes the end of the console's log to `onLog` at once and then about every second, even if it is unchanged. When
    * the signal aborts, returns the end of the log. The log can span several boots, and is empty if it cannot be read.

@@ -160,6 +160,8 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly sudo?: boolean | undefined;
   /** Present for a closed node. */
   readonly internet?: false;
+  /** An arm64 node under HVF, whose CPU may have SME without SVE. */
+  readonly isOnAppleSilicon?: true;
   /** Leads to the port if it is on a server. */
   readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */

@@ -96,6 +96,7 @@ function queryMethods(
       const status = awaitsMemory ? 'inmigrate' : 'running';
       return Promise.resolve(ok({ status, cpus, memoryBytes, stall: null }));
     },
+    diskIdleMs: () => Promise.resolve(0),
     unansweredPorts: () => Promise.resolve([]),
     watchConsole: () => Promise.resolve(''),
     readExitCause: () => ({ kind: 'unexplained', output: null }),

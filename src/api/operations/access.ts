@@ -4,7 +4,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/copy.ts';
 import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
 import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
-import { type Forwarding, notFoundStatus, outwardOptions } from '../../core/guest/session.ts';
+import { type Forwarding, exitHint, outwardOptions } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -25,9 +25,6 @@ const silenceMs = 10_000;
 
 /** Keeps the check of a failed session short when the guest has just shut down. */
 const checkTimeoutMs = 3_000;
-
-const loginShellHint =
-  "note: to find the programs that the shell's start-up files add, set vm_login_shell: true in the manifest and run up";
 
 interface GuestCommand extends Pick<ExecOptions, 'env'> {
   /** Null selects the control node. */
@@ -138,8 +135,8 @@ export function runSession(request: SessionRequest, context: OperationContext): 
       else warnAboutLogin(ports, guest, lockout);
     };
     const exit = await ports.guest.run(guest, argv, { ...session, ...forwarded, terminal, signal, onFailedLogin });
-    if (exit.ok && exit.value === notFoundStatus && request.showsHints === true && guest.login === undefined)
-      ports.events.emit({ kind: 'note', text: loginShellHint });
+    const hint = exit.ok && request.showsHints === true ? exitHint(exit.value, guest) : null;
+    if (hint !== null) ports.events.emit({ kind: 'note', text: hint });
     if (exit.ok && exit.value !== 0 && !signal.aborted) await ports.explainRefusals?.(guest.name, startedAt);
     if (!exit.ok || login.isExplained || exit.value !== sshErrorStatus) return exit;
     const checked = await checkFailedLogin(ports, guest, { startMs, signal });

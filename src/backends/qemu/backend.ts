@@ -13,7 +13,7 @@ import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
 import { launchWithRelay, stopWithRelay } from './process/life-cycle.ts';
 import { createNameServerCheck } from './network/name-servers.ts';
-import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/observe.ts';
+import { diskIdleMs, inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/observe.ts';
 import { listVms } from './process/process-table.ts';
 import { savedVmMethods } from './storage/saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './storage/snapshots.ts';
@@ -68,6 +68,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     closeForwards: (permit, target) => runIfLockHeld(permit, () => closeForwards(target, permit, host)),
     observe: (target, options) => observeVm(target, { ...host, ...options }),
     inspectVm,
+    diskIdleMs,
     watchConsole,
     listForwards,
     forwardProblems,

@@ -45,6 +45,17 @@ function advice({ kind, isFirstBoot, firmware }: StoppedBoot): string {
   }
 }
 
+/** A boot under HVF that has stalled or timed out. */
+export interface HvfBoot {
+  /** Null if QEMU can no longer be queried. */
+  readonly qemuVersion: string | null;
+  readonly hasStalled: boolean;
+}
+
+export function hvfAdvice({ qemuVersion }: HvfBoot): string {
+  return `QEMU${qemuVersion === null ? '' : ` ${qemuVersion}`} may be unable to run this guest under HVF. Boot it again with another version of QEMU and its firmware. Or set vm_accel: tcg for slow software emulation and recreate the lab's nodes, which erases their root disks`;
+}
+
 /** True if neither another boot nor the console can help. */
 export function needsAnotherDisk({ kind, isFirstBoot }: StoppedBoot): boolean {
   return isFirstBoot ? kind !== 'kernel_panic' && kind !== 'emergency_mode' : kind === 'no_bootable_device';

@@ -1,6 +1,6 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
 import type { Lockout } from '../guest/lockout.ts';
-import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
+import { describeStoppedBoot, type HvfBoot, hvfAdvice, type StoppedBoot, stoppedBootCommands } from './boot.ts';
 import { type CommandFormatter, defineError, type NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 import { describeLockout } from './lockout.ts';
@@ -18,6 +18,7 @@ interface GuestNotReadyFields {
   readonly bootTimedOut?: true;
   /** Present if the console shows a state that no guest leaves by itself. */
   readonly deadEnd?: StoppedBoot;
+  readonly hvf?: HvfBoot;
   readonly lockout?: Lockout | undefined;
   /** The lines of the console that show the dead end, or else its last lines. */
   readonly console?: readonly string[];
@@ -33,13 +34,14 @@ function describeNotReady(f: GuestNotReadyFields, run: CommandFormatter): string
   if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout)}`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
-  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice(run) : ''}`;
+  if (f.hvf?.hasStalled) return `node ${f.node}: the boot has stalled at the start of the kernel. ${hvfAdvice(f.hvf)}`;
+  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.hvf === undefined ? '' : `. ${hvfAdvice(f.hvf)}`}${f.bootTimedOut ? bootTimeoutAdvice(run) : ''}`;
 }
 
-function notReadyCommands({ node, deadEnd, panic, lockout }: GuestNotReadyFields): readonly NextCommand[] {
+function notReadyCommands({ node, deadEnd, panic, lockout, hvf }: GuestNotReadyFields): readonly NextCommand[] {
   if (deadEnd !== undefined) return [['logs', node], ...stoppedBootCommands(node, deadEnd)];
   if (lockout !== undefined) return [];
-  return [['logs', node], ...(panic === undefined ? [] : [['stop', '--force', node]])];
+  return [['logs', node], ...(panic === undefined && hvf === undefined ? [] : [['stop', '--force', node]])];
 }
 
 export const guestTexts = {

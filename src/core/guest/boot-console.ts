@@ -20,6 +20,8 @@ export interface BootProgress {
   readonly hasLoginPrompt: boolean;
   /** The console shows neither a boot nor a shutdown in progress. A guest that continues from memory shows no prompt. */
   readonly isUp: boolean;
+  /** A boot loader or the EFI stub was the last to write. A quiet kernel, or one with another console, may be running. */
+  readonly isAtHandover: boolean;
   /** The last line that shows progress. Log messages of a running system do not count. */
   readonly activity: string | null;
   /** `lines` show the state and its likely cause. */
@@ -115,7 +117,8 @@ export function readBootProgress(log: string): BootProgress {
   const isLooping = panics.length >= loopingPanics;
   const deadEnd = isLooping ? { kind: 'kernel_panic' as const, lines: panics.slice(-loopingPanics) } : boot.deadEnd;
   const isUp = !boot.isInTransition && deadEnd === null;
-  return { stage, hasLoginPrompt, isUp, activity, deadEnd, lastLines: lines.slice(-maxQuotedLines) };
+  const isAtHandover = stage === 'boot loader' || activity?.startsWith('EFI stub: ') === true;
+  return { stage, hasLoginPrompt, isUp, isAtHandover, activity, deadEnd, lastLines: lines.slice(-maxQuotedLines) };
 }
 
 class Boot {

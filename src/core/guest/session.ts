@@ -3,6 +3,20 @@ import { agentArgv, type SshConnection } from './ssh.ts';
 
 /** The exit status of a shell that has not found a command. */
 export const notFoundStatus = 127;
+/** The exit status after SIGILL. */
+const illegalInstructionStatus = 132;
+
+/** Names the setting that may prevent a command's exit status. */
+export function exitHint(
+  status: number,
+  guest: { readonly login?: unknown; readonly isOnAppleSilicon?: true },
+): string | null {
+  if (status === notFoundStatus && guest.login === undefined)
+    return "note: to find the programs that the shell's start-up files add, set vm_login_shell: true in the manifest and run up";
+  if (status === illegalInstructionStatus && guest.isOnAppleSilicon)
+    return 'note: on an M4 or later, SME can cause an illegal instruction. To disable SME, boot the guest with the kernel argument arm64.nosme';
+  return null;
+}
 
 /** Each forward is in the syntax of the OpenSSH option. */
 export interface Forwarding {

@@ -46,6 +46,8 @@ const lostShareGraceMs = 10_000;
 /** Setup skips a share that was lost earlier, but an earlier setup that hangs in its mount can still block it. */
 const setupGraceMs = 30_000;
 const silenceMs = 60_000;
+/** A boot loader can read the kernel and the initramfs for this long after its last line. */
+const loadingMs = 10_000;
 /** Output that precedes the wait is shown after this time, because a guest that is up would have answered. */
 const earlierOutputMs = 5_000;
 const deadEndsBeforeKernel: ReadonlySet<DeadEnd> = new Set(['uefi_shell', 'no_bootable_device', 'grub_prompt']);
@@ -53,7 +55,7 @@ const userDataHint = '; its user data may have prevented cloud-init from creatin
 
 /**
  * Runs `wait` and reports the progress of the boot meanwhile. Aborts it with `guest_not_ready` if the boot stays at a
- * dead end, or the guest has locked Paddock out. A failure with that reason names the lock-out or quotes the console.
+ * dead end, stalls under HVF, or the guest has locked Paddock out. That failure names the lock-out or quotes the console.
  * Aborts it with `share_blocks_boot` if a share's server has exited, because the guest then hangs in the mount.
  * That also applies after `stopWatching`, because guest setup mounts the shares too.
  */
@@ -87,7 +89,7 @@ export async function watchBoot<T>(
     ended.abort();
   });
   const log = await watching;
-  await logins.finish();
+  await Promise.all([logins.finish(), watch.finish()]);
   if (signal.aborted || (result.ok && !lostShare.signal.aborted)) return result;
   const [lost] = lostShare.signal.aborted ? shareServerWarnings(ports, record) : [];
   // The servers also exit with their VM.
@@ -100,7 +102,8 @@ export async function watchBoot<T>(
       : result.failures;
   const lockout =
     logins.lockout && (await examineLockout(ports, record, { ...logins.lockout, mayBeBooting: false }, signal));
-  return fail(...failures.map((each) => withCause(each, progress, record, lockout)));
+  const explained = failures.map((each) => withCause(each, progress, record, lockout));
+  return fail(...(await Promise.all(explained.map((each) => withHvf(ports, each, record, watch.hasStalled)))));
 }
 
 /** Waits for a login to a guest that has stopped answering, for example because it reboots. */
@@ -174,23 +177,36 @@ function withCause(
   };
 }
 
+/** A boot under HVF takes seconds, so QEMU is a likelier cause of a timeout than a slow host. */
+async function withHvf(
+  ports: BootPorts,
+  failed: Failure,
+  { machine }: NodeRecord,
+  hasStalled: boolean,
+): Promise<Failure> {
+  if (machine?.accelerator !== 'hvf' || failed.reason !== 'guest_not_ready') return failed;
+  if (!hasStalled && failed.bootTimedOut !== true) return failed;
+  const features = await ports.hypervisor.features(machine.arch);
+  return { ...failed, hvf: { qemuVersion: features.ok ? features.value.version : null, hasStalled } };
+}
+
 /** Turns successive readings of the console into events. */
 class BootWatch {
+  /** The console and the disks have both been silent since the handover to the kernel. */
+  hasStalled = false;
   readonly #ports: BootPorts;
-  readonly #node: NodeRecord['name'];
+  readonly #record: NodeRecord;
   readonly #reportedStages = new Set<BootStage>();
   #log: string | null = null;
   #progress = readBootProgress('');
   #outputAtMs = 0;
   #deadEndAtMs = 0;
   #hasReported = false;
-  #mayWarn: boolean;
+  #examination: Promise<void> | null = null;
 
   constructor(ports: BootPorts, record: NodeRecord) {
     this.#ports = ports;
-    this.#node = record.name;
-    // A guest that continues from memory has no reason to write to its console.
-    this.#mayWarn = !isReseedDue(record);
+    this.#record = record;
   }
 
   get progress(): BootProgress {
@@ -208,19 +224,26 @@ class BootWatch {
       this.#log = log;
       this.#progress = progress;
       this.#outputAtMs = nowMs;
+      this.hasStalled = false;
     }
     if (!this.#hasReported && nowMs - this.#outputAtMs >= earlierOutputMs && !this.#progress.hasLoginPrompt) {
       this.#hasReported = true;
       this.#report(this.#progress);
     }
     if (this.#progress.deadEnd !== null) return nowMs - this.#deadEndAtMs >= deadEndGraceMs ? 'stuck' : 'booting';
-    if (this.#mayWarn && nowMs - this.#outputAtMs >= silenceMs) this.#warnAboutSilence();
-    return 'booting';
+    // A guest that continues from memory has no reason to write to its console.
+    if (nowMs - this.#outputAtMs >= silenceMs && !isReseedDue(this.#record))
+      this.#examination ??= this.#examineSilence();
+    return this.hasStalled ? 'stuck' : 'booting';
+  }
+
+  async finish(): Promise<void> {
+    await this.#examination;
   }
 
   #report({ stage, hasLoginPrompt, lastLines }: BootProgress): void {
     const { events } = this.#ports;
-    const node = this.#node;
+    const node = this.#record.name;
     // After the login prompt, only a change of stage shows that the guest is still booting.
     const isBooting = !hasLoginPrompt || stage !== this.#progress.stage;
     if (stage !== null && isBooting && !this.#reportedStages.has(stage)) {
@@ -231,10 +254,14 @@ class BootWatch {
     if (text !== undefined) events.emit({ kind: 'boot_output', node, stage, text });
   }
 
-  #warnAboutSilence(): void {
-    const node = this.#node;
+  /** Under HVF, a kernel that runs uses its disk within seconds, whatever its console shows. */
+  async #examineSilence(): Promise<void> {
+    const { hypervisor, layout } = this.#ports;
+    const { name: node, machine } = this.#record;
+    if (machine?.accelerator === 'hvf' && this.#progress.isAtHandover)
+      this.hasStalled = (await hypervisor.diskIdleMs(vmTarget(layout, this.#record))) >= silenceMs - loadingMs;
+    if (this.hasStalled) return;
     const lastLine = this.#progress.lastLines.at(-1) ?? null;
-    this.#mayWarn = false;
     this.#ports.events.emit({
       kind: 'warning',
       node,

@@ -142,6 +142,8 @@ export function sshEndpoint(record: NodeRecord): Result<GuestTarget> {
     port: record.sshPort,
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutMs: record.bootTimeoutSeconds * 1000 }),
     ...(record.spec.internet === false && { internet: false as const }),
+    ...(record.machine?.accelerator === 'hvf' &&
+      record.machine.arch === 'arm64' && { isOnAppleSilicon: true as const }),
     ...(record.origin && { instanceId: record.origin.instanceId }),
     ...(inherited && {
       inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}`,

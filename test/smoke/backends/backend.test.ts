@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { checkImageLock } from '../../../src/backends/qemu/process/observe.ts';
-import { createBackendFixture, must, runningStep } from '../../contract/backends/hypervisor/fixture.ts';
+import { createBackendFixture, launched, must, runningStep } from '../../contract/backends/hypervisor/fixture.ts';
 import { shareContract } from '../../contract/backends/hypervisor/port-suite.ts';
 import { resizeContract } from '../../contract/backends/hypervisor/resize-suite.ts';
 import { backendContract } from '../../contract/backends/hypervisor/backend-suite.ts';
@@ -36,6 +36,20 @@ withRealQemu(() => {
         }),
       );
       expect(await checkImageLock(bench.target.rootDisk, tools)).toBe('free');
+    } finally {
+      bench.cleanUp();
+    }
+  });
+
+  test('counts the time since the firmware has read the disk, but not for a paused guest', async () => {
+    const bench = createBackendFixture();
+    try {
+      const target = await launched(bench);
+      expect(await bench.hypervisor.diskIdleMs(target)).toBe(0);
+      must(await bench.hypervisor.cont(runningStep({ kind: 'start_vm' }), target));
+      await expect.poll(() => bench.hypervisor.diskIdleMs(target), { timeout: 60_000 }).toBeGreaterThan(300);
+      must(await bench.hypervisor.pause(runningStep({ kind: 'start_vm' }), target));
+      expect(await bench.hypervisor.diskIdleMs(target)).toBe(0);
     } finally {
       bench.cleanUp();
     }

@@ -43,6 +43,7 @@ const uuidReply = z.object({ UUID: z.string() });
 const nameReply = z.object({ name: z.string().optional() });
 const statusReply = z.object({ status: z.string(), running: z.boolean() });
 const cpusReply = z.array(z.unknown());
+const blockStatsReply = z.array(z.object({ stats: z.object({ idle_time_ns: z.number().optional() }) }));
 const memoryReply = z.object({ 'base-memory': z.number(), 'plugged-memory': z.number().optional() });
 
 /** Parses the replies to `query-uuid` and `query-name`. */
@@ -54,6 +55,12 @@ export function readIdentity(
   const parsedName = nameReply.safeParse(name);
   if (!parsedUuid.success || !parsedName.success) return null;
   return { uuid: parsedUuid.data.UUID.toLowerCase(), name: parsedName.data.name ?? null };
+}
+
+/** Parses the reply to `query-blockstats`, in which a disk that was never used has no idle time. */
+export function readDiskIdleMs(reply: unknown): number | null {
+  const times = blockStatsReply.safeParse(reply).data?.flatMap(({ stats }) => stats.idle_time_ns ?? []) ?? [];
+  return times.length === 0 ? null : Math.min(...times) / 1e6;
 }
 
 /** The run state after a `stop` command. A VM that has never run is in `prelaunch` instead. */

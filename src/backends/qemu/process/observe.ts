@@ -21,8 +21,16 @@ import { findTool } from '../host/capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
 import { findHalt } from './halt.ts';
 import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
+import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import { queryIdentity, type QmpClient, runQmpCommand, withVm } from '../monitor/qmp.ts';
-import { readCpuCount, readDiskStall, parseExitCause, readMemoryBytes, readStatus } from '../monitor/replies.ts';
+import {
+  readCpuCount,
+  readDiskIdleMs,
+  readDiskStall,
+  parseExitCause,
+  readMemoryBytes,
+  readStatus,
+} from '../monitor/replies.ts';
 
 /** Together with two qemu-img calls, these timeouts bound the duration of an observation. */
 const qmpTimeoutMs = 3_000;
@@ -261,6 +269,15 @@ export function inspectVm(target: VmTarget): Promise<Result<VmInfo>> {
       return fail(failure('vm_refused', { node, command: 'query-status', detail: 'malformed QMP reply' }));
     },
   });
+}
+
+export async function diskIdleMs(target: VmTarget): Promise<number> {
+  const query = async (monitor: Monitor): Promise<Result<unknown>> => {
+    const state = await queryRunState(monitor);
+    return state.ok && state.value === 'running' ? monitor.run('query-blockstats') : ok([]);
+  };
+  const reply = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  return (reply.ok ? readDiskIdleMs(reply.value) : null) ?? 0;
 }
 
 /** Returns the disk whose I/O error paused the VM, or null if QEMU reports none. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { fail, failure } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, resume, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
@@ -32,7 +32,9 @@ function booting({ ports }: Lab, { output, loginAt, timeoutAt = 1200 }: Boot) {
     while (!hasEnded() && !wait.signal.aborted) await nextTurn();
     if (wait.signal.aborted) return fail(failure('interrupted', { command: 'waiting for the guest' }));
     if (loginAt !== undefined) return ports.guest.awaitReady(target, wait, work);
-    return fail(failure('guest_not_ready', { node: 'meta', waitedMs: second * 1000, lastError: 'no answer' }));
+    return fail(
+      failure('guest_not_ready', { node: 'meta', waitedMs: second * 1000, lastError: 'no answer', bootTimedOut: true }),
+    );
   };
   const sleep = () => nextTurn();
   return {
@@ -123,6 +125,46 @@ test('a guest that continues from memory may be silent', async () => {
   valueOf(await resume(ports, stateRequest()));
   expect(seconds()).toBeGreaterThanOrEqual(90);
   expect(eventsOf(fixture, 'warning')).toEqual([]);
+});
+
+/** The guest last used a disk at the second `diskAt`. */
+async function upUnder(accelerator: string, boot: Boot, diskAt = 0) {
+  const fixture = lab();
+  const { ports, seconds } = booting(fixture, boot);
+  const report = { accelerator, reason: 'it works' };
+  Object.assign(ports.hypervisor, {
+    probeAccelerator: async () => ok(report),
+    cachedAccelerator: async () => report,
+    diskIdleMs: async () => (seconds() - diskAt) * 1000,
+  });
+  return { report: valueOf(await converge(ports, upRequest(oneNode))), seconds: seconds() };
+}
+
+const efiStub = 'EFI stub: Exiting boot services...';
+
+test("under HVF, a boot that ends at the EFI stub fails after a minute, with QEMU's version and the way to TCG", async () => {
+  const { report, seconds } = await upUnder('hvf', { output: { 2: efiStub } }, 3);
+  expect(seconds).toBeLessThan(70);
+  const error = await errorOf('up', report);
+  expect(error).toMatchObject({ reason: 'guest_not_ready', console: [efiStub] });
+  expect(error.message).toMatch(/has stalled .* QEMU 7\.2\.22 .* vm_accel: tcg/u);
+  expect(error.message).not.toContain('vm_boot_timeout');
+});
+
+test.each([
+  ['a quiet kernel that uses its disk', 'hvf', { 2: efiStub }, 40],
+  ['a silent service', 'hvf', { 2: efiStub, 4: kernel, 6: service }, 6],
+  ['a slow emulated kernel', 'tcg', { 2: efiStub }, 3],
+])('%s has not stalled', async (_, accelerator, output, diskAt) => {
+  expect((await upUnder(accelerator, { output, loginAt: 200 }, diskAt)).report.status).toBe('complete');
+});
+
+test.each([
+  ['hvf', true],
+  ['tcg', false],
+])('a timeout under %s suspects QEMU: %s', async (accelerator, expected) => {
+  const { report } = await upUnder(accelerator, { output: { 1: kernel, 2: service }, timeoutAt: 300 });
+  expect(/QEMU 7\.2\.22 .* vm_accel: tcg/u.test((await errorOf('up', report)).message)).toBe(expected);
 });
 
 test('a timeout quotes the last lines', async () => {
