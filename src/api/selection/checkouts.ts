@@ -48,7 +48,7 @@ export async function labsOfOtherCheckouts(env: Env, own: SelectedLab): Promise<
 
 async function commonGitDirectory(checkout: string): Promise<string> {
   const link = await directories.gitLink(checkout);
-  return link?.kind === 'worktree' ? link.commonDirectory : join(checkout, '.git');
+  return link?.kind === 'worktree' ? directories.realPath(link.commonDirectory) : join(checkout, '.git');
 }
 
 async function hasLocalData({ home }: KnownLab): Promise<boolean> {

@@ -251,7 +251,7 @@ export function findTrackedFiles(
 /** Whether Git ignores the file, or the target of a link. Each is judged by its own repository, whoever owns it. */
 export function isIgnoredByGit(file: string, env: Env): boolean {
   if (!existsSync(file)) return false;
-  return [...new Set([file, realpathSync(file)])].some((path) => {
+  return [...new Set([file, realpathSync.native(file)])].some((path) => {
     const args = ['-C', dirname(path), '-c', 'safe.directory=*', 'check-ignore', `./${basename(path)}`];
     return (runGit(args, gitEnvironment(env)) ?? '') !== '';
   });
@@ -321,5 +321,5 @@ export function readSmallFile(path: string): Buffer {
 /** The last components need not exist. */
 function realPath(path: string): string {
   if (path === dirname(path)) return path;
-  return attempt(() => realpathSync(path)) ?? join(realPath(dirname(path)), basename(path));
+  return attempt(() => realpathSync.native(path)) ?? join(realPath(dirname(path)), basename(path));
 }

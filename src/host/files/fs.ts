@@ -274,10 +274,10 @@ export function ancestorsOf(path: string): readonly string[] {
   return dirname(path) === path ? [path] : [path, ...ancestorsOf(dirname(path))];
 }
 
-/** Resolves the symlinks in a path whose last components may not exist yet. */
+/** Resolves the symlinks in a path whose last components may not exist yet. On a Mac, each name gets its stored case. */
 export function realPath(path: string): string {
   try {
-    return realpathSync(path);
+    return realpathSync.native(path);
   } catch {
     return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
   }
@@ -286,7 +286,7 @@ export function realPath(path: string): string {
 /** Returns the real path of `path`, or of its nearest existing ancestor. */
 export function nearestExisting(path: string): string {
   try {
-    return realpathSync(path);
+    return realpathSync.native(path);
   } catch {
     return dirname(path) === path ? path : nearestExisting(dirname(path));
   }

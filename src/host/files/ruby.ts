@@ -34,7 +34,7 @@ export async function runRuby(env: Environment, { script, ...request }: RubyRun)
 }
 
 export async function withEmptyDirectory<T>(use: (path: string) => Promise<T>): Promise<T> {
-  const path = realpathSync(mkdtempSync(join(tmpdir(), 'paddock-home-')));
+  const path = realpathSync.native(mkdtempSync(join(tmpdir(), 'paddock-home-')));
   try {
     return await use(path);
   } finally {
@@ -48,7 +48,7 @@ export function inspectPath(
 ): { kind: 'directory'; realPath: string } | { kind: 'file'; text: string; isOmitted?: true } | null {
   try {
     const facts = statSync(path);
-    if (facts.isDirectory()) return { kind: 'directory', realPath: realpathSync(path) };
+    if (facts.isDirectory()) return { kind: 'directory', realPath: realpathSync.native(path) };
     if (!facts.isFile() || facts.size > maxInspectedBytes) return { kind: 'file', text: '', isOmitted: true };
     return { kind: 'file', text: readFileSync(path, 'utf8') };
   } catch {

@@ -5,7 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isAtOrBelow } from '../../core/base/paths.ts';
 import { isFilePath } from '../../core/manifest/value-readers.ts';
 import type { GitLink, SharedDirectory } from '../../core/shares/paths.ts';
-import { readBounded } from './fs.ts';
+import { readBounded, refuseSymlinks } from './fs.ts';
 
 const maxPointerBytes = 8192;
 const maxConfigBytes = 1024 * 1024;
@@ -70,12 +70,16 @@ export async function readGitLink(checkout: string): Promise<GitLink | null> {
 /**
  * Whether `record` belongs to the repository and points back to the worktree. The repository is found by the record's
  * location, because a guest that has the share can write `commondir`. No link is followed, because it can create those.
+ * Git records a path as it was typed, which on a Mac can be in another case.
  */
 async function recordsWorktree(repository: string, record: string, worktree: string): Promise<boolean> {
-  if ((await realpath(record).catch(() => null)) !== record) return false;
   const [back, common] = [await readPointer(join(record, 'gitdir')), await readPointer(join(record, 'commondir'))];
-  if (back === null || resolve(record, back) !== join(worktree, '.git')) return false;
+  if (back === null || basename(back) !== '.git') return false;
   if (common === null || resolve(record, common) !== repository) return false;
+  const recorded = dirname(resolve(record, back));
+  if (!(await refuseSymlinks('/', [record, recorded])).ok) return false;
+  const [one, other] = await Promise.all([recorded, worktree].map(statOrNull));
+  if (!one || one.dev !== other?.dev || one.ino !== other.ino) return false;
   const contents = await Promise.all(['HEAD', 'objects', 'refs'].map((name) => statOrNull(join(repository, name))));
   return !contents.includes(null);
 }

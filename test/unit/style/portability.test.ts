@@ -24,6 +24,10 @@ test('only the Linux modules mention /proc on the host', () => {
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));
 });
 
+test("no module uses Node's own realpath, which keeps the typed case on a Mac", () => {
+  expect(filesMatching(/realpathSync\(/u)).toEqual([]);
+});
+
 test('system adapters are reached only through the platform selection', () => {
   const importers = [
     ...filesMatching(/system\/(linux|darwin)\.ts'/u),

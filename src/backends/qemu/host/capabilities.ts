@@ -145,7 +145,7 @@ export function hasFirmware(arch: Arch, host: SearchHost): boolean {
 }
 
 function bundledDataDirectory(emulator: string): string {
-  return join(dirname(realpathSync(emulator)), '../share/qemu');
+  return join(dirname(realpathSync.native(emulator)), '../share/qemu');
 }
 
 /** Returns why QEMU could not load this BIOS, or null. Like QEMU, it uses the first readable file of that name. */
@@ -374,7 +374,7 @@ function isExecutable(path: string): boolean {
 
 /** Identifies a build without reading the binary: a package upgrade changes its size or mtime. */
 function buildId(emulator: string): string {
-  const path = realpathSync(emulator);
+  const path = realpathSync.native(emulator);
   const stat = statSync(path);
   return `${path}:${stat.size}:${stat.mtimeMs}`;
 }
