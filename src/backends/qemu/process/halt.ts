@@ -1,6 +1,4 @@
 // Detects a guest that has halted although its QEMU process lives on.
-import { statSync } from 'node:fs';
-import { attempt } from '../../../core/base/primitives.ts';
 import { finalPanicLine } from '../../../core/guest/boot-console.ts';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
 import type { Halt } from '../../../core/spec/vm.ts';
@@ -14,14 +12,14 @@ const internalError = 'internal-error';
 const haltedLine = /reboot: (?:System halted|Power off not available: System halted instead)\.?$/u;
 
 /** Returns null unless the VM's run state or the last line of its console shows that it has halted. */
-export function findHalt({ logs, sockets }: Pick<VmTarget, 'logs' | 'sockets'>, runState: string): Halt | null {
+export function findHalt({ logs }: Pick<VmTarget, 'logs'>, runState: string): Halt | null {
   if (runState === internalError) {
     // QEMU follows the message with a dump of the registers.
     const output = lastRunLines(logs === undefined ? null : readLogTail(logs.qemu));
     return { cause: 'accelerator', detail: output.find((line) => /^(?:KVM|kvm|error)\b/u.test(line)) ?? internalError };
   }
-  // The log spans boots. If it has not changed since QEMU wrote its pid file, it describes an earlier boot.
-  return logs !== undefined && isNewer(logs.serial, sockets.lock) ? readConsoleHalt(logs.serial) : null;
+  // The log spans boots, but each launch adds a line, so the last line is of this one.
+  return logs === undefined ? null : readConsoleHalt(logs.serial);
 }
 
 function readConsoleHalt(serialLog: string): Halt | null {
@@ -30,8 +28,4 @@ function readConsoleHalt(serialLog: string): Halt | null {
   if (haltedLine.test(lastLine)) return { cause: 'guest', detail: null };
   const reason = finalPanicLine.exec(lastLine)?.[1];
   return reason === undefined ? null : { cause: 'panic', detail: sanitizeGuestMessage(reason) };
-}
-
-function isNewer(file: string, other: string): boolean {
-  return attempt(() => statSync(file).mtimeMs > statSync(other).mtimeMs) ?? false;
 }

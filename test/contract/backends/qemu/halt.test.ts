@@ -1,4 +1,4 @@
-import { utimesSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { markRelaunch } from '../../../../src/backends/qemu/process/console-log.ts';
@@ -6,18 +6,15 @@ import { findHalt } from '../../../../src/backends/qemu/process/halt.ts';
 import { launchMarker } from '../../../../src/backends/qemu/monitor/replies.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
-const launchedAt = 1_000;
-
-function vmWith({ serial = '', qemu = '', loggedAt = launchedAt + 9 }) {
+/** The VM has no pid file, because macOS deletes it after three days. */
+function vmWith({ serial = '', qemu = '' }) {
   const directory = temporaryDirectory('paddock-halt-');
-  const write = (name, text, at) => {
+  const write = (name, text) => {
     const file = join(directory, name);
     writeFileSync(file, text, { mode: 0o600 });
-    utimesSync(file, at, at);
     return file;
   };
-  const logs = { serial: write('serial.log', serial, loggedAt), qemu: write('qemu.log', qemu, loggedAt) };
-  return { logs, sockets: { lock: write('pid', '1', launchedAt) } };
+  return { logs: { serial: write('serial.log', serial), qemu: write('qemu.log', qemu) } };
 }
 
 const halted = 'meta login: [   31.120000] reboot: System halted\r\n';
@@ -29,14 +26,13 @@ test.each([
   ['a panic', { serial: panicked }, panic],
   ['a panic of an older kernel', { serial: panicked.replace(' ]---', '') }, panic],
   ['a panic that reboots the guest', { serial: 'Rebooting in 10 seconds..\r\n' }, null],
-  ['a panic of an earlier boot', { serial: panicked, loggedAt: launchedAt - 60 }, null],
   ['a halt that a user has displayed', { serial: `${halted}$ ` }, null],
 ])('the console shows %s', (_, files, expected) => {
   expect(findHalt(vmWith(files), 'running')).toEqual(expected);
 });
 
-test('a halt does not outlast the next launch, even if the log is touched later', () => {
-  const vm = vmWith({ serial: halted });
+test.each([halted, panicked])('%j does not outlast the next launch', (serial) => {
+  const vm = vmWith({ serial });
   expect(markRelaunch(vm.logs.serial).ok).toBe(true);
   expect(findHalt(vm, 'running')).toBeNull();
 });
