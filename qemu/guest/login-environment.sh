@@ -45,7 +45,8 @@ paddock_variables() {
   (exec $2 timeout -s KILL 15 "$SHELL" "$1" "$report" >/dev/null 3>&-) <<END
 $report
 END
-  [ "$?" = 137 ] || return 0
+  # The timeout of uutils returns 124 also after KILL.
+  case $? in 124 | 137) ;; *) return 0 ;; esac
   echo "paddock: the start-up files of $SHELL did not finish in 15 s, so the command runs without them" >&3
   echo :
 }
