@@ -1,15 +1,16 @@
 #!/bin/sh
-# Usage: check-package.sh PADDOCK IMAGE
-# Boots a temporary lab with an installed Paddock under TCG, and tests its network, a writable 9p share and a snapshot.
-# The release workflow runs this script on macOS, so it must not rely on GNU tools.
+# Usage: check-package.sh PADDOCK IMAGE ACCELERATOR
+# Boots a temporary lab with an installed Paddock, and tests its network, a writable 9p share and a snapshot.
+# The workflows run this script on macOS, so it must not rely on GNU tools.
 set -eu
 
-if [ $# -ne 2 ]; then
-  echo 'usage: check-package.sh PADDOCK IMAGE' >&2
+if [ $# -ne 3 ]; then
+  echo 'usage: check-package.sh PADDOCK IMAGE ACCELERATOR' >&2
   exit 2
 fi
 program=$1
 image=$2
+accelerator=$3
 work=$(mktemp -d "${TMPDIR:-/tmp}/paddock-check-XXXXXX")
 # The purge must not reach a lab that the caller has selected.
 export PADDOCK_HOME="$work/lab"
@@ -55,9 +56,9 @@ check_lab() {
 }
 
 mkdir "$work/share"
-cat >"$work/paddock.yml" <<'MANIFEST'
+cat >"$work/paddock.yml" <<MANIFEST
 all:
-  vars: { vm_accel: tcg, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 16GiB, vm_disks: [] }
+  vars: { vm_accel: $accelerator, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 16GiB, vm_disks: [] }
   hosts:
     10.10.10.10:
       nodename: main

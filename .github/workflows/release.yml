@@ -40,12 +40,12 @@ jobs:
           test "v$(bin/paddock --version)" = "$GITHUB_REF_NAME"
           bin/paddock init --image u24
           bin/paddock plan
-      # GitHub's Mac runners have no HVF.
+      # GitHub's arm64 Macs have no HVF. mac.yml tests it on an Intel Mac.
       - if: runner.os == 'macOS'
         name: Boot a lab from the archive
         run: |
           brew install qemu
-          scripts/check-package.sh "$RUNNER_TEMP/bin/paddock" d13
+          scripts/check-package.sh "$RUNNER_TEMP/bin/paddock" d13 tcg
       - if: matrix.runner == 'ubuntu-24.04'
         name: Install the .deb, and add the npm package
         run: |

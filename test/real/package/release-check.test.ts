@@ -1,4 +1,4 @@
-// The script with which the release workflow boots a lab on macOS, here with the Linux archive and mini guests.
+// The script with which the workflows boot a lab on macOS, here with the Linux archive and mini guests.
 import { copyFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -27,7 +27,7 @@ async function checkPackage(prelude: string) {
   const { paddock } = unpackPackage(join(lab.folder, 'package'));
   writeFileSync(join(lab.folder, 'paddock'), `#!/bin/sh\n${prelude}\nexec ${paddock} "$@"\n`, { mode: 0o755 });
   copyFileSync(join(checkout, 'scripts/check-package.sh'), join(lab.folder, 'check.sh'));
-  const [program, ...args] = [...lab.enterNetwork, ...lab.enterHost, './check.sh', './paddock', 'local-9p'];
+  const [program, ...args] = [...lab.enterNetwork, ...lab.enterHost, './check.sh', './paddock', 'local-9p', 'tcg'];
   const cache = await buildChangedMini(lab, { name: '9p', changes: fullKernel });
   const env = { ...lab.env, ...cache, TMPDIR: lab.folder };
   const result = await execa(program, args, { cwd: lab.folder, env, extendEnv: false, reject: false });
