@@ -25,6 +25,8 @@ stage_shares() {
       same) [ -z "$SHARE_PATH" ] || prepare_same_path "$path" "$user" ;;
     esac </dev/null
   done
+  # The upkeep does this for a node that still has a share.
+  [ -s "$WORK_DIR/shares.input" ] || remove_polling
   write_fstab_block 'paddock shares' "$WORK_DIR/shares" || warn '/etc/fstab cannot be written, so shares will not be mounted after a reboot'
 }
 

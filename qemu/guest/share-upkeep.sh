@@ -5,6 +5,10 @@
 PLACEHOLDERS=/var/lib/paddock/placeholders
 GUEST_DIRS=/var/lib/paddock/guest-dirs
 GIT_SETTINGS=/etc/paddock/git
+POLLING_MARK='paddock polling'
+# Each look at a file is a round trip to the host. By default, chokidar looks every 0.1 s, and Watchpack only every 5 s.
+POLLING_VARIABLES='CHOKIDAR_USEPOLLING=1 CHOKIDAR_INTERVAL=500 WATCHPACK_POLLING=500 TSC_WATCHFILE=DynamicPriorityPolling
+  TSC_WATCHDIRECTORY=RecursiveDirectoryUsingDynamicPriorityPolling WATCHFILES_FORCE_POLLING=1 DOTNET_USE_POLLING_FILE_WATCHER=1'
 
 # make_directory PATH USER LIST: appends the new directories to LIST.
 make_directory() {
@@ -88,6 +92,26 @@ prune_placeholders() {
 ${paths%"$newline"}
 EOF
   printf %s "$kept" >"$PLACEHOLDERS"
+}
+
+# Every login gets /etc/environment, also that of an editor, and start-up files override it.
+# A variable that the user has set, also by an edit of the block, stays as it is.
+add_polling() {
+  local assignment lines=''
+  ! grep -qsx "# BEGIN $POLLING_MARK" /etc/environment || return 0
+  for assignment in $POLLING_VARIABLES; do
+    grep -qsE "^[[:space:]]*(export )?${assignment%%=*}[=[:space:]]" /etc/environment /etc/security/pam_env.conf ||
+      lines="$lines$assignment\n"
+  done
+  [ -z "$(tail -c 1 /etc/environment 2>/dev/null)" ] || echo >>/etc/environment
+  printf '# BEGIN %s\n%b# END %s\n' "$POLLING_MARK" "$lines" "$POLLING_MARK" >>/etc/environment
+}
+
+# Keeps the lines of the block that the user has changed or added.
+remove_polling() {
+  grep -qsx "# BEGIN $POLLING_MARK" /etc/environment || return 0
+  # shellcheck disable=SC2086  # one word for each variable
+  sed -i "/^# BEGIN $POLLING_MARK\$/,/^# END $POLLING_MARK\$/{$(printf '/^%s$/d;' "# [A-Z]* $POLLING_MARK" $POLLING_VARIABLES)}" /etc/environment
 }
 
 # write_git_settings DIGEST [NAME CONTENTS]...: CONTENTS are escaped as for `printf %b`. Git never misses a file that it

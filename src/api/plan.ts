@@ -186,7 +186,7 @@ async function checkHost(
 }
 
 async function shareLimitNotices(
-  { shareServers }: PlanCheckPorts,
+  { shareServers, resources }: PlanCheckPorts,
   desired: readonly Omit<SharingNode, 'record'>[],
   plan: Plan,
   state: LabState | null,
@@ -207,7 +207,7 @@ async function shareLimitNotices(
       return transport.ok && transport.value.kind === kind;
     });
   const notices = [...lockNotices(nodes), ...ignoredCacheNotices(using('9p')), ...mmapNotices(using('9p'), null)];
-  notices.push(...watchNotices(using('9p'), '9p'), ...watchNotices(using('virtiofs'), 'virtiofs'));
+  for (const kind of ['9p', 'virtiofs'] as const) notices.push(...watchNotices(using(kind), kind, resources));
   if (!server.ok) return notices;
   const served = using('virtiofs');
   return [...sandboxNotices(served, server.value), ...notices, ...mmapNotices(served, server.value)];

@@ -265,6 +265,8 @@ export interface HostResources {
   cpuIdentity(): string;
   /** Whether this user may open a ping socket, through which QEMU sends the pings of guests. */
   canPing(): boolean;
+  /** Under WSL2, whether a path without links leads to a directory of Windows, whose edits raise no file events. */
+  isOnWindowsDrive(path: string): boolean;
   /** The user who runs Paddock. */
   uid(): number;
   /** That user's primary group. */

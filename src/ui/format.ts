@@ -78,7 +78,8 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
   });
 }
 
-export function describeShare(share: ShareSpec): string {
+/** Only the status of a node knows what its `watch` does. */
+export function describeShare(share: ShareSpec, watching: 'watched' | 'polled' | 'with watch' = 'with watch'): string {
   const { host, guest, readonly, transport, cache, samePath, watch, guestDirs, gitDirectoryOf } = share;
   const place =
     gitDirectoryOf === undefined
@@ -88,7 +89,7 @@ export function describeShare(share: ShareSpec): string {
     readonly ? 'read-only' : 'writable',
     transport,
     transport === '9p' ? undefined : cache && 'cached',
-    transport === '9p' || readonly ? undefined : watch && 'watched',
+    watch && watching,
     guestDirs && `with ${guestDirs.join(', ')} on the root disk`,
   ];
   return `shares ${host} ${place}, ${options.filter((option) => option !== undefined).join(', ')}`;

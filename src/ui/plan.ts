@@ -227,7 +227,7 @@ function accessLines({ action, desired, changes }: PlanNode): readonly string[] 
   const shares = hasChange({ changes }, 'share') ? [] : desired.spec.shares;
   return [
     ...(action === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
-    ...shares.map(describeShare),
+    ...shares.map((share) => describeShare(share)),
   ];
 }
 
@@ -385,9 +385,11 @@ export function validateText(manifest: ValidateDocument): string {
         node,
         `${describeSpec(node)}${node.protect ? ', protected' : ''}${node.internet === false ? `, ${describeAccess(node)}` : ''}`,
       ),
-      ...[...node.disks.map(describeDataDisk), ...forwardLines(node.ports), ...node.shares.map(describeShare)].map(
-        (detail) => row({ name: '', address: '' }, detail),
-      ),
+      ...[
+        ...node.disks.map(describeDataDisk),
+        ...forwardLines(node.ports),
+        ...node.shares.map((share) => describeShare(share)),
+      ].map((detail) => row({ name: '', address: '' }, detail)),
     ]),
     ...skipped.map((node) => row(node, 'skipped')),
     ...missingImages.map(missingImageLine),

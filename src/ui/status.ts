@@ -78,7 +78,8 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
   if (node.sessionPorts) lines.push(detail(`sessions forward ${collapsePortRanges(node.sessionPorts).join(', ')}`));
-  lines.push(...shares.map(describeShare).map(detail));
+  for (const share of shares)
+    lines.push(detail(describeShare(share, node.polledShares?.includes(share.guest) ? 'polled' : 'watched')));
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
   const showLog = formatCommand(['logs', '--source', 'provision', name], options);
   for (const step of node.failedSteps ?? []) lines.push(detail(`step ${step} failed; for its output, run ${showLog}`));

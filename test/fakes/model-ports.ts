@@ -160,6 +160,7 @@ function modelResources(host: ModelHost): EnginePorts['resources'] {
     gid: () => 20,
     arch: () => 'amd64',
     canPing: () => true,
+    isOnWindowsDrive: () => false,
     freeLoopbackPort: (taken) => Promise.resolve(ok(Math.max(40_000, ...taken) + 1)),
     checkPort: (_address, port) =>
       Promise.resolve([...host.vms.values()].some(({ ports }) => ports.includes(port)) ? 'taken' : null),

@@ -4,17 +4,19 @@ import { upkeepScript } from '../../core/shares/upkeep.ts';
 import { watcherSocket } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShareWatchers } from '../../ports/shares.ts';
-import { Upkeep } from './upkeep.ts';
+import { digestOf, Upkeep } from './upkeep.ts';
 
 export const runUpkeep: ShareWatchers['runUpkeep'] = async (target, config, occasion, runInGuest) => {
   const upkeep = new Upkeep(config);
   // A Git directory that the search has missed would lose its mount.
   const isThorough = occasion === 'setup' || config.shares.some(({ gitTag }) => gitTag !== null);
   const survey = upkeep.survey(isThorough ? 'start' : 'command', { prunes: occasion === 'setup' });
-  const lasting = survey.tasks.filter((task) => task.kind === 'git_settings');
-  const done = [target.process?.pid, lasting[0]?.digest].join();
+  const lasting = survey.tasks.filter(
+    (task) => task.kind === 'git_settings' || (task.kind === 'polling' && task.isWanted),
+  );
+  const done = [target.process?.pid, digestOf(lasting)].join();
   if (survey.tasks.length === 0) return [];
-  // Most nodes need only the settings of Git, which rarely change. Their commands then save a login and a sudo.
+  // Most nodes need only settings, which rarely change. Their commands then save a login and a sudo.
   if (lasting.length === survey.tasks.length && (await readFile(doneFile(target), 'utf8').catch(() => '')) === done)
     return [];
   const { problems } = upkeep.judge(

@@ -101,9 +101,11 @@ export class Upkeep {
     }
     // What belongs to a share that cannot be read now must stay.
     const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
+    const polls = shares.some(({ isPolled }) => isPolled);
     const tasks = [
       ...facts.flatMap(mountTasks),
       ...placeholderTasks(shares, facts, { prunes: prunes && hasGit }),
+      ...(polls || prunes ? [{ kind: 'polling', isWanted: polls } as const] : []),
       ...(hasGit ? [this.#gitSettingsTask(facts)] : []),
     ];
     const tracked = facts.flatMap(({ share, tracked: entries = [] }) =>
@@ -214,6 +216,6 @@ function stampOf(path: string): readonly number[] {
   }
 }
 
-function digestOf(value: unknown): string {
+export function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex');
 }

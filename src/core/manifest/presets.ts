@@ -112,7 +112,7 @@ function devShareVars(directory: string, guestDirs: readonly string[]): readonly
     '    readonly: false',
     commented('    workdir: true', 'ssh and exec start in your current directory'),
     commented('    same_path: true', 'also at its host path, so paths and Git worktrees work'),
-    commented('    watch: true', 'your edits raise file events in the node'),
+    commented('    watch: true', 'servers in the node reload after your edits'),
     ...list,
   ];
 }

@@ -51,7 +51,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   share_same_path_refused:
     "The share's host path would hide or damage something in the guest, so the share appears only at its guest path. Move the directory, or remove same_path.",
   share_watch_unavailable:
-    'A share that is read-only or uses 9p raises no file events, so programs in the guest must poll. watch still keeps the clock in step.',
+    'A share that is read-only, uses 9p or is on a Windows drive raises no file events. Sessions get variables that make common programs poll, and other programs need a flag.',
   similar_destination:
     'An entry of vm_internet resembles packages, but allows only a host of that name. Correct it, or write the full name of the host.',
   similar_variable:

@@ -104,6 +104,8 @@ export interface NodeStatus {
   /** The forwards of `vm_auto_ports`, in the same format. Absent if there are none. */
   readonly sessionPorts?: readonly string[];
   readonly shares: readonly ShareSpec[];
+  /** The mount points of the shares whose `watch` cannot raise events. Absent if there are none. */
+  readonly polledShares?: readonly string[];
   /** Present if the node is closed, and so is its VM if it has one. */
   readonly internet?: false;
   /** The `vm_internet` list of a closed node. */

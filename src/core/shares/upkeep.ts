@@ -37,6 +37,8 @@ export type UpkeepTask =
   | { readonly kind: 'placeholder'; readonly path: string }
   /** Deletes the other placeholders. A share may now cover one, and the host's files must stay. */
   | { readonly kind: 'prune_placeholders'; readonly kept: readonly string[] }
+  /** Adds the variables that make programs poll to every login, or removes them. */
+  | { readonly kind: 'polling'; readonly isWanted: boolean }
   /** `contents` are the result of `escapeBytes`. */
   | { readonly kind: 'git_settings'; readonly digest: string; readonly files: readonly GuestFile[] };
 
@@ -119,6 +121,8 @@ function callOf(user: string, task: UpkeepTask): readonly string[] {
       return ['create_placeholder', user, task.path];
     case 'prune_placeholders':
       return ['prune_placeholders', ...task.kept];
+    case 'polling':
+      return [task.isWanted ? 'add_polling' : 'remove_polling'];
     case 'git_settings':
       return ['write_git_settings', task.digest, ...task.files.flatMap(({ name, contents }) => [name, contents])];
     default:
@@ -140,6 +144,7 @@ export function readOutcomes(tasks: readonly UpkeepTask[], output: string): read
 export function protectedPath(task: UpkeepTask): string | null {
   if ('targets' in task) return task.targets[0] ?? null;
   if (task.kind === 'git_settings') return '/etc/paddock/git';
+  if (task.kind === 'polling') return '/etc/environment';
   return task.kind === 'placeholder' ? task.path : null;
 }
 

@@ -1,10 +1,12 @@
-// Decides which nodes have a watcher and what it knows about their shares, and notes the shares that cannot raise events.
+// Decides which nodes have a watcher and what it knows about their shares, and how programs poll a share that cannot raise events.
 import * as z from 'zod';
 import { isBelow } from '../base/paths.ts';
 import type { Infer } from '../base/schema.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { ShareTransport } from '../spec/devices.ts';
 import type { NodeSpec, ShareSpec } from '../spec/spec.ts';
+import type { NodeRecord } from '../state/model.ts';
+import { recordedShareTransport, requestedShareTransport } from './model.ts';
 import type { SharingNode } from './semantics.ts';
 
 /** A share of a running VM, as the upkeep and the watcher need it. */
@@ -23,6 +25,8 @@ export const keptShareSchema = z.object({
   /** False if the share is not mounted, or if any use would hang because its server has exited. */
   isUsable: z.boolean(),
   raisesEvents: z.boolean(),
+  /** The share has `watch`, but cannot raise events. */
+  isPolled: z.boolean(),
   /** The guest trusts names and sizes for `cacheLifetimeMs`. */
   isCached: z.boolean(),
   /** The tag of a cached share's second server, which has no cache. */
@@ -32,33 +36,60 @@ export const keptShareSchema = z.object({
 /** A second, and a margin for a reply that is on its way. */
 export const cacheLifetimeMs = 1_100;
 
+/** share-upkeep.sh has the variables of the first group. */
 const pollingAdvice =
-  'Programs in the guest must poll: set server.watch.usePolling for Vite, CHOKIDAR_USEPOLLING=1, WATCHPACK_POLLING=true, or nodemon --legacy-watch';
+  'Vite, nodemon, webpack, tsc, uvicorn and .NET poll instead. Others need a flag: guard --force-polling, air --build.poll=true or watchexec --poll 500ms. node --watch cannot poll';
+
+interface Drives {
+  isOnWindowsDrive(path: string): boolean;
+}
+
+/** Null if the share can raise events, or has no `watch`. Raising an event takes write access. */
+function reasonToPoll({ host, readonly, watch }: ShareSpec, transport: ShareTransport, drives: Drives): string | null {
+  if (watch !== true) return null;
+  if (transport === '9p') return 'it uses 9p';
+  if (readonly) return 'it is read-only';
+  return drives.isOnWindowsDrive(host) ? 'it is on a Windows drive' : null;
+}
+
+/** The mount points of the node's shares whose `watch` cannot raise events. */
+export function polledShares(record: Pick<NodeRecord, 'spec' | 'shareServers'>, drives: Drives): readonly string[] {
+  const transport = requestedShareTransport(record.spec) ?? recordedShareTransport(record);
+  return record.spec.shares
+    .filter((share) => reasonToPoll(share, transport, drives) !== null)
+    .map(({ guest }) => guest);
+}
 
 /** These fields need work in the guest while no command runs. */
 export function hasWatcher({ shares }: Pick<NodeSpec, 'shares'>): boolean {
   return shares.some(({ watch, cache, guestDirs = [] }) => watch === true || cache === true || guestDirs.length > 0);
 }
 
-/** The part of a kept share that follows from the spec. Raising an event takes write access, and 9p has no events. */
+/** The part of a kept share that follows from the spec. */
 export function declaredShare(
   { host, guest, samePath, readonly, watch, guestDirs = [] }: ShareSpec,
   { shares, disks }: Pick<NodeSpec, 'shares' | 'disks'>,
-  transport: ShareTransport,
+  polled: readonly string[],
 ): Omit<KeptShare, 'tag' | 'identity' | 'isUsable' | 'isCached' | 'gitTag'> {
   const mountPoints = [...shares.map((share) => share.guest), ...disks.map(({ path }) => path)];
   const covered = mountPoints.filter((path) => isBelow(path, guest)).map((path) => path.slice(guest.length + 1));
-  const raisesEvents = watch === true && !readonly && transport !== '9p';
-  return { host, guest, ...(samePath !== undefined && { samePath }), readonly, guestDirs, covered, raisesEvents };
+  const isPolled = polled.includes(guest);
+  const edits = { raisesEvents: watch === true && !isPolled, isPolled };
+  return { host, guest, ...(samePath !== undefined && { samePath }), readonly, guestDirs, covered, ...edits };
 }
 
 /** Notes each share whose `watch` cannot raise events with this transport. */
-export function watchNotices(nodes: readonly SharingNode[], transport: ShareTransport): readonly Notice[] {
+export function watchNotices(
+  nodes: readonly SharingNode[],
+  transport: ShareTransport,
+  drives: Drives,
+): readonly Notice[] {
   const notices = new Map<string, Notice>();
   for (const { spec, at } of nodes) {
-    for (const { guest, readonly, watch } of spec.shares) {
-      if (watch !== true || (transport !== '9p' && !readonly) || notices.has(guest)) continue;
-      const cause = transport === '9p' ? 'it uses 9p' : 'it is read-only';
+    for (const share of spec.shares) {
+      const { guest } = share;
+      const cause = reasonToPoll(share, transport, drives);
+      if (cause === null || notices.has(guest)) continue;
       const message = `host edits raise no file events in the share ${guest} of ${spec.name}, because ${cause}. ${pollingAdvice}`;
       notices.set(guest, { level: 'note', reason: 'share_watch_unavailable', at, message });
     }

@@ -61,7 +61,10 @@ export interface PlanCheckPorts
   readonly events: Pick<EnginePorts['events'], 'emit'>;
   readonly images: Pick<EnginePorts['images'], 'availability' | 'resolve'>;
   readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing' | 'probeShare'>;
-  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace' | 'uid' | 'checkPort'>;
+  readonly resources: Pick<
+    EnginePorts['resources'],
+    'arch' | 'memory' | 'diskSpace' | 'uid' | 'checkPort' | 'isOnWindowsDrive'
+  >;
   readonly shareServers: Pick<EnginePorts['shareServers'], 'find'>;
   readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated'> & {
     readonly features: (arch: PreflightRequest['arch']) => Promise<Result<{ readonly nineP: boolean }>>;

@@ -1,8 +1,8 @@
 // Has the upkeep of a node's shares done before work in its guest: by the node's watcher, or else over a login.
 import { compactScript } from '../../core/guest/scripts.ts';
-import { recordedShareTransport, shareTag, sourceOutput } from '../../core/shares/model.ts';
+import { shareTag, sourceOutput } from '../../core/shares/model.ts';
 import type { UpkeepProblem } from '../../core/shares/upkeep.ts';
-import { cacheLifetimeMs, declaredShare, hasWatcher } from '../../core/shares/watch.ts';
+import { cacheLifetimeMs, declaredShare, hasWatcher, polledShares } from '../../core/shares/watch.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { UpkeepConfig } from '../../ports/shares.ts';
@@ -23,8 +23,11 @@ export async function prepareShares(
   if (record.spec.shares.length === 0 || !guest.ok) return;
   const target = vmTarget(ports.layout, record);
   const config = { ...upkeepConfig(ports, record), login: guest.value };
-  // A watcher cannot refresh a Git directory that is cached.
-  const canWatch = config.shares.every(({ isUsable, isCached, gitTag }) => isUsable && (!isCached || gitTag !== null));
+  // A watcher cannot refresh a Git directory that is cached, or see the edits on a Windows drive.
+  const canWatch = config.shares.every(
+    ({ host, isUsable, isCached, gitTag }) =>
+      isUsable && (!isCached || (gitTag !== null && !ports.resources.isOnWindowsDrive(host))),
+  );
   const asksWatcher = occasion === 'command' && hasWatcher(record.spec) && canWatch;
   let problems = asksWatcher ? await ports.shareWatchers.prepare(target) : null;
   if (problems === null && occasion === 'command' && config.shares.some(({ isCached }) => isCached))
@@ -54,11 +57,12 @@ export function upkeepConfig(ports: EnginePorts, record: NodeRecord): Omit<Upkee
     ...shareServerWarnings(ports, record).map(({ guest }) => guest),
     ...(record.guest?.unmounted ?? []),
   ];
+  const polled = polledShares(record, ports.resources);
   const shares = record.spec.shares.map((share, index) => {
     const cache = runningCache(ports, record, index);
     const identity = record.shareServers?.outputs[sourceOutput(index)];
     return {
-      ...declaredShare(share, record.spec, recordedShareTransport(record)),
+      ...declaredShare(share, record.spec, polled),
       tag: shareTag((record.firstShareTag ?? 0) + index),
       identity: typeof identity === 'string' ? identity : null,
       isUsable: !unusable.includes(share.guest),

@@ -21,6 +21,7 @@ export function createHostResources(): HostResources {
     cpus: availableParallelism,
     cpuIdentity,
     canPing: () => system.canPing(),
+    isOnWindowsDrive: (path) => system.isOnWindowsDrive(path),
     uid: () => process.getuid?.() ?? 0,
     gid: () => process.getgid?.() ?? 0,
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),

@@ -14,9 +14,8 @@ test.each([
   [{}, 'writable'],
   [{ cache: true }, 'writable, cached'],
   [{ cache: true, transport: '9p' }, 'writable, 9p'],
-  [{ watch: true }, 'writable, watched'],
-  [{ watch: true, transport: '9p' }, 'writable, 9p'],
-  [{ watch: true, readonly: true }, 'read-only'],
+  [{ watch: true }, 'writable, with watch'],
+  [{ readonly: true }, 'read-only'],
 ])('a share with %j is shown as "%s"', (options, expected) => {
   const share = { host: '/code', guest: '/src', readonly: false, ...options };
   expect(describeShare(share)).toBe(`shares /code at /src, ${expected}`);

@@ -18,6 +18,7 @@ import {
 } from '../../../core/recovery/evidence.ts';
 import { destructionWarnings, operationNote, recreateWarnings } from '../../../core/report/history.ts';
 import type { NodeStatus, StatusReport } from '../../../core/report/reports.ts';
+import { polledShares } from '../../../core/shares/watch.ts';
 import { accessOf, hasInternet } from '../../../core/spec/nics.ts';
 import type { VmExit } from '../../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord, LabState } from '../../../core/state/model.ts';
@@ -195,6 +196,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
   const isPausedByFault = observedState(evidence) === 'paused' && faults.some(({ kind }) => kind === 'pause');
   const discrepancy = isPausedByFault ? null : describeDiscrepancy(record, evidence, details);
   const ofSessions = evidence.kind === 'running' ? await sessionForwards(ports, state?.lab, record.name) : [];
+  const polled = polledShares(record, ports.resources);
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -214,6 +216,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
       sessionPorts: ofSessions.map(({ guestAddress: _, ...each }) => formatForward(each)),
     }),
     shares: spec.shares,
+    ...(polled.length > 0 && { polledShares: polled }),
     ...(isClosed && { ...accessOf(spec), internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),

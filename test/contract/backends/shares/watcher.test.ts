@@ -101,7 +101,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
       {
         ...{ host: join(folder, 'src'), guest: '/src', readonly: false, guestDirs: [], covered: [], tag: 'share' },
         ...{ identity: `${lstatSync(host('')).dev}:${lstatSync(host('')).ino}`, isUsable: true },
-        ...{ raisesEvents: true, isCached: false, gitTag: null, ...share },
+        ...{ raisesEvents: true, isPolled: false, isCached: false, gitTag: null, ...share },
       },
     ],
     gitEnvironment: { HOME: folder },

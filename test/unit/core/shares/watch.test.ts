@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { declaredShare, hasWatcher, watchNotices } from '../../../../src/core/shares/watch.ts';
+import { declaredShare, hasWatcher, polledShares, watchNotices } from '../../../../src/core/shares/watch.ts';
 
 const shares = [
   { host: '/h/app', guest: '/src', readonly: false, watch: true, guestDirs: ['node_modules'] },
@@ -8,13 +8,14 @@ const shares = [
 ];
 const spec = { name: 'dev', shares, disks: [{ path: '/src/db' }, { path: '/srcs' }] };
 
-test('a watcher knows the directories that other mounts hide, and raises no events on 9p or without write access', () => {
-  expect(shares.map((share) => declaredShare(share, spec, 'virtiofs'))).toMatchObject([
-    { guest: '/src', raisesEvents: true, guestDirs: ['node_modules'], covered: ['data', 'db'] },
-    { guest: '/docs', raisesEvents: false, covered: [] },
-    { guest: '/src/data', raisesEvents: false },
+const drivesWith = (windowsPath) => ({ isOnWindowsDrive: (path) => path === windowsPath });
+
+test('a watcher knows the directories that other mounts hide, and raises no events in a polled share', () => {
+  expect(shares.map((share) => declaredShare(share, spec, ['/docs']))).toMatchObject([
+    { guest: '/src', raisesEvents: true, isPolled: false, guestDirs: ['node_modules'], covered: ['data', 'db'] },
+    { guest: '/docs', raisesEvents: false, isPolled: true, covered: [] },
+    { guest: '/src/data', raisesEvents: false, isPolled: false },
   ]);
-  expect(declaredShare(shares[0], spec, '9p').raisesEvents).toBe(false);
 });
 
 test.each([
@@ -28,11 +29,14 @@ test.each([
 });
 
 test.each([
-  ['virtiofs', ['/docs']],
-  ['9p', ['/src', '/docs']],
-])('with %s, the shares %j get one note, however many nodes have them', (transport, paths) => {
+  ['virtiofs', null, ['/docs']],
+  ['virtiofs', '/h/app', ['/src', '/docs']],
+  ['virtiofs', '/h/data', ['/docs']],
+  ['9p', null, ['/src', '/docs']],
+])('with %s and the Windows directory %s, %j are polled and get one note each', (transport, windows, paths) => {
+  expect(polledShares({ spec, shareServers: { outputs: { transport } } }, drivesWith(windows))).toEqual(paths);
   const nodes = [spec, { ...spec, name: 'other' }].map((each) => ({ spec: each, at: null, record: null }));
-  expect(watchNotices(nodes, transport)).toMatchObject(
+  expect(watchNotices(nodes, transport, drivesWith(windows))).toMatchObject(
     paths.map((path) => ({ reason: 'share_watch_unavailable', message: expect.stringContaining(path) })),
   );
 });

@@ -1,0 +1,47 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+describe.each([['dash'], ['busybox', 'sh']])('the polling variables under %s', (shell, ...args) => {
+  function openGuest(environment: string, pamEnvironment = '') {
+    const etc = temporaryDirectory('paddock-polling-');
+    const file = join(etc, 'environment');
+    mkdirSync(join(etc, 'security'));
+    writeFileSync(file, environment);
+    writeFileSync(join(etc, 'security/pam_env.conf'), pamEnvironment);
+    const functions = readFileSync(join(shippedScripts, 'share-upkeep.sh'), 'utf8').replaceAll('/etc/', `${etc}/`);
+    const run = (call: string): string => {
+      execFileSync(shell, [...args, '-uc', `${functions}\n${call}`]);
+      return readFileSync(file, 'utf8');
+    };
+    return { run, edit: (from, to) => writeFileSync(file, readFileSync(file, 'utf8').replace(from, to)) };
+  }
+
+  test('are added once, on lines of their own, and removed without a trace', () => {
+    const { run } = openGuest('PATH="/usr/bin"');
+    const added = run('add_polling');
+    expect(added.split('\n')).toEqual(
+      expect.arrayContaining(['PATH="/usr/bin"', 'CHOKIDAR_USEPOLLING=1', 'WATCHPACK_POLLING=500']),
+    );
+    expect(run('add_polling')).toBe(added);
+    expect(run('remove_polling')).toBe('PATH="/usr/bin"\n');
+  });
+
+  test('leave out the names that the user has set', () => {
+    const own = 'export CHOKIDAR_USEPOLLING=0\n#CHOKIDAR_INTERVAL=1\n';
+    const added = openGuest(own, 'WATCHPACK_POLLING DEFAULT=false\n').run('add_polling').replace(own, '');
+    expect(added).toContain('CHOKIDAR_INTERVAL=500');
+    expect(added).not.toMatch(/CHOKIDAR_USEPOLLING|WATCHPACK_POLLING/u);
+  });
+
+  test("keep the user's edit, also when the others are removed", () => {
+    const { run, edit } = openGuest('');
+    run('add_polling');
+    edit('CHOKIDAR_INTERVAL=500', 'CHOKIDAR_INTERVAL=50');
+    expect(run('add_polling').match(/CHOKIDAR_INTERVAL=.*/gu)).toEqual(['CHOKIDAR_INTERVAL=50']);
+    expect(run('remove_polling')).toBe('CHOKIDAR_INTERVAL=50\n');
+  });
+});
