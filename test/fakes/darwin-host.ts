@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, vi } from 'vitest';
 
-const darwinPath = `${join(import.meta.dirname, 'darwin')}:${process.env['PATH'] ?? ''}`;
+export const darwinTools = join(import.meta.dirname, 'darwin');
+const darwinPath = `${darwinTools}:${process.env['PATH'] ?? ''}`;
 
 /** Puts the tools on PATH for each test of the current suite. */
 export function useDarwinTools() {

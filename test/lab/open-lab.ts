@@ -17,6 +17,8 @@ import { parseState } from './state/parse-state.ts';
 export interface LabOptions extends HostOptions {
   /** The contents of `paddock.yml` in the working directory. */
   readonly manifest: string;
+  /** Where to create the test directory. */
+  readonly parent?: string;
   /** The name of the lab directory inside the test directory. */
   readonly homeName?: string;
   /** The image cache. Defaults to the cache shared by the real tests. */
@@ -67,7 +69,7 @@ export interface Lab extends Commands {
 /** Opens a lab. Nothing runs in it yet. */
 export function openLab(options: LabOptions): Lab {
   const sourceCache = options.cache ?? prepareMiniImage();
-  const folder = mkdtempSync('/tmp/paddock-lab-');
+  const folder = mkdtempSync(join(options.parent ?? '/tmp', 'paddock-lab-'));
   recordLab(folder);
   const home = join(folder, options.homeName ?? 'home');
   const manifest = join(folder, 'paddock.yml');

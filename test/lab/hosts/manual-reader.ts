@@ -6,7 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
 import { checkout } from '../checkout.ts';
 import { imageCache } from '../images/mini-image.ts';
-import { openLab } from '../open-lab.ts';
+import { type LabOptions, openLab } from '../open-lab.ts';
 
 interface CodeBlock {
   readonly language: string;
@@ -24,6 +24,7 @@ interface ReaderOptions {
   readonly install?: string;
   /** Runs the page in a network namespace. The images are pulled first, because the mirror is outside it. */
   readonly isolateNetwork?: boolean;
+  readonly account?: Pick<LabOptions, 'userId' | 'groupId' | 'parent'>;
 }
 
 const commandTimeoutMs = 30 * 60_000;
@@ -42,10 +43,11 @@ export async function openReader({
   install,
   isolateNetwork = false,
   project = 'project',
+  account,
 }: ReaderOptions) {
   const mirror = await startMirror();
   onTestFinished(() => mirror.close());
-  const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
+  const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork, ...account });
   onTestFinished(() => lab.close());
   // A manifest in the home directory would make it the project of every directory.
   rmSync(lab.manifest);
@@ -55,7 +57,7 @@ export async function openReader({
   for (const [name, source] of Object.entries(directories)) {
     cpSync(source, join(lab.folder, name), { recursive: true, verbatimSymlinks: true });
   }
-  await execa`chown -R ${lab.uid} ${lab.folder}`;
+  await execa`chown -R ${lab.uid}:${lab.gid} ${lab.folder}`;
   const env = {
     ...lab.env,
     PATH: `${bin}:${lab.env['PATH']}`,
@@ -92,7 +94,7 @@ export async function openReader({
     for (const block of blocks) {
       if (block.language === 'yaml') {
         writeFileSync(join(cwd, 'paddock.yml'), block.text);
-        chownSync(join(cwd, 'paddock.yml'), lab.uid, lab.uid);
+        chownSync(join(cwd, 'paddock.yml'), lab.uid, lab.gid);
         continue;
       }
       for (const [line = '', ...quoted] of commandsIn(block)) {
