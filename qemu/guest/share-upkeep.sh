@@ -97,21 +97,36 @@ EOF
 # Every login gets /etc/environment, also that of an editor, and start-up files override it.
 # A variable that the user has set, also by an edit of the block, stays as it is.
 add_polling() {
-  local assignment lines=''
-  ! grep -qsx "# BEGIN $POLLING_MARK" /etc/environment || return 0
+  local assignment lines='' overridden=''
   for assignment in $POLLING_VARIABLES; do
-    grep -qsE "^[[:space:]]*(export )?${assignment%%=*}[=[:space:]]" /etc/environment /etc/security/pam_env.conf ||
+    if grep -hsE "^[[:space:]]*(export )?${assignment%%=*}[=[:space:]]" /etc/environment /etc/security/pam_env.conf | grep -qvx "$assignment"; then
+      ! grep -qsx "$assignment" /etc/environment || overridden="$overridden $assignment"
+    else
       lines="$lines$assignment\n"
+    fi
   done
+  if grep -qsx "# BEGIN $POLLING_MARK" /etc/environment; then
+    # shellcheck disable=SC2086  # one word for each variable
+    [ -z "$overridden" ] || delete_polling_lines $overridden
+    return
+  fi
   [ -z "$(tail -c 1 /etc/environment 2>/dev/null)" ] || echo >>/etc/environment
-  printf '# BEGIN %s\n%b# END %s\n' "$POLLING_MARK" "$lines" "$POLLING_MARK" >>/etc/environment
+  printf '# BEGIN %s\n%b# END %s\n' "$POLLING_MARK" "$lines" "$POLLING_MARK" >>/etc/environment && reload_user_managers
 }
 
 # Keeps the lines of the block that the user has changed or added.
 remove_polling() {
-  grep -qsx "# BEGIN $POLLING_MARK" /etc/environment || return 0
   # shellcheck disable=SC2086  # one word for each variable
-  sed -i "/^# BEGIN $POLLING_MARK\$/,/^# END $POLLING_MARK\$/{$(printf '/^%s$/d;' "# [A-Z]* $POLLING_MARK" $POLLING_VARIABLES)}" /etc/environment
+  ! grep -qsx "# BEGIN $POLLING_MARK" /etc/environment || delete_polling_lines "# [A-Z]* $POLLING_MARK" $POLLING_VARIABLES
+}
+
+delete_polling_lines() {
+  sed -i "/^# BEGIN $POLLING_MARK\$/,/^# END $POLLING_MARK\$/{$(printf '/^%s$/d;' "$@")}" /etc/environment && reload_user_managers
+}
+
+# The manager that Paddock's own login has started passes the file's variables to the user's services.
+reload_user_managers() {
+  systemctl kill --kill-who=main --signal=HUP 'user@*.service' 2>/dev/null || :
 }
 
 # write_git_settings DIGEST [NAME CONTENTS]...: CONTENTS are escaped as for `printf %b`. Git never misses a file that it

@@ -78,23 +78,28 @@ export function declaredShare(
   return { host, guest, ...(samePath !== undefined && { samePath }), readonly, guestDirs, covered, ...edits };
 }
 
-/** Notes each share whose `watch` cannot raise events with this transport. */
-export function watchNotices(
-  nodes: readonly SharingNode[],
+/** Describes each share whose `watch` cannot raise events with this transport, for the first node that has it. */
+export function describePolling<Node extends Pick<SharingNode, 'spec'>>(
+  nodes: readonly Node[],
   transport: ShareTransport,
   drives: Drives,
-): readonly Notice[] {
-  const notices = new Map<string, Notice>();
-  for (const { spec, at } of nodes) {
-    for (const share of spec.shares) {
-      const { guest } = share;
+): readonly { readonly node: Node; readonly message: string }[] {
+  const notes = new Map<string, { node: Node; message: string }>();
+  for (const node of nodes) {
+    for (const share of node.spec.shares) {
       const cause = reasonToPoll(share, transport, drives);
-      if (cause === null || notices.has(guest)) continue;
-      const message = `host edits raise no file events in the share ${guest} of ${spec.name}, because ${cause}. ${pollingAdvice}`;
-      notices.set(guest, { level: 'note', reason: 'share_watch_unavailable', at, message });
+      if (cause === null || notes.has(share.guest)) continue;
+      const message = `host edits raise no file events in the share ${share.guest} of ${node.spec.name}, because ${cause}. ${pollingAdvice}`;
+      notes.set(share.guest, { node, message });
     }
   }
-  return [...notices.values()];
+  return [...notes.values()];
+}
+
+export function watchNotices(nodes: readonly SharingNode[], transport: ShareTransport, drives: Drives): Notice[] {
+  const reason = 'share_watch_unavailable';
+  const notes = describePolling(nodes, transport, drives);
+  return notes.map(({ node, message }) => ({ level: 'note', reason, at: node.at, message }));
 }
 
 /** The paths at which the guest shows a share. */

@@ -12,6 +12,7 @@ import {
 } from '../../core/shares/access.ts';
 import { describeMissingMmap, lowOpenFileWarnings } from '../../core/shares/semantics.ts';
 import { loginIds, recordedShareTransport } from '../../core/shares/model.ts';
+import { describePolling } from '../../core/shares/watch.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
@@ -75,11 +76,12 @@ export async function checkShareTransport(
   const lowLimit = server.ok ? lowOpenFileWarnings(served, server.value) : [];
   for (const each of [...takenUidWarnings(writers, request), ...keptUidWarnings(writers, request), ...lowLimit])
     ports.events.emit({ kind: 'warning', node: null, warning: each });
-  const created = nodes.filter(({ record }) => record === null);
+  const created = failures.length === 0 ? nodes.filter(({ record }) => record === null) : [];
   for (const usedServer of server.ok ? [server.value, null] : [null]) {
     const using = created.filter((node) => served.includes(node) === (usedServer !== null));
-    const text = describeMissingMmap(using, usedServer);
-    if (text !== null && failures.length === 0) ports.events.emit({ kind: 'note', text });
+    const polling = describePolling(using, usedServer === null ? '9p' : 'virtiofs', ports.resources);
+    for (const text of [describeMissingMmap(using, usedServer), ...polling.map(({ message }) => message)])
+      if (text !== null) ports.events.emit({ kind: 'note', text });
   }
   return failures;
 }
