@@ -28,12 +28,16 @@ function becomeMac({ lab, env }) {
 
 async function whileServing({ cwd, run, spawn }) {
   const inNode = async (words) => (await run(`paddock exec ${words}`)).stdout;
-  expect(await inNode("-- sh -c 'id -u; id -g; pwd; stat -f -c %T .'")).toBe(`501\n20\n${cwd}\nv9fs`);
+  expect(await inNode("-- sh -c 'id -u; id -g; pwd; findmnt -fno FSTYPE -T .'")).toBe(`501\n20\n${cwd}\n9p`);
   expect(JSON.parse((await run('paddock status --json')).stdout).nodes).toMatchObject([{ polledShares: ['/src'] }]);
   expect((await run('paddock status')).stdout).not.toContain('watched');
 
-  await inNode('-- systemd-run --user --wait --unit greeting echo from a user unit');
-  expect(await inNode('-- journalctl --user --unit greeting --output cat')).toContain('from a user unit');
+  expect(await inNode('-- systemctl --user is-system-running --wait')).toBe('running');
+  expect(await inNode('-- systemctl --user show-environment')).toContain('CHOKIDAR_USEPOLLING=1');
+  await inNode('-- systemd-run --user --unit greeting echo from a user unit');
+  await expect
+    .poll(() => inNode('-- journalctl --user --unit greeting -o cat'), patience)
+    .toMatch(/^from a user unit/mu);
 
   expect(await inNode('-e CHOKIDAR_USEPOLLING=0 -- printenv CHOKIDAR_USEPOLLING')).toBe('0');
   const vite = spawn('paddock exec -- node_modules/.bin/vite site');

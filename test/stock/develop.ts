@@ -177,7 +177,9 @@ export function createProject({ server, dependencies = {}, files = {} }) {
     '.npmrc': 'audit=false\nfund=false\nupdate-notifier=false\ncache=.npm\noffline=true\n',
     ...files,
   });
-  execFileSync('npm', ['install', '--ignore-scripts', '--offline=false', '--cache=.npm'], { cwd: project });
+  // Without the URLs in the lockfile, the guest's npm would ask the registry for them.
+  const options = ['--ignore-scripts', '--offline=false', '--cache=.npm', '--omit-lockfile-registry-resolved=false'];
+  execFileSync('npm', ['install', ...options], { cwd: project });
   rmSync(join(project, 'node_modules'), { recursive: true });
   cpSync(join(import.meta.dirname, 'echo-server.py'), join(project, 'server.py'));
   const libraries = execFileSync('ldd', ['/bin/cat'], { encoding: 'utf8' }).match(/\/\S+/gu);
@@ -190,7 +192,7 @@ export function createProject({ server, dependencies = {}, files = {} }) {
 async function startGitServer({ lab, cwd, env, run }) {
   await run(`git config --global user.name Tester && git config --global user.email tester@example.test
 git init -q -b main && git add . && git commit -qm First
-git init -q --bare ~/origin && git remote add origin "ssh://10.0.2.2:2222$HOME/origin"
+git init -q --bare ~/origin && git remote add origin "ssh://$(id -un)@10.0.2.2:2222$HOME/origin"
 git config push.default current && git config core.sshCommand 'ssh -o StrictHostKeyChecking=accept-new'
 for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`);
   env.SSH_AUTH_SOCK = join(lab.folder, 'agent');
