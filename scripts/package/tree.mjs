@@ -61,7 +61,8 @@ async function bundle(entry, { work, metadata }) {
     outfile,
     bundle: true,
     platform: 'node',
-    define: { PADDOCK_VERSION: JSON.stringify(metadata.version) },
+    // Some packages pass `import.meta.url` to `createRequire`, which also takes a path.
+    define: { PADDOCK_VERSION: JSON.stringify(metadata.version), 'import.meta.url': '__filename' },
     logLevel: 'error',
   });
   return outfile;
