@@ -4,11 +4,11 @@ import { availableParallelism, constants } from 'node:os';
 import { join } from 'node:path';
 import { cache, root } from './lib/checkout.mjs';
 import { run } from './lib/run.mjs';
-import { durationsFile, elapsedSeconds, formatSeconds, readDurations, saveDurations } from './verify/durations.mjs';
+import { durationsFile, elapsedSeconds, formatSeconds, saveDurations } from './verify/durations.mjs';
 import { parseOptions, usage, UsageError } from './verify/options.mjs';
 import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
-import { fullTierOnlyFiles, selectSuites } from './verify/selection.mjs';
+import { selectSuites } from './verify/selection.mjs';
 import { runStaticChecks } from './verify/static-checks.mjs';
 import { openSystemPath } from './verify/system-path.mjs';
 import { runTests } from './verify/tests.mjs';
@@ -78,15 +78,11 @@ async function verify(options) {
   const { suites, hasStaticChecks } = selectSuites(options);
   const earlier = options.resumeFrom === undefined ? null : findEarlierRun(root, options.resumeFrom);
   const context = { checkout: root, revision: currentRevision(root), resume: options.resume, earlier };
-  const recordsPasses = options.overdueMinutes !== undefined;
-  if (recordsPasses && context.revision.includes('+'))
-    throw new UsageError('--overdue records the commit of each pass, so commit or stash your changes first');
   if (await stage('setup', () => setUp(suites))) {
     if (hasStaticChecks) await runStaticChecks(env, stage);
     if (suites.length > 0) await test(suites, context);
   }
   print(`\n${summary.join('\n')}\n`);
-  if (recordsPasses) recordPasses(suites, context.revision);
   print(`This run: ${formatSeconds(secondsSince(0))}. Results: .cache/verify/${context.revision}/`);
   print(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
   if (!signal.aborted) return totals.failed === 0 ? 0 : 1;
@@ -96,20 +92,10 @@ async function verify(options) {
 
 function updateDurations(options) {
   const { revision } = findEarlierRun(root, options.durationsFrom);
-  if (recordPasses(selectSuites(options).suites, revision) === 0)
-    throw new UsageError(`the commit ${revision} has no durations; run the full tier first`);
-}
-
-/** Returns the number of recorded files. */
-function recordPasses(suites, commit) {
-  const files = suites.flatMap((suite) => (suite.hasLongFiles ? suite.files : []));
-  const count = saveDurations(files, { results: openResults(resultDirectory(root, commit, 'full', env)), commit });
-  const durations = readDurations();
-  const waiting = fullTierOnlyFiles().filter((file) => durations[file]?.passedAt === undefined);
-  print(
-    `Recorded ${count} of ${files.length} files in ${durationsFile}. Files without a recorded pass: ${waiting.length}`,
-  );
-  return count;
+  const files = selectSuites(options).suites.flatMap((suite) => (suite.hasLongFiles ? suite.files : []));
+  const count = saveDurations(files, openResults(resultDirectory(root, revision, 'full', env)));
+  if (count === 0) throw new UsageError(`the commit ${revision} has no durations; run the full tier first`);
+  print(`Recorded ${count} of ${files.length} files in ${durationsFile}.`);
 }
 
 // Each running task listens for both.

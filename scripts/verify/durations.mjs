@@ -1,4 +1,4 @@
-// The times of test files: the checked-in seconds and last pass of each file, and the totals of a run.
+// The times of test files: the checked-in seconds of each file, and the totals of a run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../lib/checkout.mjs';
@@ -10,20 +10,15 @@ const checkedIn = join(root, durationsFile);
 export const readDurations = (path = checkedIn) => JSON.parse(readFileSync(path, 'utf8'));
 
 /** Updates the files that have passed, and drops those that no longer exist. Returns the number of updated files. */
-export function saveDurations(files, { results, commit }, path = checkedIn) {
+export function saveDurations(files, results, path = checkedIn) {
   const durations = readDurations(path);
   const passed = files
     .map((file) => ({ file, result: results.read(file) }))
     .filter(({ result }) => isWholePass(result) && isTimed(result));
   if (passed.length === 0) return 0;
-  for (const { file, result } of passed) {
-    durations[file] = { seconds: Math.ceil(elapsedSeconds([result])), passedAt: result.takenFrom ?? commit };
-  }
+  for (const { file, result } of passed) durations[file] = Math.ceil(elapsedSeconds([result]));
   const kept = Object.keys(durations).filter((file) => existsSync(join(root, file)));
-  const lines = kept
-    .sort()
-    .map((file) => `  "${file}": ${JSON.stringify(durations[file], null, 1).replaceAll(/\s+/gu, ' ')}`);
-  writeFileSync(path, `{\n${lines.join(',\n')}\n}\n`);
+  writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
   return passed.length;
 }
 

@@ -11,7 +11,6 @@ export const usage = `Usage: npm run verify -- [OPTION...] [PATH...]
 
   --release             Run the release tier: more cases, and real guests for each area
   --full                Run the full tier: every suite, with every case
-  --overdue MINUTES     Run the files of the full tier that have waited longest and fit, and record their passes
   --job NAME            Run one job of the full tier: platforms (stock and kvm), or main (everything else)
   --suite NAME[,NAME]   Run only these: ${suiteNames.join(', ')}
   --shard K/N           Run part K of N of the selected files; part 1 has the static checks
@@ -37,24 +36,13 @@ export function parseOptions(args) {
     throw new UsageError('--job selects whole suites; to select suites or paths, use --full instead');
   if (job === 'main') suites.push('static');
   for (const suite of allSuites) if (suite.job === job) suites.push(suite.name);
-  const overdueMinutes = parseOverdue(values);
-  const full = values.full || [job, durationsFrom, overdueMinutes].some((value) => value !== undefined);
-  if (full && values.release)
-    throw new UsageError('--release conflicts with --full, --job, --overdue and --save-durations');
+  const full = values.full || job !== undefined || durationsFrom !== undefined;
+  if (full && values.release) throw new UsageError('--release conflicts with --full, --job and --save-durations');
   let tier = values.release ? 'release' : 'default';
   if (full) tier = 'full';
   const resume = values.resume || resumeFrom !== undefined;
   const paths = positionals.map((path) => relative(root, resolve(root, path)));
-  return { tier, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, overdueMinutes, paths };
-}
-
-function parseOverdue({ overdue, shard, 'save-durations': durationsFrom }) {
-  if (overdue === undefined) return undefined;
-  const minutes = Number(overdue.replace(/m(?:in)?$/u, ''));
-  if (!(minutes > 0)) throw new UsageError(`invalid time "${overdue}"; write --overdue 90 for 90 minutes`);
-  if (shard !== '1/1' || durationsFrom !== undefined)
-    throw new UsageError('--overdue conflicts with --shard and --save-durations');
-  return minutes;
+  return { tier, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, paths };
 }
 
 function parseFlags(args) {
@@ -63,7 +51,6 @@ function parseFlags(args) {
     full: flag,
     help: { ...flag, short: 'h' },
     job: { type: 'string' },
-    overdue: { type: 'string' },
     release: flag,
     resume: flag,
     'resume-from': { type: 'string' },

@@ -22,23 +22,6 @@ export async function runQueue(tasks, { cores, signal }, runTask) {
   await Promise.all(running.values());
 }
 
-/** The time that `runQueue` needs if every task takes its expected time. */
-export function estimateSeconds(tasks, cores) {
-  const waiting = inStartOrder(tasks, cores);
-  const running = [];
-  let nowSeconds = 0;
-  while (waiting.length + running.length > 0) {
-    const index = findStartable(waiting, running, cores);
-    if (index === -1) {
-      nowSeconds = running.sort((a, b) => a.endSeconds - b.endSeconds).shift().endSeconds;
-      continue;
-    }
-    const [task] = waiting.splice(index, 1);
-    running.push({ ...task, endSeconds: nowSeconds + task.seconds });
-  }
-  return nowSeconds;
-}
-
 function inStartOrder(tasks, cores) {
   return [
     ...tasks.filter((task) => task.cores >= cores),

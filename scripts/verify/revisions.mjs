@@ -31,19 +31,11 @@ export function findEarlierRun(checkout, name) {
   return { revision, changed: changedFiles(checkout, revision) };
 }
 
-/** The current commit and its ancestors, the newest first. */
-export function listCommits(checkout) {
-  return git(checkout, 'rev-list', 'HEAD')
-    .trim()
-    .split('\n')
-    .map((commit) => commit.slice(0, commitDigits));
-}
-
 function resolveCommit(checkout, name) {
   return git(checkout, 'rev-parse', '--verify', '--end-of-options', `${name}^{commit}`).slice(0, commitDigits);
 }
 
-/** Recording a pass is no change to the tested code. */
+/** Saving the durations is no change to the tested code. */
 function changedFiles(checkout, commit) {
   const edited = git(checkout, 'diff', '--name-only', '--no-renames', '-z', commit, '--');
   const added = git(checkout, 'ls-files', '--others', '--exclude-standard', '-z');

@@ -1,19 +1,16 @@
 // The test files that a command line selects.
 import { readdirSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { root } from '../lib/checkout.mjs';
 import { readDurations } from './durations.mjs';
 import { UsageError } from './options.mjs';
-import { chooseOverdue } from './overdue.mjs';
-import { listCommits } from './revisions.mjs';
 import { allSuites, isInTier } from './tiers.mjs';
 import { weightOf } from './weights.mjs';
 
 /** The cores of the smallest hosted runner. All machines must agree on the shards, so this host's cores do not count. */
 const shardCores = 2;
 
-export function selectSuites({ tier: requested, suites, shard, paths, overdueMinutes }) {
+export function selectSuites({ tier: requested, suites, shard, paths }) {
   const isUnfiltered = suites.length === 0 && paths.length === 0;
   const unmatched = new Set(paths);
   const selected = [];
@@ -31,22 +28,11 @@ export function selectSuites({ tier: requested, suites, shard, paths, overdueMin
   }
   if (unmatched.size > 0) throw new UsageError(`no test file at ${[...unmatched].join(', ')}`);
   const candidates = selected.flatMap(({ files }) => files);
-  const isOverdue = overdueMinutes !== undefined;
-  const own = isOverdue ? overdueFiles(candidates, overdueMinutes) : filesOfShard(candidates, shard);
+  const own = filesOfShard(candidates, shard);
   for (const suite of selected) suite.files = suite.files.filter((file) => own.has(file));
-  const hasStaticChecks = !isOverdue && shard.index === 1 && (isUnfiltered || suites.includes('static'));
+  const hasStaticChecks = shard.index === 1 && (isUnfiltered || suites.includes('static'));
   if (own.size === 0 && !hasStaticChecks) throw new UsageError('these options select no test file');
   return { suites: selected.filter(({ files }) => files.length > 0), hasStaticChecks };
-}
-
-export function fullTierOnlyFiles() {
-  return allSuites.flatMap((suite) => listTestFiles(suite.name).filter((file) => !isInTier('release', suite, file)));
-}
-
-function overdueFiles(candidates, minutes) {
-  const files = fullTierOnlyFiles().filter((file) => candidates.includes(file));
-  const cores = availableParallelism();
-  return new Set(chooseOverdue(files, { durations: readDurations(), history: listCommits(root), minutes, cores }));
 }
 
 /** Gives each file, the most expensive first, to the shard with the least work. */

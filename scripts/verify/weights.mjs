@@ -43,5 +43,5 @@ export const weights = {
 export function weightOf(file, durations) {
   const weight = {};
   for (const [prefix, row] of Object.entries(weights)) if (file.startsWith(prefix)) Object.assign(weight, row);
-  return { ...weight, seconds: durations[file]?.seconds ?? weight.seconds };
+  return { ...weight, seconds: durations[file] ?? weight.seconds };
 }

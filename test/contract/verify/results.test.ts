@@ -147,20 +147,11 @@ test('each finished test restarts the time limit', async () => {
 test('saved durations come only from passed files, and drop deleted files', () => {
   const results = openResults(temporaryDirectory('paddock-verify-'));
   const path = join(results.directory, 'durations.json');
-  writeFileSync(
-    path,
-    JSON.stringify({ 'README.md': { seconds: 1 }, LICENSE: { seconds: 2, passedAt: 'old' }, deleted: {} }),
-  );
+  writeFileSync(path, JSON.stringify({ 'README.md': 1, LICENSE: 2, deleted: 3 }));
   const pass = { failures: [], skipReasons: [], startedMs: 1000, endedMs: 8500 };
   results.write('README.md', pass);
   results.write('SECURITY.md', { ...pass, takenFrom: 'earlier' });
   results.write('LICENSE', { failures: ['boots'], startedMs: 1000, endedMs: 9000 });
-  expect(saveDurations(['README.md', 'LICENSE', 'SECURITY.md', 'package.json'], { results, commit: 'new' }, path)).toBe(
-    2,
-  );
-  expect(readDurations(path)).toEqual({
-    'README.md': { seconds: 8, passedAt: 'new' },
-    'SECURITY.md': { seconds: 8, passedAt: 'earlier' },
-    LICENSE: { seconds: 2, passedAt: 'old' },
-  });
+  expect(saveDurations(['README.md', 'LICENSE', 'SECURITY.md', 'package.json'], results, path)).toBe(2);
+  expect(readDurations(path)).toEqual({ 'README.md': 8, 'SECURITY.md': 8, LICENSE: 2 });
 });

@@ -88,7 +88,7 @@ test('every weight applies to a file, and every file with Debian guests counts t
 });
 
 test("a recorded duration replaces the suite's rank", () => {
-  const durations = { 'test/stock/a.test.ts': { seconds: 7 } };
+  const durations = { 'test/stock/a.test.ts': 7 };
   expect(weightOf('test/stock/a.test.ts', durations).seconds).toBe(7);
   expect(weightOf('test/stock/b.test.ts', durations).seconds).toBe(weights['test/stock/'].seconds);
 });
