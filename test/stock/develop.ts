@@ -18,7 +18,8 @@ import { publishImage } from './publish.ts';
 
 const page = 'docs/develop.md';
 export const timeoutMs = 120 * 60_000;
-const packages = ['git', 'make', 'nodejs', 'npm', 'docker.io', 'docker-cli'];
+const databaseUrl = 'postgres://postgres@db';
+const packages = ['git', 'make', 'nodejs', 'npm', 'postgresql', 'docker.io', 'docker-cli'];
 
 /** The WebSocket is silent for ten minutes between its two messages. */
 const webClient = `
@@ -72,7 +73,7 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
     expect(end, text).toBeGreaterThan(0);
     let output;
     for (const block of blocks.splice(0, end)) {
-      if (block.language === 'yaml') editVariables(cwd, (vars, node) => addBlock(vars, node, parse(block.text)));
+      if (block.language === 'yaml') editVariables(cwd, (...parts) => addBlock(parse(block.text), ...parts));
       else output = [...(await follow([block])).values()].at(-1);
     }
     return output;
@@ -115,8 +116,22 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
   await followUntil('vm_forward_agent');
   expect((await run('git status --short; git log -1 --format="%an: %s"')).stdout).toBe('Tester: Develop in a node');
   expect((await run('! paddock exec -- git push')).stderr).toContain('Permission denied (publickey');
-  await followUntil('git worktree add');
+  await followUntil('nodename: db');
   expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('Develop in a node\nFirst');
+
+  await followUntil('snapshot save before');
+  editVariables(cwd, (_, node) => node.vm_packages.push('postgresql-client'));
+  await useRepository(reader, '.', proxy, { node: 'db' });
+  await followUntil('git worktree add');
+  expect(reader.transcript.join('\n')).toContain('CREATE TABLE');
+  expect((await run(`paddock exec -- psql ${databaseUrl} -Atc "select to_regclass('orders') is null"`)).stdout).toBe('t');
+  expect([await readPage(), server.child.exitCode]).toEqual(['Welcome, shop', null]);
+  // The rest of the page needs no second guest.
+  await run('paddock destroy db --yes');
+  editVariables(cwd, (vars, _, hosts) => {
+    delete hosts['10.10.10.11'];
+    delete vars.vm_provision;
+  });
 
   await followUntil('git worktree remove');
   expect((await run('cd ../fix && paddock exec -- git branch --show-current')).stdout).toBe('fix');
@@ -141,7 +156,7 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
     // The first node has shown that the whole list works on a new node.
     Object.assign(node, { vm_packages: ['git'], vm_ports: undefined, vm_forward_agent: undefined });
   });
-  await useRepository(reader, '~/sandbox', proxy, '--lab sandbox');
+  await useRepository(reader, '~/sandbox', proxy, { options: '--lab sandbox' });
   await followUntil('git fetch');
   await run('paddock exec dev.sandbox -- git -C shop commit --allow-empty -m Result');
   await followUntil('name: docker');
@@ -167,7 +182,7 @@ export function createProject({ server, dependencies = {}, files = {} }) {
   writeProject(project, {
     '.gitignore': 'node_modules\nroot\n.npm\n',
     'api/note': 'from the host\n',
-    Makefile: `dev:\n\t${server} web.js\n.PHONY: test\ntest:\n\tnode --test name.test.js\n`,
+    Makefile: `dev:\n\t${server} web.js\n.PHONY: test\ntest:\n\tnode --test name.test.js\nmigrate:\n\tpsql ${databaseUrl} -c 'create table orders ()'\n`,
     'package.json': { name: 'shop', dependencies: { 'shop-name': 'file:shop-name', ...dependencies } },
     'shop-name/package.json': { name: 'shop-name', version: '1.0.0' },
     'shop-name/index.js': "module.exports = 'shop';",
@@ -215,22 +230,22 @@ for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`
 }
 
 /** Starts the node without its steps, and replaces its apt sources. */
-async function useRepository({ lab, run }, directory, proxy, options = '') {
+async function useRepository({ lab, run }, directory, proxy, { node = 'dev', options = '' } = {}) {
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
 echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test`;
   writeFileSync(join(lab.folder, 'prepare.sh'), script);
-  await run(`cd ${directory} && paddock up --no-provision ${options} && paddock exec -- sudo sh -e <~/prepare.sh`);
+  await run(`cd ${directory} && paddock up --no-provision ${options} && paddock exec ${node} -- sudo sh -e <~/prepare.sh`);
 }
 
-/** A block has either variables or further steps. */
-function addBlock(vars, node, block) {
+/** A block has further steps, a further node, or variables. */
+function addBlock(block, vars, node, hosts) {
   if (Array.isArray(block)) (vars.vm_provision ??= []).push(...block);
-  else Object.assign(node, block);
+  else Object.assign('10.10.10.11' in block ? hosts : node, block);
 }
 
 function editVariables(directory, edit) {
   const file = join(directory, 'paddock.yml');
   const manifest = parse(readFileSync(file, 'utf8'));
-  edit(manifest.all.vars, manifest.all.hosts['10.10.10.10']);
+  edit(manifest.all.vars, manifest.all.hosts['10.10.10.10'], manifest.all.hosts);
   writeFileSync(file, stringify(manifest));
 }

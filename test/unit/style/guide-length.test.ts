@@ -1,4 +1,4 @@
-// Keeps the guides short. "Where a new fact goes" in CONTRIBUTING.md names the other places for a fact.
+// Keeps the manual short. "Where a new fact goes" in CONTRIBUTING.md names the other places for a fact.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -12,10 +12,16 @@ test.each(guides)('docs/%s has at most 1,300 words', (guide) => {
   expect(countWords(guide), remedy).toBeLessThanOrEqual(1300);
 });
 
-test('the guides have at most 25,000 words in all', () => {
-  const total = guides.reduce((sum, guide) => sum + countWords(guide), 0);
+const written = readdirSync(join(directory, 'reference')).filter((name) => !['codes.md', 'commands.md'].includes(name));
+
+test.each([
+  ['the guides have', 22_110, guides],
+  ['the hand-written reference has', 27_000, written.map((name) => `reference/${name}`)],
+  ['the changelog has', 3000, ['../CHANGELOG.md']],
+])('%s at most %i words', (_, limit, pages) => {
+  const total = pages.reduce((sum, page) => sum + countWords(page), 0);
   expect(total).toBeGreaterThan(0);
-  expect(total, remedy).toBeLessThanOrEqual(25_000);
+  expect(total).toBeLessThanOrEqual(limit);
 });
 
 /** Counts as `wc -w` does, so code blocks and the bars of tables count too. */
