@@ -158,7 +158,7 @@ const keptReasons = {
   in_use: 'a lab or a template uses it',
   other_name: 'another image name refers to it',
   untracked:
-    'a lab created by Paddock 0.1 may need it; run paddock up in each such lab, then paddock image prune --force',
+    'a lab without its own copy may need it; run paddock up in each lab that uses the image, then paddock image prune --force',
 } satisfies Record<KeptFile['reason'], string>;
 
 export function cleanupText(

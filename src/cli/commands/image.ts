@@ -34,7 +34,7 @@ const archOption = { flags: '--arch <arch>', description: 'amd64 or arm64 (defau
 
 const forceOption = {
   flags: '--force',
-  description: 'Also delete files cached by Paddock 0.1, which its labs may still need',
+  description: 'Also delete files whose use is not tracked, which a lab may still need',
 };
 
 const list: Command = {

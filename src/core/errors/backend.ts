@@ -13,9 +13,9 @@ import {
 } from './hints.ts';
 
 const rootShellProblems = {
-  no_device: () => 'an earlier version of Paddock started its VM. Restart the node to add the shell',
+  no_device: () => 'its VM was started without the device for the shell. Restart the node to add it',
   no_service: (run: CommandFormatter) =>
-    `the guest does not run paddock-root-shell.service. It may still be booting. If an earlier version of Paddock created the node, run ${run(['up'])} to install the service. On a guest without systemd, such as local-mini, use the serial console`,
+    `the guest does not run paddock-root-shell.service. It may still be booting. If the service is missing, run ${run(['up'])} to install it. On a guest without systemd, such as local-mini, use the serial console`,
   no_answer: () => 'the guest does not answer. Try again, or look at the serial console',
   paused: () => 'its VM is paused or halted',
 };
@@ -194,9 +194,9 @@ export const qemuTexts = {
   network_outdated: defineError<{ nodes: readonly string[] }>({
     class: 'conflict',
     message: (f, run) =>
-      `the multicast network of Paddock 0.1 is no longer supported, but still has running nodes: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
+      `these nodes run on a multicast network, which cannot reach the switch: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
     next: () => [['stop']],
-    explanation: 'Nodes that Paddock 0.1 started cannot reach the switch. Run paddock stop, then paddock start.',
+    explanation: 'Nodes that run on a multicast network cannot reach the switch. Run paddock stop, then paddock start.',
   }),
   faults_need_switch: defineError({
     class: 'conflict',
@@ -243,7 +243,7 @@ export const qemuTexts = {
       [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
     ],
     explanation:
-      'The root shell needs a running guest with systemd. A node from Paddock 0.5 or earlier needs up, and a restart if it was running.',
+      'The root shell needs a running guest with systemd. If the guest lacks the service, run up. If the VM lacks the device, restart the node.',
   }),
   root_shell_lost: defineError<{ node: string }>({
     class: 'conflict',

@@ -54,7 +54,7 @@ export const nodeSelectionTexts = {
       `group ${f.group} is in the manifest, but the lab has not recorded it. ${f.members.length === 0 ? 'Run' : `Name its nodes (${f.members.join(', ')}), or run`} up to record the groups`,
     next: () => [['up']],
     explanation:
-      'The group was added after the last up, or an older Paddock created the lab. Name the nodes, or run up to record the groups.',
+      'The group was added after the last up, or the lab has no recorded groups. Name the nodes, or run up to record the groups.',
     commands: ['up', 'groups'],
   }),
 };

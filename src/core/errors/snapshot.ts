@@ -132,7 +132,7 @@ export const savedVmTexts = {
       'A shared directory or the accelerator prevents saving memory. Stop the node, or save a snapshot with --disk-only.',
     details: [
       'A 9p share is unmounted during the save. End the program that the error names, or make it leave the share.',
-      'virtiofs shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. Restart a node that older versions started.',
+      'virtiofs shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. After an upgrade of QEMU, virtiofsd or Paddock, restart the node.',
       'A program that has a shared file open for writing, or mapped with a shared, writable mmap, could overwrite newer data after a load. Stop that program first. A file that is open only for appending, as with >>, is safe.',
       'suspend checks all nodes before it suspends any.',
     ],

@@ -100,7 +100,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   ipv6_port_taken:
     'The forward works on 127.0.0.1, but another program has the same port on ::1, which many clients try first for localhost. Connect to 127.0.0.1, or stop that program and run paddock up NODE.',
   relay_replaced:
-    'Paddock replaced the process that serves the TCP forwards of the node, because it did not respond, or because an earlier release started it and it lacks a feature that the manifest now uses. The node kept running, but clients must connect again.',
+    'Paddock replaced the process that serves the TCP forwards of the node, because it did not respond, or because it lacked a feature that the manifest now uses. The node kept running, but clients must connect again.',
   server_on_loopback:
     'A forward leads to a port on which the guest listens only on 127.0.0.1 or ::1. Name localhost in the entry of vm_ports, as in "3000:localhost:3000".',
   no_memory_headroom:
@@ -172,7 +172,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_ids_not_mapped:
     "The share's server does not map the login user's current IDs to yours. To map them, run paddock restart NODE.",
   share_cached:
-    'An earlier release started the node with a cache that can hide host edits from a running program, also in a Git directory. Run paddock restart NODE.',
+    'The node was started with a cache that can hide host edits from a running program, also in a Git directory. Run paddock restart NODE.',
   share_open_file_limit:
     "The share's server is near its limit of open files, or that limit is low for a cached share. Raise the hard limit of your shell with sudo prlimit --pid $$ --nofile=:524288, then run paddock restart NODE.",
   share_server_exited:

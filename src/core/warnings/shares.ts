@@ -41,7 +41,7 @@ export const shareWarningTexts = {
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
     `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
   share_cached: (f: OnNode, run: CommandFormatter) =>
-    `shares: an earlier release started the node with a cache that can hide host edits, so Git in the node can lose commits. To end that, run ${run(['restart', f.node])}`,
+    `shares: the node was started with a cache that can hide host edits, so Git in the node can lose commits. To end that, run ${run(['restart', f.node])}`,
   share_open_file_limit(f: LowLimit | NearLimit, run: CommandFormatter) {
     if (!('nodes' in f))
       return `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". ${raiseLimit(f.limit)}, and then ${run(['restart', f.node])}`;

@@ -127,7 +127,7 @@ const keptImages: LabelSet<KeptFile['reason']> = {
     in_use: 'A lab still uses the file. Destroy its nodes, then run paddock image prune.',
     other_name: 'Another image name refers to the file. To delete the file, remove that name too.',
     untracked:
-      'A lab from Paddock 0.1 may need the file. Run paddock up in each such lab, then paddock image prune --force.',
+      'A lab without its own copy may need the file. Run paddock up in each lab that uses the image, then paddock image prune --force.',
   },
 };
 
