@@ -1,6 +1,6 @@
 // The commands `attach` and `forget`, which edit the record of a lab's project.
 import { existsSync, statSync } from 'node:fs';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { RemoteRecord } from '../core/remote/record.ts';
 import { directories, labRegistry } from './compose.ts';
 import type { Environment } from './environment.ts';
@@ -31,8 +31,7 @@ export async function attachLab(location: Location, name: string, directory: str
   if (!labs.ok) return labs;
   const lab = labs.value.select(name);
   if (!lab.ok) return lab;
-  if (!existsSync(directory) || !statSync(directory).isDirectory())
-    return fail(failure('usage_error', { problem: `${directory}: not a directory` }));
+  if (!existsSync(directory) || !statSync(directory).isDirectory()) return usageError(`${directory}: not a directory`);
   const project = directories.realPath(directory);
   const previous = lab.value.recorded ?? lab.value.project;
   const present = labs.value.at(project);

@@ -1,5 +1,5 @@
 // The part of the composition root that the selection of a lab needs. The other ports depend on that selection.
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { createManifestFiles } from '../host/files/inputs.ts';
 import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { createLayout, userHome } from '../host/state/layout.ts';
@@ -20,8 +20,7 @@ export function composeState({
 }: LabLocation): Result<Pick<LabPorts, 'layout' | 'identifiers' | 'processes' | 'store'>> {
   // An empty value is usually a bug in a script. Falling back to the default could purge the wrong lab.
   if (home === null && env['PADDOCK_HOME'] === '') {
-    const problem = 'PADDOCK_HOME is set but empty; unset it or specify a directory';
-    return fail(failure('usage_error', { problem }));
+    return usageError('PADDOCK_HOME is set but empty; unset it or specify a directory');
   }
   const layout = createLayout({ env, home: selected?.home ?? home, cwd, uid: process.getuid?.() ?? 0 });
   if (!layout.ok) return layout;

@@ -7,7 +7,7 @@ import { isListing, listingPipe, readListing } from '../convert/inventory/listin
 import type { Inventory } from '../convert/inventory/model.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { translateInventory } from '../convert/inventory/translate.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { inspectPath, listNames } from './adapters.ts';
 import { readPipedInput } from './compose.ts';
 import { userHome } from './compose.ts';
@@ -23,8 +23,7 @@ export async function convertInventory(
 ): Promise<Result<InventoryConversion>> {
   const { manifest, playbooks, replaces } = request;
   const missing = playbooks?.find((path) => inspectPath(path)?.kind !== 'file');
-  if (missing !== undefined)
-    return fail(failure('usage_error', { problem: `--playbook ${missing}: expected a readable file` }));
+  if (missing !== undefined) return usageError(`--playbook ${missing}: expected a readable file`);
   const existing = inspectPath(manifest) === null ? null : await loadManifest(ports, { file: manifest, cwd });
   if (existing?.ok === false && !replaces) return fail(failure('manifest_exists', { path: manifest }));
   const { resources } = await ports.inspection();

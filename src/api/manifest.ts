@@ -1,7 +1,7 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { basename, isAbsolute, resolve } from 'node:path';
 import { isBelow } from '../core/base/paths.ts';
-import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result, type Failed, usageError } from '../core/errors/result.ts';
 import { describeDefaultUserSettings } from '../core/guest/cloud-config.ts';
 import { type UserData, userDataKind } from '../core/guest/cloud-init.ts';
 import { normalizeImage } from '../core/image/selector.ts';
@@ -147,7 +147,7 @@ export async function loadManifestOrApplied(
   const { image } = state.value.lab.envelope;
   if (desired.failures.some((each) => 'imageOverride' in each && each.imageOverride !== image)) {
     const problem = `no manifest found, so --image and ${imageVariable} cannot change the lab's image ${image}; pass -f FILE`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
   return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { isAtOrBelow } from '../core/base/paths.ts';
 import type { NodeName } from '../core/base/primitives.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import { type NodeDisks, withPersistenceOf } from '../core/state/disks.ts';
 import { directories } from './compose.ts';
@@ -71,8 +71,7 @@ export async function requireNothingPending(ports: LabPorts, query: Query): Prom
     own.map(({ spec }) => spec),
   );
   if (isDeepStrictEqual(withPersistenceOf(planned, manifestNodes).nodes, planned.nodes)) return pending;
-  const problem = "the lab's manifest has persistent disks that up has not applied; pass that manifest with -f FILE";
-  return fail(failure('usage_error', { problem }));
+  return usageError("the lab's manifest has persistent disks that up has not applied; pass that manifest with -f FILE");
 }
 
 /** The manifest that last changed the lab. Unless that is a file of the lab's project, the project's manifest follows. */

@@ -1,6 +1,6 @@
 // `up --from`: finds and opens the lab whose disks a new lab starts from.
 import { resolve } from 'node:path';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
 import { checkSource, copyForManifest } from '../engine/commands/copies/up-from.ts';
 import { converge } from '../engine/commands/nodes/apply.ts';
@@ -20,7 +20,7 @@ export async function convergeFrom(
   request: PlannedRequest,
   context: OperationContext,
 ): Promise<Result<OperationReport>> {
-  if (request.desired === null) return fail(failure('usage_error', { problem: 'up --from needs a manifest' }));
+  if (request.desired === null) return usageError('up --from needs a manifest');
   const lab = await selectSource(from, context);
   if (!lab.ok) return lab;
   const opened = await context.contextOf(lab.value).ports();
@@ -78,8 +78,7 @@ async function selectSource(from: string, { env, cwd, selected }: OperationConte
     if (!named.ok) return named;
     lab = { ...labAt(named.value.home), name: from, selectedBy: 'name' };
   }
-  const refuse = (problem: string): Result<never> =>
-    fail(failure('usage_error', { problem: `--from ${from}: ${problem}` }));
+  const refuse = (problem: string): Result<never> => usageError(`--from ${from}: ${problem}`);
   if (selected && directories.realPath(selected.home) === directories.realPath(lab.home))
     return refuse('a lab cannot start from itself. Name another lab, or omit --from');
   const remote = await labRegistry.readRemote(lab.home);

@@ -1,6 +1,6 @@
 // Applies `vm_forward_agent`, `vm_auto_ports` and the `workdir` of a share to the session of a caller.
 import { randomBytes } from 'node:crypto';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import { enterWorkdir, findWorkdirShare } from '../core/guest/workdir.ts';
 import type { GuestAccess } from '../engine/commands/guests/access.ts';
@@ -32,7 +32,7 @@ export async function forUserSession(
     return checked.ok ? ok(atHome) : checked;
   }
   const undecodable = describeUndecodableDirectory(context.cwd);
-  if (undecodable !== null) return fail(failure('usage_error', { problem: undecodable }));
+  if (undecodable !== null) return usageError(undecodable);
   const { guest, problem } = share;
   if (problem === undefined) return ok({ ...atHome, enterDirectory: enterWorkdir(share, directory) });
   const next = [['restart', node]];

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { resolve } from 'node:path';
 import { parseEnv } from 'node:util';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { readPipedInput } from './compose.ts';
 import type { Environment } from './environment.ts';
 
@@ -30,13 +30,10 @@ export async function readVariables(
   }
   for (const assignment of assignments) {
     const [name = '', ...parts] = assignment.split('=');
-    if (!validName.test(name))
-      return fail(failure('usage_error', { problem: `-e takes NAME[=VALUE], and ${nameRule}` }));
+    if (!validName.test(name)) return usageError(`-e takes NAME[=VALUE], and ${nameRule}`);
     const value = parts.length === 0 ? context.env[name] : parts.join('=');
     if (typeof value !== 'string')
-      return fail(
-        failure('usage_error', { problem: `-e ${name}: the variable is not set. Export it, or use -e ${name}=VALUE` }),
-      );
+      return usageError(`-e ${name}: the variable is not set. Export it, or use -e ${name}=VALUE`);
     entries.push([name, value]);
   }
   return ok(Object.fromEntries(entries));

@@ -3,7 +3,7 @@ import type { OperationContext } from '../api/context.ts';
 import type { Environment } from '../api/environment.ts';
 import { suggestedManifest } from '../api/operations.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import { fail, type Failed, failure, type Failure } from '../core/errors/result.ts';
+import type { Failed, Failure } from '../core/errors/result.ts';
 import type { CallName } from '../core/traits.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
@@ -104,10 +104,6 @@ export interface StreamOutcome {
 export interface OutputChunk {
   readonly to: 'stdout' | 'stderr';
   readonly text: string;
-}
-
-export function usageError(problem: string): Failed {
-  return fail(failure('usage_error', { problem }));
 }
 
 export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {

@@ -2,7 +2,7 @@
 import { labRegistry } from '../api/compose.ts';
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf } from '../api/operations.ts';
-import { fail, type Failed, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, type Failed, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { notFoundStatus } from '../core/guest/session.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import type { CommandResult, Invocation, OptionSpec } from './command.ts';
@@ -73,8 +73,7 @@ export async function missingCommand(
       return fail(failure('usage_error', { problem, alternatives: [asGuestCommand] }));
     }
   }
-  const problem = 'missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>';
-  return fail(failure('usage_error', { problem }));
+  return usageError('missing required argument. Usage: exec [node] -- <command...>, or exec --all -- <command...>');
 }
 
 /** The names of the lab's groups and nodes. Empty if they cannot be read. */

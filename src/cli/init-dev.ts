@@ -6,12 +6,12 @@ import { noServer, requestedServer } from '../api/remote/locate.ts';
 import { findCheckout } from '../api/selection/project.ts';
 import { isBelow } from '../core/base/paths.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
-import { ok, type Result } from '../core/errors/result.ts';
+import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { projectManifest } from '../core/manifest/presets.ts';
 import type { FoundDirectory } from '../core/manifest/project-tools.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { describeOldGit, imageWithNewGit } from '../core/shares/git-formats.ts';
-import { type Invocation, usageError } from './command.ts';
+import type { Invocation } from './command.ts';
 import { type NewManifest, projectImage, readSettings } from './init-settings.ts';
 
 /** Leaves room below the limit of a share for the user's own entries. */

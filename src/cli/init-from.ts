@@ -2,11 +2,11 @@
 import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../api/convert.ts';
 import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
 import { providers } from '../convert/vagrant/recording.ts';
-import { type Invocation, usageError } from './command.ts';
+import type { Invocation } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
 import { manifestOfInventory } from './init-inventory.ts';

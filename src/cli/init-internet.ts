@@ -1,11 +1,11 @@
 // `init --internet`: reads the option, and warns about a listed server in the lab's subnet.
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion } from '../convert/inventory/placement.ts';
-import { ok, type Result } from '../core/errors/result.ts';
+import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
 import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
 import { adviseOnOverlap, describeOverlap } from '../core/network/subnet-overlap.ts';
-import { type Invocation, usageError } from './command.ts';
+import type { Invocation } from './command.ts';
 import { listOption } from './options.ts';
 
 const openWords = [...trueWords, '1', 'open', 'all', '*'];

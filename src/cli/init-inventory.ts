@@ -8,10 +8,10 @@ import { describeFindings, findingLines, findingsJson, foldFindings } from '../c
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { exitCodes } from '../core/errors/classes.ts';
-import { all, ok, type Result } from '../core/errors/result.ts';
+import { all, ok, type Result, usageError } from '../core/errors/result.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
-import { type Invocation, usageError } from './command.ts';
+import type { Invocation } from './command.ts';
 import { internetOption, overlapWarnings } from './init-internet.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';

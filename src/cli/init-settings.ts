@@ -1,7 +1,7 @@
 // Reads the options of `init`, and builds the manifest of a preset.
 import { downloadedImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
 import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
 import {
@@ -16,7 +16,7 @@ import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { parseImageSelector } from '../core/image/selector.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
-import { type Invocation, usageError } from './command.ts';
+import type { Invocation } from './command.ts';
 import { listOption, textOption } from './options.ts';
 
 const noPosition = { file: '', line: 1, column: 1 };

@@ -1,6 +1,6 @@
 // Options and arguments that several commands share.
 import { isAbsolute, resolve } from 'node:path';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import { parseTimeout } from '../core/provision/model.ts';
 import type { ArgumentSpec, Command, Invocation, OptionSpec } from './command.ts';
@@ -110,7 +110,7 @@ export function parallelLimit(invocation: Invocation): Result<number | undefined
   const count = textOption(invocation, 'parallel');
   if (count === null) return ok(undefined);
   if (/^[1-9]\d{0,3}$/.test(count)) return ok(Number(count));
-  return fail(failure('usage_error', { problem: `--parallel ${count}: expected a whole number from 1 to 9999` }));
+  return usageError(`--parallel ${count}: expected a whole number from 1 to 9999`);
 }
 
 /** Reads `--timeout` in seconds. Null if the option is absent. */
@@ -118,7 +118,7 @@ export function timeoutOption(invocation: Invocation): Result<number | null> {
   const text = textOption(invocation, 'timeout');
   const seconds = text === null ? null : parseTimeout(text);
   if (text === null || seconds !== null) return ok(seconds);
-  return fail(failure('usage_error', { problem: `--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h` }));
+  return usageError(`--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h`);
 }
 
 /** Returns the node names on the command line, or null for all nodes. */
@@ -155,5 +155,5 @@ export function requestedArch(invocation: Invocation): Result<'amd64' | 'arm64' 
   if (text === null) return ok(null);
   if (text === 'amd64' || text === 'x86_64') return ok('amd64');
   if (text === 'arm64' || text === 'aarch64') return ok('arm64');
-  return fail(failure('usage_error', { problem: `--arch ${JSON.stringify(text)}: expected amd64 or arm64` }));
+  return usageError(`--arch ${JSON.stringify(text)}: expected amd64 or arm64`);
 }

@@ -2,7 +2,7 @@
 // history cannot tell, because a clone has none, and an `up` that changes no node adds nothing to it.
 import { choosesLocalTasks } from '../../core/ansible/rehearsal.ts';
 import { describeFailures } from '../../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { rehearsalMarker } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
@@ -45,7 +45,7 @@ export function requireLocalTasks(manifest: LoadedManifest, marked: string | nul
   if (marked === null || marked === path || rehearsalPath(manifest) !== null) return ok(undefined);
   const name = (file: string): string => (file === '-' ? 'the manifest from stdin' : file);
   const problem = `this lab has vm_ansible.local_tasks from ${name(marked)}, but ${name(path)} lacks it, so tasks could act on this computer. Use the first manifest, or set local_tasks in the second`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(problem);
 }
 
 /** Runs a command that applies the manifest or its steps. */

@@ -1,5 +1,5 @@
 // Operations that inject faults into VMs, and that heal faults.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { FaultReport } from '../../core/report/reports.ts';
 import type { DiskFault, VmFault } from '../../core/state/vm-faults.ts';
 import { type OperationContext, withPorts } from '../context.ts';
@@ -27,10 +27,10 @@ export async function injectDiskFault(
 function readDiskFault({ disk: path, stall, errors, iops }: DiskFaultRequest): Result<DiskFault> {
   const disk = path.replace(/(?<=.)\/+$/u, '');
   if ([stall, errors, iops !== undefined].filter(Boolean).length !== 1)
-    return fail(failure('usage_error', { problem: 'a disk fault needs exactly one of --stall, --errors and --iops' }));
+    return usageError('a disk fault needs exactly one of --stall, --errors and --iops');
   if (iops === undefined) return ok({ kind: stall === true ? 'disk_stall' : 'disk_errors', disk });
   if (Number.isInteger(iops) && iops >= 1 && iops <= maxIops) return ok({ kind: 'disk_iops', disk, iops });
-  return fail(failure('usage_error', { problem: `--iops ${iops}: expected a whole number from 1 to ${maxIops}` }));
+  return usageError(`--iops ${iops}: expected a whole number from 1 to ${maxIops}`);
 }
 
 export function pause(

@@ -1,6 +1,6 @@
 // The operation of `paddock changes`.
 import type { ChangesReport } from '../../core/changes/report.ts';
-import { fail, failure, type Result } from '../../core/errors/result.ts';
+import { type Result, usageError } from '../../core/errors/result.ts';
 import type { ChangesOptions } from '../../engine/commands/guests/changes.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { type NodesRequest, selectNodes } from './nodes.ts';
@@ -17,12 +17,10 @@ export async function findGuestChanges(
   const { save, since, until, compare, all, patch, showPrivate, ignore = [] } = request;
   const { recordNamePattern } = await import('../../core/changes/record.ts');
   if (save !== undefined && until !== undefined)
-    return fail(
-      failure('usage_error', { problem: '--save records the running guests, so it cannot be used with --until' }),
-    );
+    return usageError('--save records the running guests, so it cannot be used with --until');
   if (save !== undefined && !recordNamePattern.test(save)) {
     const problem = `invalid record name ${JSON.stringify(save)}. Use up to 64 letters, digits and underscores, with . + or - between them`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;

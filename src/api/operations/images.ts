@@ -1,5 +1,5 @@
 // Operations on the image cache, which all labs of a host share.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { CacheCleanup, ImageAvailability, ImageListing, StoredImage } from '../../core/image/records.ts';
 import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
@@ -117,7 +117,7 @@ export function buildImage(
 export function importImage(request: ImportImageRequest, context: OperationContext): Promise<Result<CachedImage>> {
   return withCache(request, context, async ({ images, arch, hostArch, fetchRequest }) => {
     if (isChecksum(request.name) && (request.checksum ?? request.name) !== request.name)
-      return fail(failure('usage_error', { problem: '--name and --sha256 give different checksums' }));
+      return usageError('--name and --sha256 give different checksums');
     const boot =
       request.boot ?? (('url' in request && !isChecksum(request.name)) || arch === 'arm64' ? 'uefi' : undefined);
     const imported =

@@ -1,6 +1,6 @@
 // Operations that change a lab without applying a manifest.
 import { commandLine, withoutApproval } from '../../core/command-line.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
 import type { Preview } from '../../engine/runtime/mutation.ts';
@@ -88,8 +88,7 @@ export async function resume(
 ): Promise<Result<ChangeResult>> {
   const { keepClock = false, setClock = false, wait = true } = request;
   if (setClock && (keepClock || !wait)) {
-    const problem = `${keepClock ? '--keep-clock' : '--no-wait'} cannot be used with --set-clock`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(`${keepClock ? '--keep-clock' : '--no-wait'} cannot be used with --set-clock`);
   }
   return changeNodes(request, context, async (ports, scope) => {
     const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');

@@ -1,5 +1,5 @@
 // Operations on the networks of a lab.
-import { fail, failure, type Result } from '../../core/errors/result.ts';
+import { type Result, usageError } from '../../core/errors/result.ts';
 import type { NetworkFault } from '../../core/state/network-faults.ts';
 import type { CaptureReport } from '../../engine/commands/network/capture.ts';
 import type { FaultChange } from '../../engine/commands/network/faults.ts';
@@ -32,10 +32,8 @@ interface Faults {
 
 export async function partition(request: PartitionRequest, context: OperationContext): Promise<Result<Faults>> {
   const { network, from = null, oneWay = false, linkDown = false } = request;
-  if (oneWay && from === null)
-    return fail(failure('usage_error', { problem: '--one-way needs --from; for every other node, use --from all' }));
-  if (linkDown && from !== null)
-    return fail(failure('usage_error', { problem: '--link-down disconnects every peer; omit either it or --from' }));
+  if (oneWay && from === null) return usageError('--one-way needs --from; for every other node, use --from all');
+  if (linkDown && from !== null) return usageError('--link-down disconnects every peer; omit either it or --from');
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
   const peers = await selectNodes({ nodes: from }, context);

@@ -1,5 +1,5 @@
 // Operations that look up the host ports of a node's forwards.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
 import {
   type ForwardList,
@@ -58,7 +58,7 @@ export async function listOpenForwards(
 /** Only a remote lab has a tunnel. */
 export function refuseTunnel(_request: NodesRequest, context: OperationContext): Promise<Result<null>> {
   const problem = 'the lab is on this machine, so its forwards need no tunnel; to list them, run port NODE in this lab';
-  return withPorts(context, () => Promise.resolve(fail(failure('usage_error', { problem }))));
+  return withPorts(context, () => Promise.resolve(usageError(problem)));
 }
 
 function parseGuestPort(text: string, defaultProtocol: Protocol = 'tcp'): Result<GuestPort> {
@@ -66,5 +66,5 @@ function parseGuestPort(text: string, defaultProtocol: Protocol = 'tcp'): Result
   const guestPort = Number(digits);
   if (guestPort >= 1 && guestPort <= 65_535) return ok({ guestPort, protocol: protocol === 'udp' ? 'udp' : 'tcp' });
   const problem = `invalid guest port ${JSON.stringify(text)}; expected a port from 1 to 65535, such as 5432 or 5353/udp`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(problem);
 }

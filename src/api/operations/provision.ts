@@ -1,5 +1,5 @@
 // The operation that runs the provisioning steps of a manifest.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import { expandGroups } from '../../core/manifest/groups.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { loadManifest } from '../manifest.ts';
@@ -21,9 +21,9 @@ interface ProvisionRequest extends ManifestRequest, ChangeRequest {
 export async function provision(request: ProvisionRequest, context: OperationContext): Promise<Result<Applied>> {
   const { file = null, nodes = null, step = null, markDone = false, parallel, args = [], terminal } = request;
   if (args.length > 0 && (step === null || markDone))
-    return fail(failure('usage_error', { problem: "Ansible's arguments need --step NAME, without --mark-done" }));
+    return usageError("Ansible's arguments need --step NAME, without --mark-done");
   const addedArguments = args.length > 0 ? args : undefined;
-  if (markDone && step === null) return fail(failure('usage_error', { problem: 'name the step to mark as done' }));
+  if (markDone && step === null) return usageError('name the step to mark as done');
   return withPorts(context, async (ports) => {
     const manifest = await loadManifest(ports, { file, cwd: context.cwd });
     if (!manifest.ok) return manifest;

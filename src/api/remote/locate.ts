@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { NextCommand } from '../../core/errors/classes.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { RemoteRecord } from '../../core/remote/record.ts';
 import { parseServer } from '../../core/remote/server.ts';
 import { directories, labRegistry } from '../compose.ts';
@@ -25,8 +25,7 @@ export function requestedServer(option: string | null, env: Env): Result<string 
   const text = option ?? env['PADDOCK_REMOTE'];
   if (text === undefined) return ok(null);
   if (text !== '') return parseServer(text, option === null ? 'PADDOCK_REMOTE' : 'server');
-  const problem = `PADDOCK_REMOTE is set but empty; unset it, or set it to ${noServer} for this machine`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(`PADDOCK_REMOTE is set but empty; unset it, or set it to ${noServer} for this machine`);
 }
 
 /** Adds `remote` to a lab that is on a server, or that would be created there. */

@@ -1,5 +1,5 @@
 // Decides where each operation of a remote lab runs. Most run on the server; those below also work on this machine.
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { type NameWith, traits } from '../../core/traits.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { labRegistry } from '../compose.ts';
@@ -70,7 +70,7 @@ async function run<Name extends OperationName>(
 ): Promise<Result<ResultOf<Name> | null>> {
   if (traits[name].runsOn === 'client') return localOperations[name](request, context);
   if ('fromLab' in request && request.fromLab !== undefined)
-    return fail(failure('usage_error', { problem: 'a lab on a server cannot start from another lab. Omit --from' }));
+    return usageError('a lab on a server cannot start from another lab. Omit --from');
   // A suggestion is not worth another attempt to connect.
   if (name === 'manifest path' && lab.connection.hasFailed) return ok({ file: null });
   const own = await requireOwnLab(lab, name);

@@ -1,6 +1,6 @@
 // `attach` and `forget` for remote labs. Both need the server's word that the lab exists, or that it is gone.
 import type { Uuid } from '../../core/base/primitives.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { isReplaced, remoteLabsDirectory, type RemoteRecord, usedRecord } from '../../core/remote/record.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
@@ -24,9 +24,7 @@ export async function attachServer(
   const server = requestedServer(option, labs.value.all.some((lab) => lab.name === name) ? {} : env);
   if (!server.ok) return server;
   if (server.value === null || server.value === noServer)
-    return nameOnServer === null
-      ? ok(undefined)
-      : fail(failure('usage_error', { problem: '--as needs --remote SERVER' }));
+    return nameOnServer === null ? ok(undefined) : usageError('--as needs --remote SERVER');
   const lab = labs.value.select(name, { allowNew: true });
   if (!lab.ok) return lab;
   const named = labs.value.select(nameOnServer ?? name, { allowNew: true });
@@ -39,13 +37,12 @@ export async function attachServer(
   const record = { server: server.value, name: nameOnServer ?? known.value?.name ?? name, inUse: true };
   if (known.value?.inUse === true && known.value.name !== record.name) {
     const problem = `lab ${name} is already lab ${known.value.name} of ${known.value.server}; choose another name for --as`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   // Purging either of two local names for one lab would delete the nodes of the other.
   for (const [other, otherRecord] of await otherRemoteLabs(env, name)) {
     if (!otherRecord.inUse || otherRecord.name !== record.name) continue;
-    const problem = `lab ${record.name} of the server is this machine's lab ${other}; attach that lab instead`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(`lab ${record.name} of the server is this machine's lab ${other}; attach that lab instead`);
   }
   const found = await findOnServer(environment, record);
   if (!found.ok) return found;
@@ -56,7 +53,7 @@ export async function attachServer(
     return written.ok && labId !== null ? reclaimPasswords(home, env, labId) : written;
   }
   const problem = `${record.server} has no lab named ${record.name}; its labs are the directories in ~/${remoteLabsDirectory}`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(problem);
 }
 
 /**

@@ -1,6 +1,6 @@
 // `tunnel`: mirrors the TCP forwards of a remote lab on this machine's loopback interface, as they come and go.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { OpenForward } from '../../engine/commands/network/port.ts';
 import type { OperationContext } from '../context.ts';
 import type { RequestOf } from '../operations.ts';
@@ -32,8 +32,7 @@ export async function serveTunnel(
   for (const { node, guestPort } of forwards.value.filter(isUdp))
     note(`note: ${node}: ${guestPort}/udp is not tunneled, because SSH carries only TCP`);
   if (forwards.value.every(isUdp)) {
-    const problem = 'no TCP forward is open; add one to vm_ports and run up in this lab';
-    return fail(failure('usage_error', { problem }));
+    return usageError('no TCP forward is open; add one to vm_ports and run up in this lab');
   }
 
   const tunnels = new Tunnels(lab, context, note);

@@ -1,7 +1,7 @@
 // Opens a lab as its owner, for the commands that root may run on behalf of another user.
 import { stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { dropPrivileges, type RootShell, rootShell } from '../adapters.ts';
 import { compose } from '../compose.ts';
 import type { Environment, LabPorts, SelectedLab } from '../environment.ts';
@@ -44,7 +44,7 @@ async function becomeOwner({ env, home }: Environment, user: string | null): Pro
   const unchanged = ok({ env, shell: rootShell() });
   if (uid !== '0') {
     if (user === null || user === uid || user === userInfo().username) return unchanged;
-    return fail(failure('usage_error', { problem: `--user ${user}: only root can act for another user` }));
+    return usageError(`--user ${user}: only root can act for another user`);
   }
   const directory = await stat(home ?? env['PADDOCK_HOME'] ?? '').catch(() => null);
   const owner = user ?? String(directory?.uid ?? env['SUDO_UID'] ?? uid);

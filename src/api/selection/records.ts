@@ -1,7 +1,7 @@
 // The user's labs and their projects, as they were recorded when a command started.
 import { existsSync } from 'node:fs';
 import { nearestName } from '../../core/base/text.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { projectOfHistory } from '../../core/migrations/lab-record.ts';
 import { isLabName } from '../../core/state/paths.ts';
 import type { LabRecord, RegisteredLab } from '../../ports/labs.ts';
@@ -69,7 +69,7 @@ export class Labs {
     if (names.includes(name) || (allowNew && isLabName(name))) return ok(this.named(name));
     if (isLabName(name)) return fail(failure('lab_unknown', { name, nearest: nearestName(name, names) }));
     const rule = 'use 1 to 40 lower-case letters, digits and inner hyphens';
-    return fail(failure('usage_error', { problem: `invalid lab name ${JSON.stringify(name)}; ${rule}` }));
+    return usageError(`invalid lab name ${JSON.stringify(name)}; ${rule}`);
   }
 
   /** The labs that are recorded for this path, highest priority first. Some may be of an earlier directory there. */

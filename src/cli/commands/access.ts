@@ -1,13 +1,13 @@
 // Commands that connect to a guest: `ssh`, `exec`, `console` and `cp`.
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import { parseCopyRequest } from '../../core/guest/copy.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, hasTerminal, type Invocation, usageError } from '../command.ts';
+import { type Command, type CommandResult, hasTerminal, type Invocation } from '../command.ts';
 import { missingCommand, readEnvironment, splitNode, variableOptions, withNodeHint } from '../guest-command.ts';
 import { flag, listOption, nodeArgument, parallelLimit, parallelOption, textOption } from '../options.ts';
 

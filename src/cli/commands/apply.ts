@@ -1,19 +1,12 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
 import { operations } from '../../api/operations.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { PlannedCommand } from '../../core/plan/model.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
 import { changeOutcome, noticeLines, planOutcome, withNotices } from '../../ui/results.ts';
-import {
-  type Command,
-  type CommandResult,
-  hasTerminal,
-  type Invocation,
-  suggestionContext,
-  usageError,
-} from '../command.ts';
+import { type Command, type CommandResult, hasTerminal, type Invocation, suggestionContext } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
   changeRequest,

@@ -1,10 +1,10 @@
 // `export` and `import`, which move a lab to another user or host as one file.
 import { operations } from '../../api/operations.ts';
 import { displaySize } from '../../core/base/text.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import { importOutcome } from '../../ui/archive.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { type Command, type Invocation, suggestionContext } from '../command.ts';
 import { flag, parallelLimit, resolvePath, stepParallelOption, textOption } from '../options.ts';
 
 const exportCommand: Command = {

@@ -1,7 +1,8 @@
 // The `network capture` command.
 import { operations, type ResultOf } from '../../api/operations.ts';
+import { usageError } from '../../core/errors/result.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation } from '../command.ts';
 import { nodeArgument, textOption } from '../options.ts';
 import { writeAll } from '../output.ts';
 import { networkOption } from './network.ts';

@@ -4,11 +4,11 @@ import { operations } from '../../api/operations.ts';
 import { userSshConfig } from '../../api/operations/connections.ts';
 import { shellQuote } from '../../core/base/text.ts';
 import { exitCodes } from '../../core/errors/classes.ts';
-import { ok } from '../../core/errors/result.ts';
+import { ok, usageError } from '../../core/errors/result.ts';
 import { hostsLines, includeLine } from '../../core/guest/ssh.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success, type Output } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation } from '../command.ts';
 import { fileOption, imageOption, nodeArgument, resolvePath, textOption } from '../options.ts';
 
 interface ConfigTarget {

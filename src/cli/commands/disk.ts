@@ -1,16 +1,9 @@
 // The `disk` subcommands, which manage disks and their snapshots.
 import { operations, type RequestOf, type ResultOf } from '../../api/operations.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import { diskListText } from '../../ui/listings.ts';
 import { operationOutcome, success } from '../../ui/outcomes.ts';
-import {
-  type ArgumentSpec,
-  type Command,
-  type CommandResult,
-  type Invocation,
-  suggestionContext,
-  usageError,
-} from '../command.ts';
+import { type ArgumentSpec, type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import { flag, nodeArgument, resolvePath, textOption, yesOption } from '../options.ts';
 

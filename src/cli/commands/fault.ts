@@ -1,10 +1,10 @@
 // The `fault` subcommands, which break running VMs and their disks on purpose.
 import { operations, type ResultOf } from '../../api/operations.ts';
-import type { Result } from '../../core/errors/result.ts';
+import { type Result, usageError } from '../../core/errors/result.ts';
 import { faultLines } from '../../ui/network.ts';
 import { success } from '../../ui/outcomes.ts';
 import { vmFaultLines } from '../../ui/status.ts';
-import { type Command, type CommandResult, usageError } from '../command.ts';
+import type { Command, CommandResult } from '../command.ts';
 import { flag, nodeArgument, nodesArgument, selectedNodes, textOption } from '../options.ts';
 import { anyDiskArgument } from './disk.ts';
 

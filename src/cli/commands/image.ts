@@ -2,7 +2,7 @@
 import { basename, isAbsolute, resolve } from 'node:path';
 import { operations } from '../../api/operations.ts';
 import type { CachedImage } from '../../api/operations/images.ts';
-import { fail, failure, type Failure, type Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, type Result, usageError } from '../../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../../core/image/boxes.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import { parseChecksum } from '../../core/image/selector.ts';
@@ -17,7 +17,7 @@ import {
   imageUpdateText,
 } from '../../ui/images.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation } from '../command.ts';
 import { dryRunOption } from '../dry-run.ts';
 import { flag, nodeArgument, requestedArch, textOption } from '../options.ts';
 

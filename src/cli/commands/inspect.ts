@@ -1,12 +1,12 @@
 // Commands that inspect or repair the state: `status`, `history` and `recover`.
 import { operations, type RequestOf } from '../../api/operations.ts';
-import { failure } from '../../core/errors/result.ts';
+import { failure, usageError } from '../../core/errors/result.ts';
 import { type RecoverReport, adoptedNothing } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { adoptText, historyText, operationHistoryText, recoverJson, recoverText } from '../../ui/history.ts';
 import { success, suggestionOptions } from '../../ui/outcomes.ts';
 import { statusOutcome } from '../../ui/results.ts';
-import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
 import { flag, nodesArgument, selectedNodes, yesOption } from '../options.ts';
 
 /** The exit status of `status --check --exit-code` for an unhealthy node. */

@@ -2,12 +2,13 @@
 import { localOperations, operations } from '../../api/operations.ts';
 import { noServer } from '../../api/remote/locate.ts';
 import { commandLine } from '../../core/command-line.ts';
+import { usageError } from '../../core/errors/result.ts';
 import { labsOutcome } from '../../ui/all-labs.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { changeOutcome } from '../../ui/results.ts';
-import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
 import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
   changeRequest,

@@ -1,10 +1,10 @@
 // `logs`: prints or follows the logs of a lab and its nodes.
 import type { LogAddition, OperationContext } from '../../api/context.ts';
 import { operations } from '../../api/operations.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import { success } from '../../ui/outcomes.ts';
 import { recordedEventLines } from '../../ui/progress.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation } from '../command.ts';
 import { textOption } from '../options.ts';
 
 const sources = ['serial', 'qemu', 'provision', 'network', 'events'] as const;

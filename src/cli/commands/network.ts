@@ -4,11 +4,11 @@ import type { OwnedLab } from '../../api/selection/lab-owner.ts';
 import { operations, type ResultOf } from '../../api/operations.ts';
 import { requestedServer, noServer } from '../../api/remote/locate.ts';
 import { confirmedCommandLine } from '../../core/command-line.ts';
-import { type Result, fail, failure, ok } from '../../core/errors/result.ts';
+import { type Result, fail, failure, ok, usageError } from '../../core/errors/result.ts';
 import { faultLines } from '../../ui/network.ts';
 import { warningMessages } from '../../ui/warnings.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, type OptionSpec, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation, OptionSpec } from '../command.ts';
 import {
   fileOption,
   flag,

@@ -2,18 +2,11 @@
 import type { OperationContext } from '../../api/context.ts';
 import { operations } from '../../api/operations.ts';
 import { hideExtraVariables } from '../../core/ansible/playbook-arguments.ts';
-import { ok } from '../../core/errors/result.ts';
+import { ok, usageError } from '../../core/errors/result.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { provisionText } from '../../ui/status.ts';
-import {
-  type Command,
-  type CommandResult,
-  hasTerminal,
-  type Invocation,
-  suggestionContext,
-  usageError,
-} from '../command.ts';
+import { type Command, type CommandResult, hasTerminal, type Invocation, suggestionContext } from '../command.ts';
 import {
   fileOption,
   flag,

@@ -9,13 +9,13 @@ import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { oneLine } from '../../core/base/text.ts';
 import type { CommandFormatter } from '../../core/errors/classes.ts';
-import type { Result } from '../../core/errors/result.ts';
+import { type Result, usageError } from '../../core/errors/result.ts';
 import { initPresets } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand, type InvocationOptions, takesManifest } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
-import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import type { Command, CommandResult, Invocation } from '../command.ts';
 import type { Companion } from '../init-companions.ts';
 import type { NewManifest } from '../init-settings.ts';
 import {
@@ -368,8 +368,7 @@ export function completionCommand(commands: () => readonly Command[]): Command {
       }
       const shell = shells.find((each) => each === requested);
       if (shell === undefined) {
-        const problem = `unsupported shell ${JSON.stringify(requested)}; expected one of ${shells.join(', ')}`;
-        return usageError(problem);
+        return usageError(`unsupported shell ${JSON.stringify(requested)}; expected one of ${shells.join(', ')}`);
       }
       const { completionTable, shellScript } = await import('../completion.ts');
       const script = shellScript(shell, completionTable(commands()));

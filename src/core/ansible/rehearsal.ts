@@ -1,5 +1,5 @@
 // Defines a rehearsal, and derives from `vm_ansible` the decisions that the plugin in ansible/ applies.
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { ok, type Result, usageError } from '../errors/result.ts';
 import type { AnsibleOptions } from '../provision/model.ts';
 
 export interface AddressedNode {
@@ -59,5 +59,5 @@ export function requireLocalTaskChoice(
   const node = nodes.find(({ serverAddresses }) => serverAddresses !== undefined);
   if (node === undefined || choosesLocalTasks(options)) return ok(undefined);
   const problem = `${node.name ?? 'a node'} has vm_server_addresses, so a task that runs on this computer could reach the real server. Add vm_ansible: { local_tasks: false } to all.vars. To allow such tasks, set local_tasks to their names or to true`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(problem);
 }

@@ -1,5 +1,5 @@
 // When `up --cache` saves a checkpoint, and which templates it deletes to stay within the budget.
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { ok, type Result, usageError } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { bytesPerUnit, parseSize } from '../spec/units.ts';
 import type { NodeRecord } from '../state/model.ts';
@@ -20,7 +20,7 @@ export function parseBudget(text: string | undefined): Result<number> {
   const size = parseSize(text.trim(), 'GiB');
   if (size !== null) return ok(Math.round(size.amount * bytesPerUnit[size.unit]));
   const problem = `${budgetVariable} is ${JSON.stringify(text)}; expected a size such as 20GiB, or 0 for no checkpoints`;
-  return fail(failure('usage_error', { problem }));
+  return usageError(problem);
 }
 
 /** Late steps are edited most, so the last possible checkpoint only has to pay for itself in one rebuild. */

@@ -56,3 +56,7 @@ export type Failure = { readonly [R in Reason]: FailureOf<R> & LeftOverride & Co
 export function failure<R extends Reason>(reason: R, fields: FailureFields[R]): FailureOf<R> {
   return { reason, ...fields };
 }
+
+export function usageError(problem: string): Failed {
+  return fail(failure('usage_error', { problem }));
+}

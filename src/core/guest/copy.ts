@@ -1,6 +1,6 @@
 // The arguments of `paddock cp`, and the commands that it runs on the host and in a guest.
 import { posix } from 'node:path';
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { ok, type Result, usageError } from '../errors/result.ts';
 import { compactScript } from './scripts.ts';
 import { fastShell } from './shell.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
@@ -42,10 +42,6 @@ export function parseCopyRequest(args: readonly string[]): Result<CopyRequest> {
 function parseLocation(arg: string): { readonly node: string | null; readonly path: string } {
   const [, node, path = ''] = /^([^/:]+):([\s\S]*)$/.exec(arg) ?? [];
   return node === undefined ? { node: null, path: arg } : { node, path };
-}
-
-function usageError(problem: string): Result<never> {
-  return fail(failure('usage_error', { problem }));
 }
 
 export interface DirectoryCopy {

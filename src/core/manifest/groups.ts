@@ -1,7 +1,7 @@
 // Inventory groups as node selectors.
 import type { NodeName } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { ok, type Result, usageError } from '../errors/result.ts';
 import { existingNodeNames, type GroupMembers } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
 import type { Manifest } from './inventory.ts';
@@ -41,7 +41,7 @@ export function findGroup(
   const nodes: readonly string[] = [...existingNodeNames(state), ...(groups.get('all') ?? [])];
   if (members === undefined || nodes.includes(name)) return ok(null);
   if (members.length > 0) return ok(members);
-  return fail(failure('usage_error', { problem: `group ${name} has no nodes; select another group or a node` }));
+  return usageError(`group ${name} has no nodes; select another group or a node`);
 }
 
 export function groupMembers({ groups, hosts }: Manifest, nodes: readonly ResolvedNode[]): GroupMembers {

@@ -1,5 +1,5 @@
 // `--image` and PADDOCK_IMAGE, which replace the default image of a manifest.
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { ok, type Result, usageError } from '../errors/result.ts';
 import { boxAdvice } from '../image/boxes.ts';
 import { type ImageSelector, normalizeImage, parseImageSelector } from '../image/selector.ts';
 import type { Notify } from './diagnostics.ts';
@@ -12,15 +12,15 @@ export const imageVariable = 'PADDOCK_IMAGE';
 export function readImageOverride(env: { readonly [name: string]: string | undefined }): Result<ImageSelector | null> {
   const text = env[imageVariable]?.trim();
   if (text === undefined) return ok(null);
-  const refuse = (problem: string) => fail(failure('usage_error', { problem }));
-  if (text === '') return refuse(`${imageVariable} is set but empty; unset it, or name an image`);
+  if (text === '') return usageError(`${imageVariable} is set but empty; unset it, or name an image`);
   // The message leaves out a URL, which can hold credentials.
-  if (text.includes('://')) return refuse(`--image and ${imageVariable} take no URL; add the image with image import`);
+  if (text.includes('://'))
+    return usageError(`--image and ${imageVariable} take no URL; add the image with image import`);
   const selector = parseImageSelector(text) ?? parseImageSelector(text.toLowerCase());
   const advice = boxAdvice(text);
   if (selector !== null && advice === null) return ok(selector);
   const rule = advice ?? 'expected an image name such as u24, ubuntu:24.04, el9@9.6 or local-mini';
-  return refuse(`--image or ${imageVariable} is ${JSON.stringify(text)}: ${rule}`);
+  return usageError(`--image or ${imageVariable} is ${JSON.stringify(text)}: ${rule}`);
 }
 
 /** A node that inherits the default image also loses its `vm_version`, which numbers the builds of that image. */

@@ -1,5 +1,5 @@
 // Decides which nodes the `snapshot` commands may change, and builds their actions.
-import { fail, type Failed, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { fail, type Failed, failure, type Failure, ok, type Result, usageError } from '../errors/result.ts';
 import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
 import { type NicLayout, nicLayoutOf, restoredNicLayout } from '../spec/nics.ts';
@@ -61,7 +61,7 @@ export function authorizeSave(
 ): Result<AuthorizedSave> {
   if (!snapshotNamePattern.test(name)) {
     const problem = `snapshot name ${JSON.stringify(name)}: use up to 40 lowercase letters, digits, dots, hyphens and underscores, starting with a letter or digit`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   const existing = findLabSnapshot(state, name);
   if (existing?.complete === true) return fail(failure('snapshot_name_taken', { snapshot: name }));
@@ -162,8 +162,7 @@ function selectSavedNodes(
   const requested = scope ?? saved;
   const unknown = requested.find((name) => !saved.includes(name));
   if (unknown !== undefined) {
-    const problem = `snapshot ${snapshot.name} has no node ${JSON.stringify(unknown)}; it has ${saved.join(', ')}`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(`snapshot ${snapshot.name} has no node ${JSON.stringify(unknown)}; it has ${saved.join(', ')}`);
   }
   const lost = removedNodes(state, snapshot).filter((name) => requested.includes(name));
   const restorable = restorableNodes(state, snapshot);

@@ -1,6 +1,6 @@
 // The name of a server, and the arguments with which the user's OpenSSH reaches it.
 import { lastLine } from '../base/text.ts';
-import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { failure, type Failure, ok, type Result, usageError } from '../errors/result.ts';
 
 /** A server and the control socket of the connection that commands share. The socket's path needs no quoting. */
 export interface ServerRoute {
@@ -17,7 +17,7 @@ export function parseServer(text: string, origin: string): Result<string> {
   const parts = splitServer(text);
   if (parts === null) {
     const problem = `${origin} ${JSON.stringify(text)}: expected [USER@]HOST[:PORT], or a Host of your SSH configuration`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   const { user, host, port } = parts;
   return ok(

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { type CacheCleanup, type CacheFile, cachePaths, type KeptFile } from '../../core/image/records.ts';
 import type { PruneRequest, RemoveRequest } from '../../ports/images.ts';
 import { fileFailure } from '../files/fs.ts';
@@ -30,7 +30,7 @@ export function removeImages(
       if (!found.ok && found.failures[0]?.reason === 'image_unknown') return found;
       const alias = aliasOf(selector);
       if (alias === null || !existsSync(join(cache.folder, cachePaths.record(alias, arch)))) {
-        return fail(failure('usage_error', { problem: `image ${selector} (${arch}) is not in the cache` }));
+        return usageError(`image ${selector} (${arch}) is not in the cache`);
       }
       aliases.add(alias);
     }

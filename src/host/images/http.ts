@@ -1,6 +1,6 @@
 // HTTP requests for image downloads, with mirror, proxy, redirect and retry handling.
 import { unescape } from 'node:querystring';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { Clock } from '../../ports/host.ts';
 import { isLoopback, refusalStatus, selectProxy } from './proxy.ts';
 import type { Dispatcher } from './undici.ts';
@@ -114,8 +114,7 @@ function applyMirror(url: URL, env: HttpContext['env']): Result<URL> {
   if (setting === '' || url.protocol !== 'https:') return ok(url);
   const mirror = URL.canParse(setting) ? new URL(setting) : null;
   if (mirror === null || !isSecure(mirror) || mirror.search !== '') {
-    const problem = 'PADDOCK_MIRROR must be an https:// URL without a query; http:// is accepted only on loopback';
-    return fail(failure('usage_error', { problem }));
+    return usageError('PADDOCK_MIRROR must be an https:// URL without a query; http:// is accepted only on loopback');
   }
   if (url.origin === mirror.origin) return ok(url);
   mirror.pathname = `${mirror.pathname.replace(/\/+$/, '')}/${url.host}${url.pathname}`;

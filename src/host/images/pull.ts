@@ -1,7 +1,7 @@
 // Obtains missing images, updates pinned catalog images and imports images from URLs.
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, type Failed, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { cachePaths, type ImageRecord, type ImageSource } from '../../core/image/records.ts';
 import { checkImport } from '../../core/image/facts.ts';
@@ -67,7 +67,7 @@ export async function updateImage(cache: ImageCache, request: PullRequest): Prom
     const local = await resolveImage(cache, selector, arch);
     const remedy = isChecksum(selector) ? 'change sha256 in vm_image' : 'use image build or image import';
     const problem = `${selector} has no publisher to update from; ${remedy}`;
-    return local.ok ? fail(failure('usage_error', { problem })) : local;
+    return local.ok ? usageError(problem) : local;
   }
   const before = await findRecord(cache, selector, arch);
   const pulled = await pullNewest(cache, {

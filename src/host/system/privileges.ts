@@ -2,7 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { type UserInfo, userInfo } from 'node:os';
 import { stderrTail } from '../../core/base/text.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 
 /** Runs one Latin-1 shell script as root, and stops at its first failing command. */
 export type RootShell = (script: string) => Promise<Result<void>>;
@@ -21,7 +21,7 @@ export function rootShell(): RootShell {
 /** Starts a root shell, then changes this process from root to `user`, a name or a uid, for good. */
 export function dropPrivileges(user: string): Result<{ readonly home: string; readonly shell: RootShell }> {
   const account = findAccount(user);
-  if (account === null) return fail(failure('usage_error', { problem: `user ${user} has no account on this host` }));
+  if (account === null) return usageError(`user ${user} has no account on this host`);
   const shell = connect(spawnShell());
   // The type definitions of Node.js lack initgroups.
   (process as typeof process & { initgroups(user: string, group: number): void }).initgroups(

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { rootShellSocket } from '../../../core/spec/vm.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { RootConsole, ShellEnd, ShellMode } from '../../../ports/root-shell.ts';
@@ -81,7 +81,7 @@ async function readRequest({ input }: ConsoleStreams, mode: ShellMode, signal: A
   cleanup.abort();
   input.setRawMode?.(false);
   input.pause();
-  if (problem !== null) return fail(failure('usage_error', { problem: `the input of console --root ${problem}` }));
+  if (problem !== null) return usageError(`the input of console --root ${problem}`);
   return ok(Buffer.concat([Buffer.from(`paddock-script ${bytes}\n`), ...chunks]));
 }
 

@@ -2,7 +2,7 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 // Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { all, fail, type Failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { renderSshConfig, withQualifiedNames, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
 import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
@@ -140,8 +140,7 @@ export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Re
   const { state, lab: labRecord } = lab.value;
   const nodes = Object.values(state.nodes).filter((node) => node.phase !== 'destroyed');
   const name = query.node ?? defaultNode(state);
-  if (name === undefined)
-    return fail(failure('usage_error', { problem: 'the lab has no control node; specify a node' }));
+  if (name === undefined) return usageError('the lab has no control node; specify a node');
   const selected = selectNodes([name], { nodes, skipped: [] });
   if (!selected.ok) return selected;
   const record = nodes.find((node) => node.name === name);

@@ -6,7 +6,7 @@ import { type CompareOptions, compareRecords } from '../../../core/changes/compa
 import { unreadDirectories } from '../../../core/changes/noise.ts';
 import { type SystemRecord, unreadSections } from '../../../core/changes/record.ts';
 import type { ChangesReport, NodeChanges } from '../../../core/changes/report.ts';
-import { all, fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { all, fail, failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { GuestRecords, RecordDraft, StoredRecord } from '../../../ports/guest-records.ts';
 import type { GuestTarget } from '../../../ports/guest.ts';
@@ -94,8 +94,7 @@ async function findSides(
     if (!targets.ok) return targets;
     const faults = lab.value.records.flatMap((record) => vmRefusals({ record }, 'script'));
     if (faults.length > 0) return fail(...faults);
-    if (targets.value.length === 0)
-      return fail(failure('usage_error', { problem: 'the lab has no nodes. Create them with paddock up' }));
+    if (targets.value.length === 0) return usageError('the lab has no nodes. Create them with paddock up');
     for (const target of targets.value) later.set(target.name, target);
   }
   const recorded = earlier.filter(({ name }) => name === earlier[0]?.name).map(({ node }) => node);

@@ -2,7 +2,7 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { nearestName } from '../../../core/base/text.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
@@ -153,7 +153,7 @@ function selectSteps(
   }
   const steps = present.filter(({ name, action }) => name === step || (action.kind === 'settings' && !isMarking));
   if (addedArguments && steps.every(({ action }) => action.kind !== 'playbook'))
-    return fail(failure('usage_error', { problem: `step ${step} is not a playbook, so it takes no arguments` }));
+    return usageError(`step ${step} is not a playbook, so it takes no arguments`);
   return ok({ provisioning, steps, nodes, forced: step, addedArguments, terminal });
 }
 

@@ -1,6 +1,6 @@
 // `network capture`: writes the frames on a lab's networks as pcap. Locks only to replace a switch that cannot capture.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { networkMembers, selectNetwork } from '../../../core/network/networks.ts';
 import { pcapFileHeader } from '../../../core/network/pcap.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
@@ -79,8 +79,7 @@ async function resolveFilter(ports: EnginePorts, request: CaptureFilter): Promis
   const networks = [...members]
     .filter(([name, nodes]) => (network ?? name) === name && (node === null || nodes.includes(node)))
     .map(([name]) => name);
-  if (networks.length === 0)
-    return fail(failure('usage_error', { problem: `${String(node)}: no NIC on network ${String(network)}` }));
+  if (networks.length === 0) return usageError(`${String(node)}: no NIC on network ${String(network)}`);
   if (lab.runtime.network === 'bridge' && networks.includes(inventoryNetwork))
     return fail(failure('switch_required', { command }));
   const reachable = checkTransport(ports, existing);

@@ -1,7 +1,7 @@
 // Injects network faults and repairs the switch. The switch's configuration is derived from the state, so after an
 // interruption it only has to be applied again.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { fail, type Failed, failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { networkMembers, selectNetwork } from '../../../core/network/networks.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
@@ -104,7 +104,7 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   // A group may have members that are not on the network.
   const nodes = names.filter((node) => attached.includes(node));
   const notAttached = (given: readonly string[]): Failed =>
-    invalid(`${given.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
+    usageError(`${given.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
   if (nodes.length === 0) return notAttached(names);
   const scope = network === undefined ? {} : { network };
   if (change.kind === 'partition' && change.from !== null) {
@@ -113,7 +113,7 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
     const from = (peers.value ?? []).filter((node) => attached.includes(node));
     if (from.length === 0) return notAttached(change.from);
     if (new Set([...nodes, ...from]).size === 1)
-      return invalid(`${nodes.join(', ')} cannot be cut off from itself; name another node of ${where} in --from`);
+      return usageError(`${nodes.join(', ')} cannot be cut off from itself; name another node of ${where} in --from`);
     return ok(
       addFault(faults, { kind: 'partition', nodes, ...scope, from, ...(change.oneWay && { oneWay: true }) }, members),
     );
@@ -123,19 +123,15 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
     if (change.linkDown) return ok(addFault(faults, { kind: 'partition', nodes, ...scope, linkDown: true }, members));
     const hasHost = lab.hostLink === true && (network ?? inventoryNetwork) === inventoryNetwork;
     return nodes.length === attached.length && !hasHost
-      ? invalid(`the partition contains every node of ${where}; name only the nodes to cut off`)
+      ? usageError(`the partition contains every node of ${where}; name only the nodes to cut off`)
       : ok(addFault(faults, { kind: 'partition', nodes, ...scope }, members));
   }
   const { delayMs, lossPercent } = change;
   if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > maxDelayMs)
-    return invalid(`delay ${delayMs}ms: expected whole milliseconds from 0 to ${maxDelayMs}`);
-  if (!(lossPercent >= 0 && lossPercent <= 100)) return invalid(`loss ${lossPercent}%: expected 0% to 100%`);
+    return usageError(`delay ${delayMs}ms: expected whole milliseconds from 0 to ${maxDelayMs}`);
+  if (!(lossPercent >= 0 && lossPercent <= 100)) return usageError(`loss ${lossPercent}%: expected 0% to 100%`);
   const delays = nodes.map((node): NetworkFault => ({ kind: 'delay', node, delayMs, lossPercent, ...scope }));
   return ok(delays.reduce((all, delay) => addFault(all, delay, members), faults));
-}
-
-function invalid(problem: string): Failed {
-  return fail(failure('usage_error', { problem }));
 }
 
 /**

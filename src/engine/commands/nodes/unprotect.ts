@@ -3,7 +3,7 @@
 import type { Instant, NodeName, Sha256 } from '../../../core/base/primitives.ts';
 import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { fail, failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { hashSpec, type NodeSpec } from '../../../core/spec/spec.ts';
 import { persistentDisks } from '../../../core/state/disks.ts';
@@ -72,9 +72,7 @@ export async function unprotectDisk(
     if (!current.ok) return current;
     const disk = current.value;
     if (disk?.diskUuid !== diskUuid)
-      return fail(
-        failure('usage_error', { problem: `another command has changed disk ${path} of ${node}. Try again` }),
-      );
+      return usageError(`another command has changed disk ${path} of ${node}. Try again`);
     const committed = await session.commit((latest) => removePersistence(latest, disk, ports.identifiers.sha256));
     return committed.ok ? ok({ unprotected: [node] }) : committed;
   });
@@ -86,15 +84,14 @@ function findPersistentDisk(state: LabState, scope: StateRequest['scope'], path:
   const selected = selectNodes(scope, { nodes, skipped: [] });
   if (!selected.ok) return selected;
   const [record, ...others] = nodes.filter(({ name }) => selected.value?.includes(name));
-  if (record === undefined || others.length > 0)
-    return fail(failure('usage_error', { problem: 'unprotect --disk needs exactly one node' }));
+  if (record === undefined || others.length > 0) return usageError('unprotect --disk needs exactly one node');
   const { name: node, phase, spec } = record;
   const known = spec.disks.map((disk) => disk.path);
   if (!known.includes(path)) return fail(failure('unknown_disk', { node, path, known }));
   // The rollback or the cleanup of an unfinished change spares only persistent disks.
   if (phase !== 'committed' || state.replacements[node] !== undefined || state.operation !== null) {
     const problem = `an earlier command has not finished. Run up in this lab with persistent: true for disk ${path} of ${node} first`;
-    return fail(failure('usage_error', { problem }));
+    return usageError(problem);
   }
   return ok(persistentDisks(record).find((each) => each.path === path) ?? null);
 }
