@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import { replacePrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, removeTree } from '../files/fs.ts';
+import { errorCode, fileFailure, removeTree, tryFileOperation } from '../files/fs.ts';
 
 /** Holds the path of that manifest, or `-` for stdin. */
 export const rehearsalMarker = {
@@ -19,13 +19,10 @@ export const rehearsalMarker = {
   },
   async write(home: string, manifest: string): Promise<Result<void>> {
     const path = join(home, labPaths.rehearsalMarker);
-    try {
+    return tryFileOperation({ path, doing: 'write it' }, async () => {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await replacePrivateFile(path, manifest);
-      return ok(undefined);
-    } catch (error) {
-      return fail(fileFailure(error, { path, doing: 'write it' }));
-    }
+    });
   },
   remove: (home: string): Promise<Result<void>> => removeTree(join(home, labPaths.rehearsalMarker)),
 };

@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { chmod, copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { FrozenLab } from '../../core/copy/model.ts';
-import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { frozenFileName, type FrozenKind } from '../../core/state/frozen-files.ts';
 import type { Archives } from '../../ports/archives.ts';
 import type { Processes, Programs } from '../../ports/host.ts';
-import { fileFailure } from '../files/fs.ts';
+import { tryFileOperation } from '../files/fs.ts';
 import { checkExtractedFiles } from './file-checks.ts';
 import { extractArchive } from './read.ts';
 import { prepareDestination, writeArchive } from './write.ts';
@@ -40,21 +40,16 @@ async function renameFiles(lab: FrozenLab, directory: string): Promise<Result<Fr
     firmwareVars: firmwareVars && newName('firmwareVars', firmwareVars),
     userData: userData && newName('userData', userData),
   }));
-  try {
+  return tryFileOperation({ path: directory, doing: 'rename its files' }, async () => {
     for (const [from, to] of names) await rename(join(directory, from), join(directory, to));
-    return ok({ ...lab, nodes });
-  } catch (error) {
-    return fail(fileFailure(error, { path: directory, doing: 'rename its files' }));
-  }
+    return { ...lab, nodes };
+  });
 }
 
-async function replaceFile(file: string, source: string): Promise<Result<void>> {
-  try {
+function replaceFile(file: string, source: string): Promise<Result<void>> {
+  return tryFileOperation({ path: file, doing: `copy ${source} here` }, async () => {
     await rm(file);
     await copyFile(source, file);
     await chmod(file, 0o400);
-    return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: `copy ${source} here` }));
-  }
+  });
 }

@@ -14,7 +14,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ArchiveTransfer } from '../../ports/archives.ts';
 import type { Processes } from '../../ports/host.ts';
 import { renameWithoutReplacing } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, fileKind, syncDirectory } from '../files/fs.ts';
+import { catchFileErrors, errorCode, fileKind, syncDirectory } from '../files/fs.ts';
 import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
 import { checkFreeSpace } from '../images/download.ts';
 import { createMeter, type Meter } from './progress.ts';
@@ -22,15 +22,13 @@ import { chunkBytes, packTar, type TarEntry } from './tar-stream.ts';
 
 const partialPrefix = '.paddock-export-';
 
-export async function prepareDestination(processes: Processes, file: string): Promise<Result<void>> {
-  try {
+export function prepareDestination(processes: Processes, file: string): Promise<Result<void>> {
+  return catchFileErrors({ path: file, doing: 'create it' }, async () => {
     await removeLeftovers({ parent: dirname(file), prefix: partialPrefix, processes });
     if ((await fileKind(file)) !== 'absent') return fail(failure('export_exists', { path: file }));
     await access(dirname(file), constants.W_OK | constants.X_OK);
     return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: 'create it' }));
-  }
+  });
 }
 
 /** Runs `produce` with a path in a scratch directory. If it succeeds, the file at that path becomes `file`. */
@@ -46,12 +44,10 @@ export function withPartialFile<T>(
     const partial = join(scratch, partialName);
     const produced = await produce(partial);
     if (!produced.ok) return produced;
-    try {
+    return catchFileErrors({ path: file, doing: 'write it' }, async () => {
       const published = await publish(partial, file);
       return published.ok ? produced : published;
-    } catch (error) {
-      return fail(fileFailure(error, { path: file, doing: 'write it' }));
-    }
+    });
   });
 }
 
@@ -61,18 +57,16 @@ export function writeArchive(
   transfer: ArchiveTransfer,
 ): Promise<Result<number>> {
   const { file, directory } = transfer;
-  return withPartialFile({ file, partialName: 'archive', processes }, async (partial) => {
-    try {
+  return withPartialFile({ file, partialName: 'archive', processes }, (partial) =>
+    catchFileErrors({ path: file, doing: 'write it' }, async () => {
       const measure = async (name: string) => ({ name, sizeBytes: (await stat(join(directory, name))).size });
       const files = await Promise.all(frozenFiles(contents.lab).map(measure));
       const meter = createMeter(transfer, 'packed', files);
       const written = await writeFile(partial, packTar(entries({ ...contents, files }, directory, meter)), transfer);
       if (written.ok) meter.end();
       return written;
-    } catch (error) {
-      return fail(fileFailure(error, { path: file, doing: 'write it' }));
-    }
-  });
+    }),
+  );
 }
 
 function* entries(description: ArchiveDescription, directory: string, meter: Meter): Generator<TarEntry> {

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LockCheck } from '../../core/state/permits.ts';
 import {
+  catchFileErrors,
   temporarySuffix,
   errorCode,
   fileFailure,
@@ -154,12 +155,10 @@ export async function ensureDirectory(
   }
 }
 
-async function requireDirectory(directory: string): Promise<Result<void>> {
-  try {
+function requireDirectory(directory: string): Promise<Result<void>> {
+  return catchFileErrors({ path: directory, doing: 'inspect it' }, async () => {
     const stats = await lstat(directory);
     if (stats.isDirectory()) return ok(undefined);
     return fail(failure('foreign_file', { path: directory, kind: fileKindOfStats(stats) }));
-  } catch (error) {
-    return fail(fileFailure(error, { path: directory, doing: 'inspect it' }));
-  }
+  });
 }

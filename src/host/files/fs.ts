@@ -145,12 +145,12 @@ export type FileNameFilter = (name: string) => boolean;
  * `foreign_file`. An absent directory counts as empty. `stays` selects what the error reports as not deleted:
  * this directory (`folder`), the lab directory (`home`) or the whole lab (`everything`).
  */
-export async function listKnownFiles(
+export function listKnownFiles(
   directory: string,
   isKnown: FileNameFilter,
   stays: FailureOf<'unknown_file'>['stays'] = 'folder',
 ): Promise<Result<readonly string[]>> {
-  try {
+  return catchFileErrors({ path: directory, doing: 'list it' }, async () => {
     const kind = await fileKind(directory);
     if (kind === 'absent') return ok([]);
     if (kind !== 'folder') return fail(failure('foreign_file', { path: directory, kind }));
@@ -159,9 +159,7 @@ export async function listKnownFiles(
     const unknown = listed.value.filter((name) => !isKnown(name));
     if (unknown.length > 0) return fail(failure('unknown_file', { folder: directory, names: unknown, stays }));
     return await keepRegularFiles(directory, listed.value);
-  } catch (error) {
-    return fail(fileFailure(error, { path: directory, doing: 'list it' }));
-  }
+  });
 }
 
 /** Omits a file that is gone: a purge checks before it takes the lock, while another command may be deleting files. */
@@ -216,9 +214,7 @@ export async function removeIfKind(path: string, expected: 'file' | 'socket'): P
 
 /** Only for a path that holds none of the user's files. Follows no link. */
 export function removeTree(path: string): Promise<Result<void>> {
-  return rm(path, { recursive: true, force: true }).then(ok, (error: unknown) =>
-    fail(fileFailure(error, { path, doing: 'delete it' })),
-  );
+  return tryFileOperation({ path, doing: 'delete it' }, () => rm(path, { recursive: true, force: true }));
 }
 
 /** Flushes an open file to stable storage. Throws system errors. */
@@ -306,11 +302,28 @@ export function errorCode(error: unknown): string {
   throw error;
 }
 
-/** Converts a system error to a failure. `doing` completes the message "PATH: cannot ...". Rethrows other errors. */
-export function fileFailure(
-  error: unknown,
-  { path, doing }: { readonly path: string; readonly doing: string },
-): Failure {
+export interface FileOperation {
+  readonly path: string;
+  /** Completes the message "PATH: cannot ...". */
+  readonly doing: string;
+}
+
+/** Runs `work`, and converts a system error that it throws to a failure. */
+export async function catchFileErrors<T>(operation: FileOperation, work: () => Promise<Result<T>>): Promise<Result<T>> {
+  try {
+    return await work();
+  } catch (error) {
+    return fail(fileFailure(error, operation));
+  }
+}
+
+/** Like `catchFileErrors`, for work that has no failures of its own. */
+export function tryFileOperation<T>(operation: FileOperation, work: () => Promise<T>): Promise<Result<T>> {
+  return catchFileErrors(operation, async () => ok(await work()));
+}
+
+/** Converts a system error to a failure. Rethrows other errors. */
+export function fileFailure(error: unknown, { path, doing }: FileOperation): Failure {
   const code = errorCode(error);
   if (code === 'ENOSPC' || code === 'EDQUOT') return failure('disk_full', { path, mountPoint: mountPointOf(path) });
   if (code === 'EROFS') return failure('read_only', { path, mountPoint: mountPointOf(path) });

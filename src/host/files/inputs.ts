@@ -12,7 +12,7 @@ import { gitCryptHeader, type VarsFile, type VarsOwners } from '../../core/manif
 import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
 import type { DigestCache } from '../provision/digest-cache.ts';
 import { replacePrivateFile } from './atomic-write.ts';
-import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded } from './fs.ts';
+import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded, tryFileOperation } from './fs.ts';
 import { inspectShare } from './shared-directory.ts';
 
 /** Default manifest file names, in search order. */
@@ -255,15 +255,12 @@ function describeUserDataProblem(read: FailedRead, path: string): string {
 /** Implements the NewFiles port, which writes the manifest of `init`. */
 export function createNewFiles(): NewFiles {
   return {
-    async replace(path, text) {
-      try {
+    replace(path, text) {
+      return tryFileOperation({ path, doing: 'write it' }, async () => {
         const [target, { mode }] = [await realpath(path), await stat(path)];
         await replacePrivateFile(target, text);
         await chmod(target, mode);
-        return ok(undefined);
-      } catch (error) {
-        return fail(fileFailure(error, { path, doing: 'write it' }));
-      }
+      });
     },
     async create(path, text) {
       try {

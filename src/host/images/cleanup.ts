@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { type CacheCleanup, type CacheFile, cachePaths, type KeptFile } from '../../core/image/records.ts';
 import type { PruneRequest, RemoveRequest } from '../../ports/images.ts';
-import { fileFailure } from '../files/fs.ts';
+import { catchFileErrors, type FileOperation } from '../files/fs.ts';
 import { isLeftover } from '../files/scratch-directory.ts';
 import { type ImageCache, readImageRecords } from './cache.ts';
 import { aliasOf, resolveImage } from './lookup.ts';
@@ -23,7 +23,7 @@ export function removeImages(
   cache: ImageCache,
   { selectors, arch, force, dryRun = false }: RemoveRequest,
 ): Promise<Result<CacheCleanup>> {
-  return reportingFileErrors(cache, async () => {
+  return catchFileErrors(deletion(cache), async () => {
     const aliases = new Set<string>();
     for (const selector of selectors) {
       const found = await resolveImage(cache, selector, arch);
@@ -55,7 +55,7 @@ export function removeImages(
 
 /** `ImageStore.prune`. Templates go first, because they hold links to images. */
 export function pruneImages(cache: ImageCache, request: PruneRequest): Promise<Result<CacheCleanup>> {
-  return reportingFileErrors(cache, async () => {
+  return catchFileErrors(deletion(cache), async () => {
     const { templates, abandoned } = await pruneTemplates(cache, request);
     const released = [...templates.map(({ directory }) => directory), ...abandoned.map(({ file }) => file)];
     const images =
@@ -149,10 +149,6 @@ async function applyCleanup(cache: ImageCache, { removed, deleted }: CacheCleanu
   }
 }
 
-async function reportingFileErrors<T>(cache: ImageCache, work: () => Promise<Result<T>>): Promise<Result<T>> {
-  try {
-    return await work();
-  } catch (error) {
-    return fail(fileFailure(error, { path: join(cache.folder, cachePaths.images), doing: 'delete images' }));
-  }
+function deletion({ folder }: ImageCache): FileOperation {
+  return { path: join(folder, cachePaths.images), doing: 'delete images' };
 }

@@ -1,13 +1,13 @@
 // Reads the start of a disk image, which holds its boot record and partition table.
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { partitionTableBytes } from '../../core/image/partitions.ts';
-import { fileFailure } from '../files/fs.ts';
+import { catchFileErrors } from '../files/fs.ts';
 import type { ImageCache } from './cache.ts';
 
-export async function readRawStart(file: string): Promise<Result<Uint8Array>> {
-  try {
+export function readRawStart(file: string): Promise<Result<Uint8Array>> {
+  return catchFileErrors({ path: file, doing: 'read it' }, async () => {
     const handle = await open(file);
     try {
       const { buffer, bytesRead } = await handle.read(Buffer.alloc(partitionTableBytes), 0, partitionTableBytes, 0);
@@ -15,9 +15,7 @@ export async function readRawStart(file: string): Promise<Result<Uint8Array>> {
     } finally {
       await handle.close();
     }
-  } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: 'read it' }));
-  }
+  });
 }
 
 /** Leaves a file in `stagingDirectory`. The image must have passed `checkImport`, or qemu-img would open other files. */

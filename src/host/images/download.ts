@@ -17,7 +17,7 @@ import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type DownloadProgress } from '../../core/image/records.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, mountPointOf } from '../files/fs.ts';
+import { catchFileErrors, errorCode, fileFailure, mountPointOf } from '../files/fs.ts';
 import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
 import { digestFile, type ImageCache } from './cache.ts';
 import { effectiveUrl, type HttpContext, httpGet, type HttpResponse, TransferError } from './http.ts';
@@ -177,7 +177,7 @@ export async function withPartialFile<T>(
   const pathForOwner = (owner: string): string =>
     join(cache.folder, cachePaths.partial(`${keys.urlKey}.${keys.checksumKey}.${owner}`));
   const file = pathForOwner(`${encodeProcessIdentity(cache.processes.self())}-${randomBytes(4).toString('hex')}`);
-  try {
+  return catchFileErrors({ path: folder, doing: 'store the download' }, async () => {
     let result: Result<T> = fail(failure('interrupted', { command: 'the download' }));
     try {
       if (await acquireDownload(cache, { ...keys, file }, download.http)) {
@@ -189,9 +189,7 @@ export async function withPartialFile<T>(
       const hasData = (lstatSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0;
       await (!result.ok && hasData ? rename(file, pathForOwner(noOwner)) : rm(file, { force: true }));
     }
-  } catch (error) {
-    return fail(fileFailure(error, { path: folder, doing: 'store the download' }));
-  }
+  });
 }
 
 /** Throws the system's error. */

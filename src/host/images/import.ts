@@ -13,7 +13,7 @@ import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { FetchRequest, ImportRequest, NewLocalImage } from '../../ports/images.ts';
 import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, syncDirectory } from '../files/fs.ts';
+import { catchFileErrors, errorCode, syncDirectory, tryFileOperation } from '../files/fs.ts';
 import { withScratchDirectory } from '../files/scratch-directory.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
 import { checkRoom, decompress } from './decompress.ts';
@@ -68,11 +68,9 @@ async function withFirmware(
 ): Promise<Result<ImageRecord>> {
   const boot = requested ?? record.boot;
   if (boot === record.boot) return ok(record);
-  try {
-    return await writeImageRecord(cache, { ...record, boot }, 'replace');
-  } catch (error) {
-    return fail(fileFailure(error, { path: join(cache.folder, cachePaths.images), doing: 'register the image' }));
-  }
+  return catchFileErrors({ path: join(cache.folder, cachePaths.images), doing: 'register the image' }, () =>
+    writeImageRecord(cache, { ...record, boot }, 'replace'),
+  );
 }
 
 /** Registers a verified download without copying it. The file must be in the cache directory. */
@@ -189,13 +187,11 @@ async function readSource(file: string): Promise<Result<{ readonly header: Uint8
 }
 
 /** Validation runs on a copy because the source could change in the meantime. */
-async function copySource(file: string, copy: string): Promise<Result<string>> {
-  try {
+function copySource(file: string, copy: string): Promise<Result<string>> {
+  return tryFileOperation({ path: copy, doing: `copy ${basename(file)} here` }, async () => {
     await copyFile(file, copy, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-    return ok(copy);
-  } catch (error) {
-    return fail(fileFailure(error, { path: copy, doing: `copy ${basename(file)} here` }));
-  }
+    return copy;
+  });
 }
 
 interface StagedSource {
@@ -282,7 +278,7 @@ export interface NewImage extends Omit<ImageRecord, 'schema' | 'digest' | 'virtu
 export async function registerImage(cache: ImageCache, image: NewImage): Promise<Result<ImageRecord>> {
   const info = await cache.inspect(image.stagedFile);
   if (!info.ok) return info;
-  try {
+  return catchFileErrors({ path: join(cache.folder, cachePaths.images), doing: 'register the image' }, async () => {
     await syncFile(image.stagedFile);
     const digest = image.digest ?? (await digestFile(image.stagedFile));
     const file = join(cache.folder, cachePaths.image(digest));
@@ -303,9 +299,7 @@ export async function registerImage(cache: ImageCache, image: NewImage): Promise
       source,
     } as const;
     return await writeImageRecord(cache, record, image.onConflict);
-  } catch (error) {
-    return fail(fileFailure(error, { path: join(cache.folder, cachePaths.images), doing: 'register the image' }));
-  }
+  });
 }
 
 /**

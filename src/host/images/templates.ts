@@ -14,7 +14,7 @@ import { templateFormat } from '../../core/migrations/files.ts';
 import { migrate } from '../../core/migrations/migrate.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, readPrivateFile, syncDirectory } from '../files/fs.ts';
+import { catchFileErrors, errorCode, readPrivateFile, syncDirectory, tryFileOperation } from '../files/fs.ts';
 import { isLeftover, newScratchPath, type ScratchLocation } from '../files/scratch-directory.ts';
 import type { ImageCache } from './cache.ts';
 import { isBaseImageName, unlinkImmutable } from './lab-copies.ts';
@@ -31,12 +31,12 @@ export function createTemplateStore(cache: TemplateCache, env: ImageCache['env']
   const root = rootOf(cache);
   return {
     list: () =>
-      reportingFileErrors(root, 'read the templates', async () => {
+      catchFileErrors({ path: root, doing: 'read the templates' }, async () => {
         const checked = requirePrivate(root);
         return checked.ok ? ok(await readTemplates(root)) : checked;
       }),
     stage: () =>
-      reportingFileErrors(root, 'create a template', async () => {
+      catchFileErrors({ path: root, doing: 'create a template' }, async () => {
         const created = await ensureDirectory(root);
         const checked = requirePrivate(root);
         if (!checked.ok) return checked;
@@ -45,16 +45,12 @@ export function createTemplateStore(cache: TemplateCache, env: ImageCache['env']
         return ok(newScratchPath(scratchOf(cache)));
       }),
     publish: (directory, id, contents) =>
-      reportingFileErrors(directory, 'store the template', async () => {
+      tryFileOperation({ path: directory, doing: 'store the template' }, async () => {
         await writeRecord(directory, contents);
         await replaceDirectory(cache, directory, join(root, id));
-        return ok(undefined);
       }),
     remove: (directory) =>
-      reportingFileErrors(directory, 'delete it', async () => {
-        await removeDirectory(cache, directory);
-        return ok(undefined);
-      }),
+      tryFileOperation({ path: directory, doing: 'delete it' }, () => removeDirectory(cache, directory)),
     markUsed: (directory) => utimes(join(directory, recordName), new Date(), new Date()).catch(() => undefined),
     budgetBytes: () => parseBudget(env[budgetVariable]),
     digestSecret: (secret, salt) => scryptSync(secret, salt, 32).toString('hex'),
@@ -64,7 +60,9 @@ export function createTemplateStore(cache: TemplateCache, env: ImageCache['env']
 /** The templates for `image list`. */
 export function listTemplates(cache: TemplateCache): Promise<Result<readonly ListedTemplate[]>> {
   const root = rootOf(cache);
-  return reportingFileErrors(root, 'read the templates', async () => ok((await readTemplates(root)).map(summarize)));
+  return catchFileErrors({ path: root, doing: 'read the templates' }, async () =>
+    ok((await readTemplates(root)).map(summarize)),
+  );
 }
 
 interface PrunedTemplates {
@@ -207,12 +205,4 @@ function findAbandoned(cache: TemplateCache): readonly string[] {
   const scratch = scratchOf(cache);
   const names = listOwnDirectory(scratch.parent).filter((name) => isLeftover(scratch, name));
   return names.map((name) => join(scratch.parent, name));
-}
-
-async function reportingFileErrors<T>(path: string, doing: string, work: () => Promise<Result<T>>): Promise<Result<T>> {
-  try {
-    return await work();
-  } catch (error) {
-    return fail(fileFailure(error, { path, doing }));
-  }
 }

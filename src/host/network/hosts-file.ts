@@ -1,15 +1,11 @@
 // Reads and rewrites a hosts file. Its text is Latin-1, which preserves bytes in any encoding.
 import { readFile } from 'node:fs/promises';
 import { shellQuote } from '../../core/base/text.ts';
-import { fail, ok, type Result } from '../../core/errors/result.ts';
-import { fileFailure } from '../files/fs.ts';
+import type { Result } from '../../core/errors/result.ts';
+import { tryFileOperation } from '../files/fs.ts';
 
-export async function readHostsFile(path: string): Promise<Result<string>> {
-  try {
-    return ok(await readFile(path, 'latin1'));
-  } catch (error) {
-    return fail(fileFailure(error, { path, doing: 'read it' }));
-  }
+export function readHostsFile(path: string): Promise<Result<string>> {
+  return tryFileOperation({ path, doing: 'read it' }, () => readFile(path, 'latin1'));
 }
 
 /**

@@ -13,7 +13,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import type { PasswordStore } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, readPrivateFile, realPath, removeTree } from '../files/fs.ts';
+import { errorCode, fileFailure, readPrivateFile, realPath, removeTree, tryFileOperation } from '../files/fs.ts';
 import { type LayoutOptions, registryDirectory } from '../state/layout.ts';
 
 type Env = LayoutOptions['env'];
@@ -98,15 +98,15 @@ async function readPasswords(home: string): Promise<Result<Passwords>> {
 async function writePasswords(home: string, passwords: Passwords): Promise<Result<void>> {
   for (const [name, text] of passwords) {
     const path = join(home, labPaths.passwords, name);
-    const created = await ensureDirectory(dirname(path), { within: home });
-    if (!created.ok) return created;
-    try {
-      await replacePrivateFile(path, text);
-    } catch (error) {
-      return fail(fileFailure(error, { path, doing: 'write it' }));
-    }
+    const written = await writeSecret(path, text, home);
+    if (!written.ok) return written;
   }
   return ok(undefined);
+}
+
+async function writeSecret(path: string, text: string, within?: string): Promise<Result<void>> {
+  const created = await ensureDirectory(dirname(path), { within });
+  return created.ok ? tryFileOperation({ path, doing: 'write it' }, () => replacePrivateFile(path, text)) : created;
 }
 
 async function saveSet(layout: Directories): Promise<Result<string | null>> {
@@ -116,13 +116,8 @@ async function saveSet(layout: Directories): Promise<Result<string | null>> {
   const text = JSON.stringify([...own.value]);
   const id = digestOf(text);
   const path = setFile(layout, id);
-  const created = await ensureDirectory(dirname(path));
-  if (!created.ok) return created;
-  try {
-    await replacePrivateFile(path, text);
-  } catch (error) {
-    return fail(fileFailure(error, { path, doing: 'write it' }));
-  }
+  const written = await writeSecret(path, text);
+  if (!written.ok) return written;
   // Another command may be deleting the same files.
   await removeOldSets(dirname(path)).catch(() => undefined);
   return ok(id);

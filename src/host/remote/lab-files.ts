@@ -7,13 +7,13 @@ import { type RemoteRecord, remoteRecordName, remoteRecordSchema } from '../../c
 import { isFactFile, labDirectories, labPaths } from '../../core/state/paths.ts';
 import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
 import {
-  fileFailure,
   listDirectory,
   readPrivateFile,
   realPath,
   removeIfKind,
   removeKnownDirectory,
   removeTree,
+  tryFileOperation,
 } from '../files/fs.ts';
 import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
 import { removeRehearsalFiles } from '../ansible/rehearsal-files.ts';
@@ -80,10 +80,5 @@ export async function removeKeys(home: string): Promise<Result<unknown>> {
 async function writeIfChanged(path: string, text: string): Promise<Result<void>> {
   const current = await readPrivateFile(path, { maxBytes: maxFileBytes });
   if (current.ok && current.value === text) return ok(undefined);
-  try {
-    await replacePrivateFile(path, text);
-    return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path, doing: 'write it' }));
-  }
+  return tryFileOperation({ path, doing: 'write it' }, () => replacePrivateFile(path, text));
 }

@@ -9,7 +9,7 @@ import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import { createMeter } from '../archive/progress.ts';
 import { prepareDestination, withPartialFile } from '../archive/write.ts';
-import { errorCode, fileFailure } from '../files/fs.ts';
+import { catchFileErrors, errorCode, fileFailure } from '../files/fs.ts';
 import { checkFreeSpace } from '../images/download.ts';
 
 export interface ChunkSource {
@@ -124,20 +124,18 @@ export async function receivePayload(file: string, copy: Copy): Promise<Result<P
   });
 }
 
-async function writeChunk(
+function writeChunk(
   handle: FileHandle,
   { file, offset }: { readonly file: string; readonly offset: number },
   chunk: Uint8Array,
 ): Promise<Result<void>> {
-  try {
+  return catchFileErrors({ path: file, doing: 'write it' }, async () => {
     const space = checkFreeSpace(file, chunk.length);
     if (!space.ok) return space;
     for (let done = 0; done < chunk.length; )
       done += (await handle.write(chunk, done, chunk.length - done, offset + done)).bytesWritten;
     return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: 'write it' }));
-  }
+  });
 }
 
 /** Checks that `file` can be created, and runs `produce`. The file at the path that it gets then becomes `file`. */

@@ -6,13 +6,13 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import pLimit from 'p-limit';
 import type { Uuid } from '../../core/base/primitives.ts';
-import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { renderKnownHosts } from '../../core/guest/ssh.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { HostKeyEntry } from '../../ports/guest.ts';
 import type { Programs } from '../../ports/host.ts';
 import { removeTemporaryFile, ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
-import { fileFailure, readPrivateFile, refuseSymlinks } from '../files/fs.ts';
+import { catchFileErrors, readPrivateFile, refuseSymlinks } from '../files/fs.ts';
 import { type GuestDependencies, sshFiles } from './exec.ts';
 
 /** The text of the private key file, and the public key line without a comment. */
@@ -89,8 +89,8 @@ export function ensureControlKey(deps: GuestDependencies, name: Uuid): Promise<R
   });
 }
 
-async function removeOldControlKeys(directory: string, currentName: string): Promise<Result<void>> {
-  try {
+function removeOldControlKeys(directory: string, currentName: string): Promise<Result<void>> {
+  return catchFileErrors({ path: directory, doing: 'remove an earlier control key' }, async () => {
     const names = await readdir(directory);
     const others = names.filter(
       (name) => /^control-[0-9a-f-]{36}(\.pub)?$/u.test(name) && !name.startsWith(currentName),
@@ -102,9 +102,7 @@ async function removeOldControlKeys(directory: string, currentName: string): Pro
     if (!checked.ok) return checked;
     for (const name of others) await rm(join(directory, name));
     return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path: directory, doing: 'remove an earlier control key' }));
-  }
+  });
 }
 
 /** Adds or updates known_hosts entries. Fails if known_hosts is not a regular file. */

@@ -21,7 +21,14 @@ import { checksumPrefix, stateJson } from '../../core/state/serialize.ts';
 import type { Identifiers, Processes } from '../../ports/host.ts';
 import type { SchemaBackup, DiskFullPolicy } from '../../ports/state.ts';
 import { ensureDirectory, replacePrivateFile, type WriteFaults, createPrivateFile } from '../files/atomic-write.ts';
-import { errorCode, fileFailure, readPrivateFile, safeReadFlags, syncDirectory } from '../files/fs.ts';
+import {
+  catchFileErrors,
+  errorCode,
+  readPrivateFile,
+  safeReadFlags,
+  syncDirectory,
+  tryFileOperation,
+} from '../files/fs.ts';
 import { temporaryFileName, cachedFileInfo, listState, maxStateBytes, cacheFileInfo, versionFileName } from './read.ts';
 
 export interface CommitOptions {
@@ -114,15 +121,13 @@ function encodeState(
  * version from a live writer's base onward. However long this process is suspended, it therefore cannot link a
  * version number that was used and pruned, and its base is still there to verify.
  */
-async function tryCommit(temporary: string, request: CommitRequest): Promise<Result<void>> {
-  try {
+function tryCommit(temporary: string, request: CommitRequest): Promise<Result<void>> {
+  return catchFileErrors({ path: request.directory, doing: 'write the state' }, async () => {
     const written = await writeTemporary(temporary, request);
     if (!written.ok) return written;
     const linked = await linkVersion(temporary, request);
     return linked.ok ? await finishCommit(temporary, request) : linked;
-  } catch (error) {
-    return fail(fileFailure(error, { path: request.directory, doing: 'write the state' }));
-  }
+  });
 }
 
 /** Writes the temporary file and checks the base during its fsync. A missing directory means the lab was purged. */
@@ -269,13 +274,11 @@ export async function backUpOlderSchema(directory: string, base: LabState): Prom
   const text = await readPrivateFile(join(directory, versionFileName(base.version)), { maxBytes: maxStateBytes });
   if (!text.ok) return text;
   if (text.value === null) return fail(failure('state_stale', { version: base.version + 1 }));
-  try {
-    // Concurrent backups are safe because they write the same bytes.
-    await replacePrivateFile(backup.file, text.value);
-    return ok(undefined);
-  } catch (error) {
-    return fail(fileFailure(error, { path: backup.file, doing: 'back up the state before upgrading it' }));
-  }
+  const original = text.value;
+  // Concurrent backups are safe because they write the same bytes.
+  return tryFileOperation({ path: backup.file, doing: 'back up the state before upgrading it' }, () =>
+    replacePrivateFile(backup.file, original),
+  );
 }
 
 /** Returns the stored schema and the backup path of an upgraded state, or null if its file has the current schema. */

@@ -8,7 +8,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import type { GuestRecords, RecordDraft, StoredRecord } from '../../ports/guest-records.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, safeReadFlags, syncDirectory } from '../files/fs.ts';
+import { listDirectory, safeReadFlags, syncDirectory, tryFileOperation } from '../files/fs.ts';
 import { collectGarbageEarly } from '../system/resources.ts';
 
 const draftPrefix = '.draft-';
@@ -26,7 +26,7 @@ export function createGuestRecords(home: string): GuestRecords {
     async read({ name, node }) {
       const { decodeRecord } = await import('../../core/changes/record.ts');
       const path = join(directory, `${name}@${node}`);
-      const read = await attempt(path, 'read it', async () => {
+      const read = await tryFileOperation({ path, doing: 'read it' }, async () => {
         const file = await open(path, safeReadFlags);
         return decodeRecord(file.readLines()).finally(() => file.close());
       });
@@ -62,12 +62,12 @@ function createDraft(home: string, directory: string, name: string): RecordDraft
       if (!created.ok) return created;
       const path = join(directory, draftPrefix + randomUUID());
       drafts.set(node, path);
-      return attempt(path, 'write it', () =>
+      return tryFileOperation({ path, doing: 'write it' }, () =>
         writeFile(path, encodeRecord(record), { flag: 'wx', mode: 0o600, flush: true }),
       );
     },
     publish: (obsolete) =>
-      attempt(directory, 'write the record', async () => {
+      tryFileOperation({ path: directory, doing: 'write the record' }, async () => {
         const now = new Date();
         for (const [node, path] of drafts) {
           await utimes(path, now, now);
@@ -87,8 +87,4 @@ function createDraft(home: string, directory: string, name: string): RecordDraft
       await Promise.allSettled(removals);
     },
   };
-}
-
-function attempt<T>(path: string, doing: string, work: () => Promise<T>): Promise<Result<T>> {
-  return work().then(ok, (error: unknown) => fail(fileFailure(error, { path, doing })));
 }

@@ -21,6 +21,7 @@ import {
   refuseSymlinks,
   removeKnownDirectory,
   removeTree,
+  tryFileOperation,
 } from '../files/fs.ts';
 import { isFrozenEntry, listFrozenFiles, removeFrozenFiles } from '../images/frozen-files.ts';
 import { isBaseImageName, storeBase, pruneBases } from '../images/lab-copies.ts';
@@ -64,11 +65,9 @@ export function socketDirectory(layout: Pick<Layout, 'sockets'>): string {
 export async function listNodeDirectories(directory: string): Promise<Result<readonly NodeDirectory[]>> {
   const names = await listDirectory(directory);
   if (!names.ok) return names;
-  try {
-    return ok(await Promise.all(names.value.map((name) => inspectNodeDirectory(join(directory, name)))));
-  } catch (error) {
-    return fail(fileFailure(error, { path: directory, doing: 'list it' }));
-  }
+  return tryFileOperation({ path: directory, doing: 'list it' }, () =>
+    Promise.all(names.value.map((name) => inspectNodeDirectory(join(directory, name)))),
+  );
 }
 
 async function inspectNodeDirectory(directory: string): Promise<NodeDirectory> {

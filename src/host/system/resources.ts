@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
 import type { HostResources, PortProblem } from '../../ports/host.ts';
-import { fileFailure, mountPointOf, nearestExisting } from '../files/fs.ts';
+import { mountPointOf, nearestExisting, tryFileOperation } from '../files/fs.ts';
 import { system } from './platform.ts';
 
 /** Below the kernel's ephemeral range, so that an outgoing connection cannot take a stopped node's port. */
@@ -36,13 +36,11 @@ function cpuIdentity(): string {
   return `${cpus()[0]?.model ?? ''} ${release()}${features === null ? '' : ` (features ${features})`}`;
 }
 
-async function diskSpace(path: string): Promise<Result<{ readonly freeBytes: number; readonly mountPoint: string }>> {
-  try {
+function diskSpace(path: string): Promise<Result<{ readonly freeBytes: number; readonly mountPoint: string }>> {
+  return tryFileOperation({ path, doing: 'determine the free space' }, async () => {
     const stats = await statfs(nearestExisting(path));
-    return ok({ freeBytes: stats.bavail * stats.bsize, mountPoint: mountPointOf(path) });
-  } catch (error) {
-    return fail(fileFailure(error, { path, doing: 'determine the free space' }));
-  }
+    return { freeBytes: stats.bavail * stats.bsize, mountPoint: mountPointOf(path) };
+  });
 }
 
 function memory(): ReturnType<HostResources['memory']> {
