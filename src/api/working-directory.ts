@@ -1,6 +1,7 @@
 // Detects a working directory whose path Node.js has decoded with loss.
 import { isUtf8 } from 'node:buffer';
 import { existsSync, realpathSync } from 'node:fs';
+import { attempt } from '../core/base/primitives.ts';
 
 /** Returns null if the path is intact. */
 export function describeUndecodableDirectory(cwd: string | null): string | null {
@@ -10,10 +11,6 @@ export function describeUndecodableDirectory(cwd: string | null): string | null 
 
 /** Another directory may really have the replacement character in its name. */
 function isDecodedFromOtherName(cwd: string): boolean {
-  try {
-    const bytes = realpathSync.native('.', 'buffer');
-    return !isUtf8(bytes) && bytes.toString() === cwd;
-  } catch {
-    return false;
-  }
+  const bytes = attempt(() => realpathSync.native('.', 'buffer'));
+  return bytes !== null && !isUtf8(bytes) && bytes.toString() === cwd;
 }

@@ -8,6 +8,7 @@ import { describeException, openContext } from '../api/open-context.ts';
 import { rejectOnStall } from '../api/stall.ts';
 import { withLabAdvice } from '../api/selection/advice.ts';
 import { describeUndecodableDirectory } from '../api/working-directory.ts';
+import { attempt } from '../core/base/primitives.ts';
 import { oneLine } from '../core/base/text.ts';
 import { columnsOf } from '../core/base/wrap.ts';
 import { failure, type Result } from '../core/errors/result.ts';
@@ -387,9 +388,5 @@ function processContext(host: CliHost, { env }: CliPresentation): Pick<Environme
 
 /** Returns null if the directory has been deleted. Most commands work without it. */
 function workingDirectory(host: CliHost): string | null {
-  try {
-    return host.process.cwd();
-  } catch {
-    return null;
-  }
+  return attempt(() => host.process.cwd());
 }

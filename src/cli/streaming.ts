@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { fstatSync } from 'node:fs';
 import type { Streams } from '../api/environment.ts';
+import { attempt } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { Output } from '../ui/outcomes.ts';
 import { type CommandOutcome, type OutputChunk, type StreamOutcome, type OutputFormat } from './command.ts';
@@ -134,9 +135,6 @@ export function watchReader(stream: Streams['stdout'], onClose: () => void): () 
 
 function pipeDescriptor(stream: Streams['stdout']): number | null {
   if (!('fd' in stream) || typeof stream.fd !== 'number') return null;
-  try {
-    return fstatSync(stream.fd).isFIFO() ? stream.fd : null;
-  } catch {
-    return null;
-  }
+  const { fd } = stream;
+  return attempt(() => fstatSync(fd))?.isFIFO() === true ? fd : null;
 }

@@ -75,12 +75,9 @@ export function chooseManager({ controlGroup, uid, lingers: isLingering }: Calle
 }
 
 function lingers(): boolean {
-  try {
-    return existsSync(join('/var/lib/systemd/linger', userInfo().username));
-  } catch {
-    // The user has no account entry.
-    return false;
-  }
+  // The user may have no account entry.
+  const account = attempt(() => userInfo());
+  return account !== null && existsSync(join('/var/lib/systemd/linger', account.username));
 }
 
 /** The path in systemd's hierarchy, under cgroup v2 or v1. Empty if it is the root or unknown. */

@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { succeeds } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Processes, Programs } from '../../ports/host.ts';
 
@@ -185,12 +186,7 @@ export async function syncPath(path: string): Promise<void> {
 }
 
 export function isReadable(path: string): boolean {
-  try {
-    accessSync(path, constants.R_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(accessSync, path, constants.R_OK);
 }
 
 /** The errno code of a system error, such as `ENOENT`, or the text of any other error. */

@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import {
   escapeBytes,
   mountTasks,
@@ -208,12 +209,8 @@ export function isPresent({ host, identity, isUsable }: KeptShare): boolean {
 
 /** Follows links, because the user's configuration is often one. */
 function stampOf(path: string): readonly number[] {
-  try {
-    const stats = statSync(path, { throwIfNoEntry: false });
-    return stats === undefined ? [] : [stats.ctimeMs, stats.ino];
-  } catch {
-    return [];
-  }
+  const stats = attempt(() => statSync(path, { throwIfNoEntry: false }));
+  return stats ? [stats.ctimeMs, stats.ino] : [];
 }
 
 export function digestOf(value: unknown): string {

@@ -3,6 +3,7 @@
 import { existsSync, lstatSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { Capture } from './capture.ts';
 import { LearningSwitch } from './learning-switch.ts';
@@ -70,12 +71,8 @@ function serve(path: string): void {
 
 /** Another user could recreate a deleted runtime directory. */
 function isPrivateDirectory(path: string): boolean {
-  try {
-    const stats = lstatSync(path);
-    return stats.isDirectory() && stats.uid === process.getuid?.();
-  } catch {
-    return false;
-  }
+  const stats = attempt(() => lstatSync(path));
+  return stats?.isDirectory() === true && stats.uid === process.getuid?.();
 }
 
 const [flag, controlSocket] = process.argv.slice(2);

@@ -1,5 +1,6 @@
 // Counts the refused destinations of one node. The file is a JSON list, which outlives the switch.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { attempt } from '../../core/base/primitives.ts';
 import { olderDestinations, type RefusedDestination } from '../../core/network/refusals.ts';
 
 const maxDestinations = 1000;
@@ -50,12 +51,8 @@ export class RefusalLog {
 
 /** A log that is missing or damaged is empty. */
 export function readRefusalLog(path: string): readonly RefusedDestination[] {
-  try {
-    const entries: unknown = JSON.parse(readFileSync(path, 'utf8'));
-    return Array.isArray(entries) ? entries.filter(isEntry) : [];
-  } catch {
-    return [];
-  }
+  const entries = attempt((): unknown => JSON.parse(readFileSync(path, 'utf8')));
+  return Array.isArray(entries) ? entries.filter(isEntry) : [];
 }
 
 function isEntry(value: unknown): value is RefusedDestination {

@@ -3,6 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 import { connect } from 'node:net';
+import { attempt } from '../../core/base/primitives.ts';
 import { encodeMessage } from '../control-socket.ts';
 
 const quitRequest = encodeMessage({ execute: 'qmp_capabilities' }) + encodeMessage({ execute: 'quit' });
@@ -49,10 +50,6 @@ export function watchdogMonitor(monitor: string): string {
 }
 
 function identify(path: string): string | null {
-  try {
-    const { ino, mtimeMs } = lstatSync(path);
-    return `${ino} ${mtimeMs}`;
-  } catch {
-    return null;
-  }
+  const stats = attempt(() => lstatSync(path));
+  return stats && `${stats.ino} ${stats.mtimeMs}`;
 }

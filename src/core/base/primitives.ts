@@ -60,6 +60,16 @@ export function attempt<T>(action: () => T): T | null {
   }
 }
 
+/** False if the action throws. */
+export function succeeds<A extends readonly unknown[]>(action: (...args: A) => unknown, ...args: A): boolean {
+  try {
+    action(...args);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** `Map.groupBy`, which Node.js 20 lacks. */
 export function groupBy<T, Key>(items: Iterable<T>, keyOf: (item: T) => Key): ReadonlyMap<Key, readonly T[]> {
   const groups = new Map<Key, T[]>();

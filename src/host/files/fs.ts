@@ -17,6 +17,7 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { attempt } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 
 /** Suffix of a file that is still being written. A crash may leave such a file, and the next write deletes it. */
@@ -272,20 +273,13 @@ export function ancestorsOf(path: string): readonly string[] {
 
 /** Resolves the symlinks in a path whose last components may not exist yet. On a Mac, each name gets its stored case. */
 export function realPath(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
-  }
+  const real = attempt(() => realpathSync.native(path));
+  return real ?? (dirname(path) === path ? path : join(realPath(dirname(path)), basename(path)));
 }
 
 /** Returns the real path of `path`, or of its nearest existing ancestor. */
 export function nearestExisting(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : nearestExisting(dirname(path));
-  }
+  return attempt(() => realpathSync.native(path)) ?? (dirname(path) === path ? path : nearestExisting(dirname(path)));
 }
 
 /** Returns the highest ancestor on the same device as `path`, which need not exist. */
@@ -335,11 +329,8 @@ export function fileFailure(error: unknown, { path, doing }: FileOperation): Fai
 
 /** Finds the path component that is not a directory (ENOTDIR), or the special file that cannot be opened (ENXIO). */
 function findBlockingFile(path: string, code: 'ENOTDIR' | 'ENXIO'): Failure | null {
-  let stats;
-  try {
-    stats = lstatSync(path);
-  } catch {
+  const stats = attempt(() => lstatSync(path));
+  if (stats === null)
     return code === 'ENOTDIR' && dirname(path) !== path ? findBlockingFile(dirname(path), code) : null;
-  }
   return stats.isDirectory() ? null : failure('foreign_file', { path, kind: fileKindOfStats(stats) });
 }

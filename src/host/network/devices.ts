@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import * as z from 'zod';
+import { attempt, succeeds } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Link } from '../../core/network/bridge.ts';
 import type { HostNetwork } from '../../ports/network.ts';
@@ -79,10 +80,6 @@ function toLink(link: z.output<typeof linkSchema>): Link {
 }
 
 function canOpenTun(): boolean {
-  try {
-    closeSync(openSync('/dev/net/tun', 'r+'));
-    return true;
-  } catch {
-    return false;
-  }
+  const descriptor = attempt(() => openSync('/dev/net/tun', 'r+'));
+  return descriptor !== null && succeeds(closeSync, descriptor);
 }

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 import { basename } from 'node:path/posix';
+import { succeeds } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { guestCheckCommand, parseGuestCheck } from '../../core/guest/check.ts';
 import {
@@ -340,10 +341,7 @@ export function checkGuestTools(searchPath: string): Result<void> {
 }
 
 function requirePasswdEntry(): Result<void> {
-  try {
-    userInfo();
-    return ok(undefined);
-  } catch {
-    return fail(failure('host_user_unknown', { uid: process.getuid?.() ?? 0 }));
-  }
+  return succeeds(() => userInfo())
+    ? ok(undefined)
+    : fail(failure('host_user_unknown', { uid: process.getuid?.() ?? 0 }));
 }

@@ -4,9 +4,11 @@
 //   PREFIX.ID.spare           a free connection that is out of date, kept until a new login has succeeded
 //   PREFIX.TIME.PID.ID.login  a ticket in the queue for new logins
 // A rename takes a connection atomically, so there is no lock that a killed process could leave behind.
+// Other processes rename and delete these files at any time, so errors are expected.
 import { randomBytes } from 'node:crypto';
 import { readdirSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { attempt, succeeds } from '../../core/base/primitives.ts';
 
 /** Dropbear drops a client's sixth unauthenticated connection, and OpenSSH starts dropping after ten. */
 const maxConcurrentLogins = 3;
@@ -80,13 +82,9 @@ export function hasLoginSlot(prefix: string, ticket: string): boolean {
 }
 
 export function listFiles(prefix: string, suffix: '.ssh' | '.idle' | '.spare' | '.login'): readonly string[] {
-  try {
-    return readdirSync(dirname(prefix))
-      .filter((name) => name.startsWith(`${basename(prefix)}.`) && name.endsWith(suffix))
-      .map((name) => join(dirname(prefix), name));
-  } catch {
-    return [];
-  }
+  return (attempt(() => readdirSync(dirname(prefix))) ?? [])
+    .filter((name) => name.startsWith(`${basename(prefix)}.`) && name.endsWith(suffix))
+    .map((name) => join(dirname(prefix), name));
 }
 
 export function deleteFile(path: string): void {
@@ -99,14 +97,4 @@ function fieldsOf(prefix: string, path: string): readonly string[] {
 
 function randomId(): string {
   return randomBytes(4).toString('hex');
-}
-
-/** Other processes rename and delete these files at any time, so errors are expected. */
-function succeeds<A extends readonly unknown[]>(action: (...args: A) => unknown, ...args: A): boolean {
-  try {
-    action(...args);
-    return true;
-  } catch {
-    return false;
-  }
 }

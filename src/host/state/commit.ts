@@ -14,6 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { stateFormat } from '../../core/migrations/state.ts';
 import type { LabState } from '../../core/state/model.ts';
@@ -361,11 +362,7 @@ function reclaimSpace(options: ReclaimOptions): boolean {
 }
 
 function isSameFileSystem(first: string, second: string): boolean {
-  try {
-    return statSync(first).dev === statSync(second).dev;
-  } catch {
-    return false;
-  }
+  return attempt(() => statSync(first).dev === statSync(second).dev) ?? false;
 }
 
 function removeOldestVersion({ state, keepFrom }: ReclaimOptions): boolean {
@@ -374,11 +371,7 @@ function removeOldestVersion({ state, keepFrom }: ReclaimOptions): boolean {
   // A commit in progress pins its base and all later versions; see `tryCommit`.
   const firstKept = Math.min(keepFrom, ...listing.value.temporaryFiles.map((file) => file.version - 1));
   const older = listing.value.versions.filter((version) => version < firstKept);
-  try {
-    return older.some((version) => removeVersion(state, version));
-  } catch {
-    return false;
-  }
+  return attempt(() => older.some((version) => removeVersion(state, version))) ?? false;
 }
 
 /**
@@ -421,13 +414,7 @@ function canAffordReserve(directory: string, needed: { readonly bytes: number; r
 
 /** Deletes one reserve file. Returns false if none is left. */
 export function removeReserveFile(directory: string): boolean {
-  return reserveNames.some((name) => {
-    try {
-      return removeIfRegular(join(directory, name));
-    } catch {
-      return false;
-    }
-  });
+  return reserveNames.some((name) => attempt(() => removeIfRegular(join(directory, name))) ?? false);
 }
 
 function removeIfRegular(path: string): boolean {

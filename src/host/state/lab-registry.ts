@@ -3,6 +3,7 @@ import { existsSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
+import { attempt } from '../../core/base/primitives.ts';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
 import type { Directories, LabRecord, LabRegistry, RegisteredLab } from '../../ports/labs.ts';
@@ -125,24 +126,16 @@ function recordPath(env: Env, name: string): string {
 
 /** Inode numbers are reused, so a file system without creation times gives no identity. */
 function directoryIdentity(directory: string): string | null {
-  try {
-    const { ino, birthtimeNs } = statSync(directory, { bigint: true });
-    return birthtimeNs === 0n ? null : `${String(ino)}:${String(birthtimeNs)}`;
-  } catch {
-    return null;
-  }
+  const stats = attempt(() => statSync(directory, { bigint: true }));
+  return stats === null || stats.birthtimeNs === 0n ? null : `${String(stats.ino)}:${String(stats.birthtimeNs)}`;
 }
 
 function renamedTo(oldPath: string, identity: string): string | null {
   const parent = dirname(oldPath);
-  try {
-    const renamed = readdirSync(parent, { withFileTypes: true }).find(
-      (entry) => entry.isDirectory() && directoryIdentity(join(parent, entry.name)) === identity,
-    );
-    return renamed === undefined ? null : join(parent, renamed.name);
-  } catch {
-    return null;
-  }
+  const renamed = attempt(() => readdirSync(parent, { withFileTypes: true }))?.find(
+    (entry) => entry.isDirectory() && directoryIdentity(join(parent, entry.name)) === identity,
+  );
+  return renamed === undefined ? null : join(parent, renamed.name);
 }
 
 /** Classifies a lab directory without reading its state. `data` means that it has nodes or retained disks. */

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, lstatSync, statfsSync, type Stats, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { attempt, succeeds } from '../../core/base/primitives.ts';
 import type { LabDirectoryProblem } from '../../core/errors/host.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { remoteRecordName } from '../../core/remote/record.ts';
@@ -97,12 +98,8 @@ function fallbackRuntimeDirectory(uid: number): string {
 
 /** Returns null if the path is not a directory or cannot be inspected. */
 function directoryOwner(directory: string): number | null {
-  try {
-    const stats = lstatSync(directory, { throwIfNoEntry: false });
-    return stats?.isDirectory() === true ? stats.uid : null;
-  } catch {
-    return null;
-  }
+  const stats = attempt(() => lstatSync(directory, { throwIfNoEntry: false }));
+  return stats?.isDirectory() === true ? stats.uid : null;
 }
 
 function cacheHome(env: LayoutOptions['env']): string {
@@ -159,7 +156,7 @@ function checkDirectory(path: string, requiredOwner: number | null): LabDirector
   // The owner can plant any file in the directory, so even root refuses another user's lab.
   if (requiredOwner !== null && stats.uid !== requiredOwner) return { kind: 'wrong_owner', uid: stats.uid };
   const mode = requiredOwner === null ? constants.X_OK : constants.R_OK | constants.X_OK;
-  return hasAccess(path, mode) ? null : { kind: 'no_access' };
+  return succeeds(accessSync, path, mode) ? null : { kind: 'no_access' };
 }
 
 function classifyStatError(path: string, code: string): LabDirectoryProblem | 'check_parent' {
@@ -167,13 +164,4 @@ function classifyStatError(path: string, code: string): LabDirectoryProblem | 'c
   if (code === 'ENOENT' && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true)
     return { kind: 'dangling_link' };
   return dirname(path) === path ? { kind: 'no_access' } : 'check_parent';
-}
-
-function hasAccess(path: string, mode: number): boolean {
-  try {
-    accessSync(path, mode);
-    return true;
-  } catch {
-    return false;
-  }
 }

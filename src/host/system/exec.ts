@@ -7,6 +7,7 @@ import { pipeline, type Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Options } from 'execa';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
+import { attempt, succeeds } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AttachRequest, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
@@ -352,12 +353,7 @@ export function searchPath(userPath: string | undefined): string {
 
 /** True if `path` is a regular file that the user may execute. */
 export function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
+  return succeeds(accessSync, path, constants.X_OK) && attempt(() => statSync(path))?.isFile() === true;
 }
 
 /**

@@ -166,12 +166,8 @@ function describeOpenFile(link: string): readonly OpenFile[] {
   const path = readLink(link);
   // Skip pipes and sockets, whose link targets are not paths, and devices, which could block.
   if (path?.startsWith('/') !== true || path.startsWith('/dev/')) return [];
-  try {
-    const stats = statSync(link, { bigint: true });
-    return stats.isFile() ? [{ path, dev: stats.dev, ino: stats.ino }] : [];
-  } catch {
-    return [];
-  }
+  const stats = attempt(() => statSync(link, { bigint: true }));
+  return stats?.isFile() === true ? [{ path, dev: stats.dev, ino: stats.ino }] : [];
 }
 
 /** The socket tables name only inodes, so these are matched against the descriptors of each process. */
@@ -268,12 +264,8 @@ function readText(path: string): string | null {
 }
 
 function readBytes(path: string): Buffer | null {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, 'r');
-  } catch {
-    return null;
-  }
+  const descriptor = attempt(() => openSync(path, 'r'));
+  if (descriptor === null) return null;
   try {
     return readToEnd(descriptor);
   } catch {

@@ -2,6 +2,7 @@
 import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import locations from '../../../qemu/tool-locations.json' with { type: 'json' };
+import { succeeds } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   detectPackageManager,
@@ -112,7 +113,7 @@ function asRoot(argv: readonly string[], host: PackageHost) {
 }
 
 function isInstalled({ tool, arch }: NeededTool, host: PackageHost): boolean {
-  if (isAbsolute(tool)) return isReadable(tool);
+  if (isAbsolute(tool)) return succeeds(accessSync, tool, constants.R_OK);
   if (tool === 'UEFI firmware') return host.hasFirmware(arch ?? host.arch);
   if (tool === 'ruby') return rubies.some((ruby) => (isAbsolute(ruby) ? isExecutable(ruby) : hasProgram(ruby, host)));
   return hasProgram(tool, host);
@@ -123,13 +124,4 @@ function hasProgram(name: string, { searchPath, arch }: PackageHost): boolean {
   const names = [name, ...(name === native ? locations.otherNames[native] : [])];
   const directories = searchPath.split(':').filter((directory) => isAbsolute(directory));
   return directories.some((directory) => names.some((each) => isExecutable(join(directory, each))));
-}
-
-function isReadable(path: string): boolean {
-  try {
-    accessSync(path, constants.R_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -7,6 +7,7 @@ import { dirname, isAbsolute, join, normalize } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import toolLocations from '../../../../qemu/tool-locations.json' with { type: 'json' };
+import { attempt, succeeds } from '../../../core/base/primitives.ts';
 import { stderrTail } from '../../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
@@ -364,12 +365,7 @@ function findProgram(tool: string, host: SearchHost): string | undefined {
 }
 
 function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
+  return succeeds(accessSync, path, constants.X_OK) && attempt(() => statSync(path))?.isFile() === true;
 }
 
 /** Identifies a build without reading the binary: a package upgrade changes its size or mtime. */

@@ -3,6 +3,7 @@
 import { posix } from 'node:path';
 import * as z from 'zod';
 import type { Instant } from '../../../core/base/primitives.ts';
+import { parseJson } from '../../../core/base/schema.ts';
 import type { ImageInfo } from '../../../core/image/facts.ts';
 
 const imageInfoSchema = z.object({
@@ -20,12 +21,8 @@ const imageInfoSchema = z.object({
 
 /** Parses `qemu-img info --output=json`. Returns a description of the problem if the image is unusable. */
 export function parseImageInfo(json: string): ImageInfo | string {
-  let raw: unknown;
-  try {
-    raw = JSON.parse(json);
-  } catch {
-    return 'qemu-img returned invalid JSON';
-  }
+  const raw = parseJson(json);
+  if (raw === undefined) return 'qemu-img returned invalid JSON';
   const parsed = imageInfoSchema.safeParse(raw);
   if (!parsed.success) return `qemu-img reports it as ${describeFormat(raw)}`;
   const { data } = parsed;

@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { succeeds } from '../../../core/base/primitives.ts';
 import type { WatcherConfig } from '../../../ports/shares.ts';
 import { encodeMessage, readMessage } from '../../control-socket.ts';
 import { openGuestSession, readGuestPrograms } from './guest-session.ts';
@@ -53,12 +54,7 @@ function servesSameShares(a: WatcherConfig, b: WatcherConfig): boolean {
 
 /** In a container, nothing may reap a detached process, so a zombie counts as gone. */
 function isRunning(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return process.platform !== 'linux' || !isZombie(pid);
-  } catch {
-    return false;
-  }
+  return succeeds(() => process.kill(pid, 0)) && (process.platform !== 'linux' || !isZombie(pid));
 }
 
 function exitWith(problem: string): never {
