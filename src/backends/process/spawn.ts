@@ -3,11 +3,13 @@ import type { ChildProcess } from 'node:child_process';
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { basename } from 'node:path';
 import { stderrTail } from '../../core/base/text.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { FailedCommand } from '../../core/state/step-status.ts';
+import { poll } from '../control-socket.ts';
 import { openPrivateLog } from '../qemu/files.ts';
 import { spawnInOwnScope } from './scope.ts';
 
+const launchTimeoutMs = 30_000;
 const maxStderrBytes = 64 * 1024;
 
 export interface SpawnedProgram {
@@ -105,6 +107,25 @@ function readTail(log: number, from: number): string {
   const bytes = Buffer.alloc(Math.max(0, size - start));
   const bytesRead = readSync(log, bytes, 0, bytes.length, start);
   return stderrTail(bytes.toString('utf8', 0, bytesRead));
+}
+
+/** Starts a program, and repeats `ask` until it is answered. `name` stands for the program in a failure. */
+export async function launchService(
+  name: string,
+  program: SpawnedProgram,
+  ask: () => Promise<unknown>,
+): Promise<Result<void>> {
+  const spawned = spawnDetached(program);
+  if (!spawned.ok) return spawned;
+  const child = spawned.value;
+  try {
+    if (await poll(ask, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
+    const command = { ...failedCommand(program, child), name };
+    child.kill();
+    return fail(failure('command_failed', { command }));
+  } finally {
+    child.release();
+  }
 }
 
 /** Describes a child that exited or, if it is still running, did not become ready in time. */

@@ -14,7 +14,7 @@ import { canUseSocketDirectory, type QemuHost } from '../qemu/files.ts';
 import { isTcp } from '../qemu/monitor/replies.ts';
 import { findSwitchNics } from '../qemu/network/private-network.ts';
 import { failedCommand, spawnDetached } from '../process/spawn.ts';
-import { sendSignal, waitForProcessExit } from '../process/signals.ts';
+import { findScript, sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { controlSocket } from '../switch/protocol.ts';
 import {
   type InventoryAccess,
@@ -143,13 +143,11 @@ async function launchRelay(target: VmTarget, config: RelayMessage): Promise<Resu
 /** Returns the number of relays that were running. */
 async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<number>> {
   const { control, login, datagrams, tunnel } = relaySockets(target.sockets);
-  const found = processes
-    .findByArguments([relayFlag, control])
-    .filter(({ argv }) => argv.some((arg) => basename(arg) === relayScript));
+  const found = findScript(relayScript, [relayFlag, control], processes);
   // Holding the lock after the search proves that a later lock owner did not start these processes.
   const owned = await lock.stillOwned();
   if (!owned.ok) return owned;
-  for (const { identity } of found) {
+  for (const identity of found) {
     // The relay has nothing to save, and a suspended process would not act on SIGTERM.
     if (processes.checkLiveness(identity) === 'alive') sendSignal(identity.pid, 'SIGKILL');
     if (!(await waitForProcessExit(identity, processes, exitTimeoutMs)))

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -26,9 +26,9 @@ import type {
 } from '../../ports/network.ts';
 import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
-import { failedCommand, spawnDetached } from '../process/spawn.ts';
+import { launchService } from '../process/spawn.ts';
 import { findSwitchNics, flushTransmitQueue, usesMulticast } from '../qemu/network/private-network.ts';
-import { sendSignal, waitForProcessExit } from '../process/signals.ts';
+import { findScript, sendSignal, waitForProcessExit } from '../process/signals.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
 import {
@@ -53,7 +53,6 @@ import {
   uplinkPort,
 } from './uplink.ts';
 
-const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
 const linkTimeoutMs = 1_000;
 const exitTimeoutMs = 5_000;
@@ -311,19 +310,10 @@ async function querySwitch(host: SwitchHost): Promise<Message | null> {
   return reply;
 }
 
-async function launchSwitch(configure: () => Promise<Message | null>, host: SwitchHost): Promise<Result<void>> {
+function launchSwitch(configure: () => Promise<Message | null>, host: SwitchHost): Promise<Result<void>> {
   const argv = [host.script, controlFlag, controlSocket(host.directory)];
   const program = { executable: process.execPath, argv, logFile: logFile(host.directory) };
-  const spawned = spawnDetached(program);
-  if (!spawned.ok) return spawned;
-  const child = spawned.value;
-  try {
-    if (await poll(configure, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
-    child.kill();
-    return fail(failure('command_failed', { command: { ...failedCommand(program, child), name: 'network switch' } }));
-  } finally {
-    child.release();
-  }
+  return launchService('network switch', program, configure);
 }
 
 /** An uplink ends with its switch, so that the next switch finds it without waiting frames. */
@@ -359,12 +349,8 @@ async function terminate(
   return ok(undefined);
 }
 
-/** Compares only the script's name, because another installation of Paddock may have started the switch. */
 function findSwitches(directory: string, { processes, script }: SwitchHost): readonly ProcessIdentity[] {
-  return processes
-    .findByArguments([controlFlag, controlSocket(directory)])
-    .filter(({ argv }) => argv.some((arg) => basename(arg) === basename(script)))
-    .map(({ identity }) => identity);
+  return findScript(script, [controlFlag, controlSocket(directory)], processes);
 }
 
 async function request(directory: string, message: Message): Promise<Message | null> {

@@ -1,22 +1,21 @@
 // Starts, queries and stops the watcher of a VM.
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { dirname, join } from 'node:path';
+import { ok, type Result } from '../../../core/errors/result.ts';
 import { watcherSocket } from '../../../core/spec/vm.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import type { ShareWatchers, WatcherConfig, WatcherReport } from '../../../ports/shares.ts';
-import { poll, sendRequest } from '../../control-socket.ts';
-import { failedCommand, spawnDetached } from '../../process/spawn.ts';
-import { sendSignal, waitForProcessExit } from '../../process/signals.ts';
+import { sendRequest } from '../../control-socket.ts';
+import { launchService } from '../../process/spawn.ts';
+import { findScript, sendSignal, waitForProcessExit } from '../../process/signals.ts';
 import { createMountPoints } from '../contents.ts';
 import { gitEnvironment } from '../git-settings.ts';
 import { doneFile, runUpkeep } from '../upkeep-once.ts';
 import { reportSchema, watcherFlag, watcherScript } from './protocol.ts';
 
-const launchTimeoutMs = 30_000;
 const exitTimeoutMs = 5_000;
 /** A guest that does not answer delays each reply, apart from that to `start`. */
 const replyTimeoutsMs = { start: 5_000, hold: 35_000, prepare: 10_000, inspect: 25_000 };
@@ -54,27 +53,14 @@ async function startWatcher(target: VmTarget, config: WatcherConfig, host: Watch
     argv: [...nodeOptions, join(host.bundles, watcherScript), watcherFlag, watcherSocket(target.sockets)],
     logFile: labPaths.qemuLog(dirname(target.rootDisk)),
   };
-  const spawned = spawnDetached(program);
-  if (!spawned.ok) return spawned;
-  const child = spawned.value;
-  try {
-    if (await poll(configure, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
-    const command = { ...failedCommand(program, child), name: 'share watcher' };
-    child.kill();
-    return fail(failure('command_failed', { command }));
-  } finally {
-    child.release();
-  }
+  return launchService('share watcher', program, configure);
 }
 
 async function stopWatcher(target: VmTarget, { processes }: WatcherHost): Promise<void> {
   const socket = watcherSocket(target.sockets);
   await rm(doneFile(target)).catch(() => undefined);
   if (!existsSync(socket)) return;
-  const found = processes
-    .findByArguments([watcherFlag, socket])
-    .filter(({ argv }) => argv.some((arg) => basename(arg) === watcherScript));
-  for (const { identity } of found) {
+  for (const identity of findScript(watcherScript, [watcherFlag, socket], processes)) {
     // The watcher leads a process group, which includes its ssh.
     if (processes.checkLiveness(identity) === 'alive') sendSignal(-identity.pid, 'SIGKILL');
     await waitForProcessExit(identity, processes, exitTimeoutMs);
