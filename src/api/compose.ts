@@ -13,7 +13,7 @@ import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { userHome } from '../host/state/layout.ts';
 import { createPrograms, isInstalled, searchPath } from '../host/system/exec.ts';
 import { system } from '../host/system/platform.ts';
-import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
+import type { Approver, ManifestFiles } from '../ports/host.ts';
 import type { OtherLabs } from '../ports/labs.ts';
 import type { Layout } from '../ports/state.ts';
 import type { HostInfo } from './adapters.ts';
@@ -147,10 +147,7 @@ export async function askUser(
   return askYesOrNo({ input: streams.stdin, output: streams.stderr, signal }, question);
 }
 
-/** Builds the port that creates manifests, which needs no lab. */
-export function composeNewFiles(): NewFiles {
-  return createNewFiles();
-}
+export { createNewFiles };
 
 /** The undecoded arguments of this process. Empty if the system does not provide them. */
 export function readRawCommandLine(): Buffer {

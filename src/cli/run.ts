@@ -1,6 +1,6 @@
 // Runs one command line, from parsing to output and exit status.
 import { checkLabAgents } from '../api/agent.ts';
-import { askUser, composeNewFiles, labRegistry } from '../api/compose.ts';
+import { askUser, createNewFiles, labRegistry } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
 import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
 import { finishCall } from '../api/finish-call.ts';
@@ -377,7 +377,7 @@ function createInvocation(
     commandOptions,
     color,
     environment,
-    newFiles: composeNewFiles,
+    newFiles: createNewFiles,
     ...(attempt.isRemedy && { isRemedy: true }),
   };
 }

@@ -2,8 +2,8 @@
 import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { FaultReport } from '../../core/report/reports.ts';
 import type { DiskFault, VmFault } from '../../core/state/vm-faults.ts';
-import { type OperationContext, withPorts } from '../context.ts';
-import { type NodesRequest, selectNodes } from './nodes.ts';
+import type { OperationContext } from '../context.ts';
+import { type NodesRequest, withScope } from './nodes.ts';
 
 const maxIops = 1_000_000;
 
@@ -40,20 +40,16 @@ export function pause(
   return inject({ kind: 'pause' }, nodes, context);
 }
 
-async function inject(
-  fault: VmFault,
-  nodes: readonly string[],
-  context: OperationContext,
-): Promise<Result<FaultReport>> {
-  const scope = await selectNodes({ nodes }, context);
-  if (!scope.ok) return scope;
-  const { injectFault } = await import('../../engine/commands/nodes/faults.ts');
-  return withPorts(context, (ports) => injectFault(ports, fault, { scope: scope.value, signal: context.signal }));
+function inject(fault: VmFault, nodes: readonly string[], context: OperationContext): Promise<Result<FaultReport>> {
+  return withScope({ nodes }, context, async (ports, scope) => {
+    const { injectFault } = await import('../../engine/commands/nodes/faults.ts');
+    return injectFault(ports, fault, { scope, signal: context.signal });
+  });
 }
 
-export async function heal(request: NodesRequest, context: OperationContext): Promise<Result<FaultReport>> {
-  const scope = await selectNodes(request, context);
-  if (!scope.ok) return scope;
-  const { healAllFaults } = await import('../../engine/commands/nodes/faults.ts');
-  return withPorts(context, (ports) => healAllFaults(ports, { scope: scope.value, signal: context.signal }));
+export function heal(request: NodesRequest, context: OperationContext): Promise<Result<FaultReport>> {
+  return withScope(request, context, async (ports, scope) => {
+    const { healAllFaults } = await import('../../engine/commands/nodes/faults.ts');
+    return healAllFaults(ports, { scope, signal: context.signal });
+  });
 }

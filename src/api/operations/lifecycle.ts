@@ -2,6 +2,7 @@
 import { commandLine, withoutApproval } from '../../core/command-line.ts';
 import { fail, failure, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
+import type { DiskRequest as DiskChange } from '../../engine/commands/disks/disk.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
 import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
@@ -9,7 +10,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
 import type { ProtectionRequest } from '../manifest.ts';
 import { requireProjectShares } from '../moved-shares.ts';
-import { type NodesRequest, selectNode, selectNodes } from './nodes.ts';
+import { type NodesRequest, selectNode, withScope } from './nodes.ts';
 
 export interface ChangeRequest extends NodesRequest {
   /** How many nodes may work at the same time. The default depends on the host. */
@@ -198,54 +199,47 @@ export function previewSnapshotChange(
 }
 
 export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDiskSnapshot' | 'deleteRetainedDisk') {
-  return async (request: DiskRequest, context: OperationContext): Promise<Result<ChangeResult>> => {
-    const { path, snapshot, yes = false } = request;
-    const node = await selectNode({ name: request.node, command, ownsDisk: true }, context);
-    if (!node.ok) return node;
-    const disks = await import('../../engine/commands/disks/disk.ts');
-    const change = { node: node.value, path, snapshot, yes, signal: context.signal };
-    const report = await withProtection(context, change, disks[action]);
-    return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
-  };
+  return (
+    { node, path, snapshot, yes = false }: DiskRequest,
+    context: OperationContext,
+  ): Promise<Result<ChangeResult>> =>
+    withDiskOwner({ name: node, command }, context, async (ports, owner) => {
+      const disks = await import('../../engine/commands/disks/disk.ts');
+      const report = await disks[action](ports, { ...owner, path, snapshot, yes });
+      return report.ok ? ok({ report: report.value, scope: [owner.node] }) : report;
+    });
 }
 
-export async function importDisk(
-  { node: name, path, file, yes = false }: DiskImportRequest,
+export function importDisk(
+  { node, path, file, yes = false }: DiskImportRequest,
   context: OperationContext,
 ): Promise<Result<ChangeResult>> {
-  const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
-  if (!node.ok) return node;
-  const disks = await import('../../engine/commands/disks/import.ts');
-  const change = { node: node.value, path, file, yes, signal: context.signal };
-  const report = await withProtection(context, change, disks.importDisk);
-  return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
+  return withDiskOwner({ name: node, command: 'disk import' }, context, async (ports, owner) => {
+    const disks = await import('../../engine/commands/disks/import.ts');
+    const report = await disks.importDisk(ports, { ...owner, path, file, yes });
+    return report.ok ? ok({ report: report.value, scope: [owner.node] }) : report;
+  });
 }
 
-export async function previewDiskChange(
-  {
-    command,
-    node: name,
-    path,
-    snapshot,
-  }: DiskRequest & { readonly command: `disk ${'restore' | 'delete-snapshot' | 'delete'}` },
+export function previewDiskChange(
+  request: DiskRequest & { readonly command: `disk ${'restore' | 'delete-snapshot' | 'delete'}` },
   context: OperationContext,
 ): Promise<Result<Preview>> {
-  const node = await selectNode({ name, command, ownsDisk: true }, context);
-  if (!node.ok) return node;
-  const disks = await import('../../engine/commands/disks/disk.ts');
-  const change = { node: node.value, path, snapshot, yes: false, signal: context.signal };
-  return withProtection(context, change, (ports, asked) => disks.previewDiskCommand(ports, command, asked));
+  const { command, node, path, snapshot } = request;
+  return withDiskOwner({ name: node, command }, context, async (ports, owner) => {
+    const disks = await import('../../engine/commands/disks/disk.ts');
+    return disks.previewDiskCommand(ports, command, { ...owner, path, snapshot, yes: false });
+  });
 }
 
-export async function previewDiskImport(
-  { node: name, path, file }: DiskImportRequest,
+export function previewDiskImport(
+  { node, path, file }: DiskImportRequest,
   context: OperationContext,
 ): Promise<Result<Preview>> {
-  const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
-  if (!node.ok) return node;
-  const disks = await import('../../engine/commands/disks/import.ts');
-  const change = { node: node.value, path, file, yes: false, signal: context.signal };
-  return withProtection(context, change, disks.previewDiskImport);
+  return withDiskOwner({ name: node, command: 'disk import' }, context, async (ports, owner) => {
+    const disks = await import('../../engine/commands/disks/import.ts');
+    return disks.previewDiskImport(ports, { ...owner, path, file, yes: false });
+  });
 }
 
 export function recover(
@@ -273,15 +267,6 @@ export function adopt(
   });
 }
 
-async function withScope<T>(
-  request: NodesRequest,
-  context: OperationContext,
-  run: (ports: LabPorts, scope: Scope) => Promise<Result<T>>,
-): Promise<Result<T>> {
-  const scope = await selectNodes(request, context);
-  return scope.ok ? withPorts(context, (ports) => run(ports, scope.value)) : scope;
-}
-
 function changeNodes(
   request: NodesRequest,
   context: OperationContext,
@@ -293,14 +278,16 @@ function changeNodes(
   });
 }
 
-/** Adds the nodes that the manifest protects to a change. */
-function withProtection<Change, T>(
+/** Resolves the node of a disk command, and adds the nodes that the manifest protects. */
+async function withDiskOwner<T>(
+  query: { readonly name: string; readonly command: string },
   context: OperationContext,
-  change: Change,
-  run: (ports: LabPorts, change: Change) => Promise<Result<T>>,
+  run: (ports: LabPorts, owner: Pick<DiskChange, 'node' | 'protectedNodes' | 'signal'>) => Promise<Result<T>>,
 ): Promise<Result<T>> {
+  const node = await selectNode({ ...query, ownsDisk: true }, context);
+  if (!node.ok) return node;
   return withPorts(context, async (ports) =>
-    run(ports, { ...change, protectedNodes: await protectedByManifest(ports, context) }),
+    run(ports, { node: node.value, protectedNodes: await protectedByManifest(ports, context), signal: context.signal }),
   );
 }
 

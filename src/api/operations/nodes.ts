@@ -3,7 +3,8 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { expandGroups, findGroup } from '../../core/manifest/groups.ts';
 import { existingNodeNames, restrictGroups } from '../../core/state/groups.ts';
-import type { OperationContext } from '../context.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import type { LabPorts } from '../environment.ts';
 import type { LabGroups } from '../groups.ts';
 
 export interface NodesRequest {
@@ -31,6 +32,16 @@ export async function selectNodes(
   const { state, groups } = lab.value;
   const expanded = expandGroups(nodes, restrictGroups(groups, existingNodeNames(state)), state);
   return expanded.ok ? ok(expanded.value ?? nodes) : expanded;
+}
+
+/** Runs an operation on the selected nodes. */
+export async function withScope<T>(
+  request: NodesRequest,
+  context: OperationContext,
+  run: (ports: LabPorts, scope: readonly string[] | null) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const scope = await selectNodes(request, context);
+  return scope.ok ? withPorts(context, (ports) => run(ports, scope.value)) : scope;
 }
 
 /** Returns the members of a group, which are never empty, or null if the name is not a group. */

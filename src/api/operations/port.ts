@@ -8,7 +8,7 @@ import {
   type OpenForward,
 } from '../../engine/commands/network/port.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
-import { type NodesRequest, selectNodes, selectOptionalNode } from './nodes.ts';
+import { type NodesRequest, selectOptionalNode, withScope } from './nodes.ts';
 
 interface NodeRequest {
   /** Null selects the control node. */
@@ -48,11 +48,8 @@ export async function listOpenForwards(
   request: NodesRequest,
   caller: OperationContext,
 ): Promise<Result<readonly OpenForward[]>> {
-  const context = readingStateOnce(caller);
-  const scope = await selectNodes(request, context);
-  if (!scope.ok) return scope;
   const engine = await import('../../engine/commands/network/port.ts');
-  return withPorts(context, (ports) => engine.listOpenForwards(ports, scope.value));
+  return withScope(request, readingStateOnce(caller), engine.listOpenForwards);
 }
 
 /** Only a remote lab has a tunnel. */
