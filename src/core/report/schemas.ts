@@ -8,15 +8,19 @@ import { nodeSpecSchema } from '../spec/spec.ts';
 
 /** The generator of each file that `npm run generate` writes. */
 export const publishedSchemas: { readonly [file: string]: () => unknown } = {
-  'changes.schema.json': () => ({ title: 'paddock changes', ...z.toJSONSchema(changesReportSchema) }),
-  'destruction.schema.json': destructionJsonSchema,
-  'disk-export.schema.json': diskExportJsonSchema,
-  'disk-list.schema.json': diskListJsonSchema,
+  'changes.schema.json': () => jsonSchemaOf('changes', changesReportSchema),
+  'destruction.schema.json': () => jsonSchemaOf('destroy --dry-run', destructionDocumentSchema),
+  'disk-export.schema.json': () => jsonSchemaOf('disk export', diskExportSchema),
+  'disk-list.schema.json': () => jsonSchemaOf('disk list', diskListSchema),
   'manifest.schema.json': manifestJsonSchema,
-  'plan.schema.json': planJsonSchema,
-  'recover.schema.json': recoverJsonSchema,
-  'validate.schema.json': validateJsonSchema,
+  'plan.schema.json': () => jsonSchemaOf('plan', planDocumentSchema),
+  'recover.schema.json': () => jsonSchemaOf('recover', recoverDocumentSchema),
+  'validate.schema.json': () => jsonSchemaOf('validate', validateDocumentSchema),
 };
+
+function jsonSchemaOf(command: string, schema: z.ZodType): unknown {
+  return { title: `paddock ${command}`, ...z.toJSONSchema(schema) };
+}
 
 const validatedNode = nodeSpecSchema.omit({ control: true }).extend({
   // The branded name has no JSON Schema form.
@@ -93,11 +97,6 @@ export const validateDocumentSchema = z.strictObject({
 });
 
 export type ValidateDocument = Infer<typeof validateDocumentSchema>;
-
-/** JSON Schema of `validate --json`, for schemas/. */
-export function validateJsonSchema(): unknown {
-  return { title: 'paddock validate', ...z.toJSONSchema(validateDocumentSchema) };
-}
 
 const qmp = z.enum(['ours', 'other_uuid', 'error_reply', 'silent', 'no_listener', 'not_asked']);
 const process = z.enum([
@@ -195,11 +194,6 @@ const recoverDocumentSchema = z.strictObject({
 
 export type RecoverDocument = Infer<typeof recoverDocumentSchema>;
 
-/** JSON Schema of `recover --json`, for schemas/. */
-function recoverJsonSchema(): unknown {
-  return { title: 'paddock recover', ...z.toJSONSchema(recoverDocumentSchema) };
-}
-
 const disk = z.strictObject({
   node: z.string(),
   path: z.string().nullable().describe('Mount path in the guest, or the name of a raw disk; null for the root disk'),
@@ -228,11 +222,6 @@ export const destructionDocumentSchema = z.strictObject({
 });
 
 export type DestructionDocument = Infer<typeof destructionDocumentSchema>;
-
-/** JSON Schema of `destroy --dry-run --json`, for schemas/. */
-function destructionJsonSchema(): unknown {
-  return { title: 'paddock destroy --dry-run', ...z.toJSONSchema(destructionDocumentSchema) };
-}
 
 const change = z
   .strictObject({ path: z.string(), from: z.unknown(), to: z.unknown() })
@@ -373,11 +362,6 @@ export const planDocumentSchema = z.strictObject({
 
 export type PlanDocument = Infer<typeof planDocumentSchema>;
 
-/** JSON Schema of `plan --json`, for schemas/. */
-export function planJsonSchema(): unknown {
-  return { title: 'paddock plan', ...z.toJSONSchema(planDocumentSchema) };
-}
-
 const diskSnapshot = z.strictObject({ name: z.string(), takenAt: z.string().describe('UTC') });
 
 const listedDisk = z.strictObject({
@@ -407,11 +391,3 @@ const diskExportSchema = z.strictObject({
 
 export type DiskListReport = Infer<typeof diskListSchema>;
 export type DiskExportReport = Infer<typeof diskExportSchema>;
-
-function diskListJsonSchema(): unknown {
-  return { title: 'paddock disk list', ...z.toJSONSchema(diskListSchema) };
-}
-
-function diskExportJsonSchema(): unknown {
-  return { title: 'paddock disk export', ...z.toJSONSchema(diskExportSchema) };
-}

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { planJsonSchema, validateDocumentSchema, validateJsonSchema } from '../../../src/core/report/schemas.ts';
+import { publishedSchemas, validateDocumentSchema } from '../../../src/core/report/schemas.ts';
 import { describeFieldChange } from '../../../src/core/errors/hints.ts';
 import { withOutputs } from '../../../src/core/state/resources.ts';
 import { planJson, planText, validateJson, validateText } from '../../../src/ui/plan.ts';
@@ -128,8 +128,8 @@ describe('a valid manifest', () => {
 });
 
 test('both documents have a JSON Schema that forbids extra properties', () => {
-  for (const schema of [planJsonSchema(), validateJsonSchema()]) {
-    expect(schema).toMatchObject({
+  for (const file of ['plan.schema.json', 'validate.schema.json']) {
+    expect(publishedSchemas[file]()).toMatchObject({
       type: 'object',
       additionalProperties: false,
       title: expect.stringMatching(/^paddock /) as unknown,
