@@ -10,7 +10,6 @@ import { downloadLine } from './images.ts';
 import { withNextLines } from './warnings.ts';
 
 export interface LiveModel {
-  readonly title: string;
   readonly rows: readonly LiveRow[];
   /** Messages that belong to no row, in order. */
   readonly messages: readonly string[];
@@ -26,7 +25,7 @@ export interface LiveRow {
   readonly result: 'queued' | 'working' | 'good' | 'bad';
 }
 
-export const emptyLiveModel: LiveModel = { title: '', rows: [], messages: [], download: null };
+export const emptyLiveModel: LiveModel = { rows: [], messages: [], download: null };
 
 const stepResults = {
   running: 'working',
@@ -67,10 +66,7 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
     case 'operation_opened':
       return event.nodes.reduce(
         (next, node) => updateRow(next, { node, atMs, stage: 'waiting for its turn', result: 'queued' }),
-        {
-          ...model,
-          title: event.command,
-        },
+        model,
       );
     case 'step_changed':
       if (event.state !== 'running') return model;

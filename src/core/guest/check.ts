@@ -208,16 +208,9 @@ export function checkAndRunCommand(runner: string): readonly string[] {
   return fastShell(text, scriptCommand(runner, []));
 }
 
-interface SessionOutput {
-  /** The output of the guest check. */
-  readonly checkOutput: string;
-  /** The output of the script runner. */
-  readonly output: string;
-}
-
-/** Returns null if the session ended before the check finished. */
-export function splitSessionOutput(stdout: string): SessionOutput | null {
+/** The output of the script runner. Null if the session ended before the check finished. */
+export function outputAfterCheck(stdout: string): string | null {
   const mark = `\n${checkEndMarker}\n`;
   const index = stdout.indexOf(mark);
-  return index === -1 ? null : { checkOutput: stdout.slice(0, index + 1), output: stdout.slice(index + mark.length) };
+  return index === -1 ? null : stdout.slice(index + mark.length);
 }

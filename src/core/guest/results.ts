@@ -233,7 +233,7 @@ const proofPattern = /^(?:ext4|xfs)-\d+-[0-9a-f]{16}$/u;
  * grow manually. The contents of a `raw` disk were not examined.
  */
 export type DiskGrowth =
-  | { readonly kind: 'grown'; readonly fileSystemBytes: number }
+  | { readonly kind: 'grown' }
   | { readonly kind: 'blank' | 'unmounted' | 'foreign' | 'raw' }
   | { readonly kind: 'failed'; readonly detail: string };
 
@@ -244,7 +244,7 @@ export function parseDiskGrowth(stdout: string): ReadonlyMap<string, DiskGrowth>
     const [serial, kind, ...fields] = line.split(' ');
     if (serial === undefined || kind === undefined) continue;
     const detail = fields.join(' ');
-    if (kind === 'grown' && /^\d+$/u.test(detail)) growths.set(serial, { kind, fileSystemBytes: Number(detail) });
+    if (kind === 'grown' && /^\d+$/u.test(detail)) growths.set(serial, { kind });
     else if (kind === 'blank' || kind === 'unmounted' || kind === 'foreign' || kind === 'raw')
       growths.set(serial, { kind });
     else growths.set(serial, { kind: 'failed', detail: sanitizeGuestMessage(kind === 'failed' ? detail : line) });

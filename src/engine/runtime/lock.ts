@@ -46,7 +46,7 @@ export async function withLock<T>(
   if (!session.ok) return markNothingChanged(session);
   const result = await work(session.value);
   if (session.value.isReleased) return result;
-  const released = await releaseLock(session.value);
+  const released = await session.value.release();
   return result.ok && !released.ok ? released : result;
 }
 
@@ -71,11 +71,6 @@ export async function acquireLock(ports: LockPorts, request: LockRequest): Promi
   } finally {
     await waiter.leave();
   }
-}
-
-/** Releases the lock. Fails with `fenced` if another command has taken it over. */
-export function releaseLock(session: StateSession): Promise<Result<void>> {
-  return session.release();
 }
 
 async function waitForLock(ports: LockPorts, request: LockRequest, waiter: LockWaiter): Promise<Result<StateSession>> {

@@ -30,7 +30,7 @@ export interface StateSession {
   stillOwned(): Promise<Result<void>>;
   /** Identifies this lock owner when writing files other than the state. */
   readonly token: string;
-  /** Releases the lock and the queue ticket. Later commits fail. */
+  /** Releases the lock and the queue ticket, or fails with `fenced` after a takeover. Later commits fail. */
   release(): Promise<Result<void>>;
   /** True once `release` has been called, whatever its result. */
   readonly isReleased: boolean;

@@ -1,7 +1,7 @@
 // Waits until a booting guest accepts an SSH login, and optionally runs a script in that same session.
 import { existsSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/check.ts';
+import { outputAfterCheck, checkEndMarker, checkAndRunCommand } from '../../core/guest/check.ts';
 import type { Lockout } from '../../core/guest/lockout.ts';
 import { withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest, ReadyWait } from '../../ports/guest.ts';
@@ -178,7 +178,7 @@ async function prepareInput(work: OnReadyScript, info: GuestInfo, session: Sessi
 }
 
 function extractScriptOutput(result: Result<ProgramOutput>): Result<ProgramOutput> {
-  return result.ok ? ok({ ...result.value, stdout: splitSessionOutput(result.value.stdout)?.output ?? '' }) : result;
+  return result.ok ? ok({ ...result.value, stdout: outputAfterCheck(result.value.stdout) ?? '' }) : result;
 }
 
 /** An ssh process that prints the identity check and then waits for a script on its standard input. */

@@ -133,7 +133,6 @@ export function readCpuSlots(reply: unknown): readonly CpuSlot[] | null {
 export interface MemoryDevice {
   /** The memory that the guest has actually plugged. */
   readonly sizeBytes: number;
-  readonly requestedBytes: number;
   readonly maxBytes: number;
 }
 
@@ -143,7 +142,6 @@ const devicesReply = z.array(
     data: z.object({
       id: z.string().optional(),
       size: z.number(),
-      'requested-size': z.number().optional(),
       'max-size': z.number().optional(),
     }),
   }),
@@ -155,8 +153,8 @@ export function readMemoryDevice(reply: unknown, id: string): MemoryDevice | nul
     .safeParse(reply)
     .data?.find((entry) => entry.data.id === id && entry.type === 'virtio-mem');
   if (device === undefined) return null;
-  const { size, 'requested-size': requested = 0, 'max-size': max = 0 } = device.data;
-  return { sizeBytes: size, requestedBytes: requested, maxBytes: max };
+  const { size, 'max-size': max = 0 } = device.data;
+  return { sizeBytes: size, maxBytes: max };
 }
 
 /** An image that a VM has open. */

@@ -1,4 +1,4 @@
-import { type LockPorts, releaseLock, acquireLock } from '../../../../src/engine/runtime/lock.ts';
+import { type LockPorts, acquireLock } from '../../../../src/engine/runtime/lock.ts';
 import { createClock, createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createLabDirectory } from '../../../../src/host/state/lab-directory.ts';
 import { createLayout } from '../../../../src/host/state/layout.ts';
@@ -55,6 +55,6 @@ for (let count = 0; count < 3 && behaviour === 'release'; count += 1) {
   if (!committed.ok) throw new Error(JSON.stringify(committed.failures));
 }
 if (behaviour === 'release') {
-  const released = await releaseLock(session.value);
+  const released = await session.value.release();
   if (!released.ok) throw new Error(JSON.stringify(released.failures));
 }

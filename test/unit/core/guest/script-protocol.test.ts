@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseScriptOutput } from '../../../../src/core/guest/results.ts';
-import { splitSessionOutput } from '../../../../src/core/guest/check.ts';
+import { outputAfterCheck } from '../../../../src/core/guest/check.ts';
 import { scriptCommand, scriptHeader } from '../../../../src/core/guest/scripts.ts';
 import { fastShell } from '../../../../src/core/guest/shell.ts';
 
@@ -23,14 +23,11 @@ describe('readVisit', () => {
   it.each([
     ['', null],
     ['id\nmounts\n1\n', null],
-    ['id\n1\npaddock: seen\n', { checkOutput: 'id\n1\n', output: '' }],
-    [
-      'id\n1\npaddock: seen\npaddock: begin\npaddock: seen\n',
-      { checkOutput: 'id\n1\n', output: 'paddock: begin\npaddock: seen\n' },
-    ],
+    ['id\n1\npaddock: seen\n', ''],
+    ['id\n1\npaddock: seen\npaddock: begin\npaddock: seen\n', 'paddock: begin\npaddock: seen\n'],
     ['id\npaddock: seen it\n', null],
   ])('%j', (stdout, expected) => {
-    expect(splitSessionOutput(stdout)).toEqual(expected);
+    expect(outputAfterCheck(stdout)).toEqual(expected);
   });
 });
 

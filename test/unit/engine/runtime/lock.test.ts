@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Event } from '../../../../src/core/events.ts';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
 import type { LabDirectory } from '../../../../src/ports/state.ts';
-import { type LockPorts, releaseLock, acquireLock } from '../../../../src/engine/runtime/lock.ts';
+import { type LockPorts, acquireLock } from '../../../../src/engine/runtime/lock.ts';
 import { createFakeIdentifiers } from '../../../fakes/fake-identifiers.ts';
 import { createFakeProcesses } from '../../../fakes/fake-processes.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
@@ -70,7 +70,7 @@ describe('acquiring the lab lock', () => {
     const first = await command(11, { store, room }).take();
     const second = command(12, { store, room });
     second.clock.onSleep = async (elapsed) => {
-      if (elapsed >= 2000 && first.ok && store.history.length === 1) await releaseLock(first.value);
+      if (elapsed >= 2000 && first.ok && store.history.length === 1) await first.value.release();
     };
     const session = await second.take();
     expect(session.ok).toBe(true);
