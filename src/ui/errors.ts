@@ -4,7 +4,7 @@ import { type DescribedFailure, describeFailure } from '../core/errors/catalog.t
 import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import { failureTexts } from '../core/errors/reasons.ts';
-import type { Failure } from '../core/errors/result.ts';
+import { affectedNodes, type Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
 import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
 import type { Terminal } from './format.ts';
@@ -72,11 +72,6 @@ export function failureJson(failure: Failure, options: InvocationOptions): Failu
     command: 'command' in failure && typeof failure.command === 'object' ? failure.command : null,
     ...('console' in failure && { console: failure.console }),
   };
-}
-
-function affectedNodes(failure: Failure): readonly string[] {
-  if ('nodes' in failure) return failure.nodes;
-  return 'node' in failure ? [failure.node] : [];
 }
 
 /** Most severe first. Cancellation leads because it often causes the other failures. */

@@ -80,3 +80,12 @@ export function groupBy<T, Key>(items: Iterable<T>, keyOf: (item: T) => Key): Re
   }
   return groups;
 }
+
+/** `Promise.withResolvers`, which Node.js 20 lacks. */
+export function createDeferred<T>(): { readonly promise: Promise<T>; readonly resolve: (value: T) => void } {
+  let resolve: (value: T) => void = () => undefined;
+  const promise = new Promise<T>((resolvePromise) => {
+    resolve = resolvePromise;
+  });
+  return { promise, resolve };
+}

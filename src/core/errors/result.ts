@@ -60,3 +60,8 @@ export function failure<R extends Reason>(reason: R, fields: FailureFields[R]): 
 export function usageError(problem: string): Failed {
   return fail(failure('usage_error', { problem }));
 }
+
+export function affectedNodes(each: Failure): readonly string[] {
+  if ('nodes' in each) return each.nodes;
+  return 'node' in each ? [each.node] : [];
+}

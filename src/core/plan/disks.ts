@@ -4,6 +4,7 @@ import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { addedDisks, attachableDisks } from '../state/disk-layout.ts';
 import {
   lastingDisks,
+  mayHoldData,
   type NodeDisks,
   retainedDiskProblem,
   retainedDisksOf,
@@ -130,7 +131,7 @@ function existingDisposition(
   resource: Resource,
   { current, to, reattached, givenUp = [] }: ReplacementContext,
 ): readonly DiskDisposition[] {
-  if (!mayExist(resource)) return [];
+  if (!mayHoldData(resource.state)) return [];
   if (resource.kind === 'root_disk') {
     const currentBytes = sizeOf(resource, current.spec.rootDiskBytes);
     const end = to === null ? 'deleted' : 'replaced';
@@ -160,10 +161,6 @@ function retains(current: NodeRecord, { diskUuid }: Resource): boolean {
 
 function wasReattached({ outputs }: Resource): boolean {
   return outputs.reattached === true;
-}
-
-function mayExist({ state }: Resource): boolean {
-  return state !== 'pending' && state !== 'claimed' && state !== 'destroyed' && state !== 'retained';
 }
 
 function sizeOf(resource: Resource, specBytes: number): number {

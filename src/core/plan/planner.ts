@@ -2,7 +2,7 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { describeFailure } from '../errors/catalog.ts';
 import { suggestionRank } from '../errors/hints.ts';
-import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { affectedNodes, fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { Provisioning } from '../provision/model.ts';
 import { describeStep, planNodeSteps, hasOpenSteps } from '../provision/status.ts';
@@ -255,7 +255,7 @@ export function blockedBy(each: Failure): PredictedRefusal {
   // Do not suggest `plan` in its own output, unless that gives another plan.
   return {
     reason,
-    nodes: nodesOf(each),
+    nodes: affectedNodes(each),
     message,
     cause: each,
     next: next.filter(([verb, option]) => verb !== 'plan' || option === '--image'),
@@ -268,11 +268,6 @@ function predictRefusals(plan: LabPlan): readonly PredictedRefusal[] {
   const creations = plan.nodes.filter(({ action }) => action === 'create');
   const failures = [...(authorized.ok ? [] : authorized.failures), ...blockerFailures(creations)];
   return failures.map(blockedBy).sort((a, b) => suggestionRank(a.next[0] ?? []) - suggestionRank(b.next[0] ?? []));
-}
-
-function nodesOf(each: Failure): readonly string[] {
-  if ('nodes' in each) return each.nodes;
-  return 'node' in each ? [each.node] : [];
 }
 
 function driftCommand({

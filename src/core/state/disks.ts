@@ -89,7 +89,7 @@ function reattachedDisks(record: NodeRecord): readonly RetainedDisk[] {
 }
 
 /** False if the disk was never created or no longer belongs to the instance. */
-function mayHoldData(state: Resource['state']): boolean {
+export function mayHoldData(state: Resource['state']): boolean {
   return state !== 'pending' && state !== 'claimed' && state !== 'destroyed' && state !== 'retained';
 }
 

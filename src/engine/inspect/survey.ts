@@ -1,4 +1,5 @@
 // Makes the record of a running guest, in one SSH session.
+import { createDeferred } from '../../core/base/primitives.ts';
 import type { SystemRecord } from '../../core/changes/record.ts';
 import { Survey } from '../../core/changes/survey.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -26,8 +27,7 @@ export async function surveyGuest(
   { earlier, onGrowth, signal }: SurveyRequest,
 ): Promise<Result<SystemRecord>> {
   const [node, script] = [target.name, 'survey'] as const;
-  let reply: (commands: string) => void = () => undefined;
-  const finalInput = new Promise<string>((resolve) => (reply = resolve));
+  const { promise: finalInput, resolve: reply } = createDeferred<string>();
   const survey = new Survey(target.uuid, identifiers.token(), earlier, reply);
   const [session, timeout] = [new AbortController(), AbortSignal.timeout(timeoutMs)];
   const waiting = clock.sleep(quietWaitMs, session.signal).then(() => {

@@ -35,11 +35,15 @@ export async function checkMemorySavable(
   return failures.length > 0 ? fail(...failures) : checkMemorySpace(ports, records);
 }
 
-export async function checkMemorySpace(ports: EnginePorts, records: readonly NodeRecord[]): Promise<Result<void>> {
-  const space = await ports.resources.diskSpace(ports.layout.home);
+export function checkMemorySpace(ports: EnginePorts, records: readonly NodeRecord[]): Promise<Result<void>> {
+  const neededBytes = records.reduce((total, record) => total + observedSpec(record).memoryBytes + overheadBytes, 0);
+  return requireFreeSpace(ports, neededBytes);
+}
+
+export async function requireFreeSpace({ resources, layout }: EnginePorts, neededBytes: number): Promise<Result<void>> {
+  const space = await resources.diskSpace(layout.home);
   if (!space.ok) return space;
   const { freeBytes, mountPoint } = space.value;
-  const neededBytes = records.reduce((total, record) => total + observedSpec(record).memoryBytes + overheadBytes, 0);
   return freeBytes < neededBytes
     ? fail(failure('disk_space_short', { mountPoint, freeBytes, neededBytes }))
     : ok(undefined);

@@ -1,5 +1,5 @@
 // Checks the contents of the files that were extracted from an untrusted archive.
-import { open, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ExpectedImage, findHeaderProblem, isQcow2, maxClusterBytes } from '../../core/archive/qcow2-header.ts';
 import { baseImageName, type FrozenNode } from '../../core/copy/model.ts';
@@ -7,7 +7,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { checkUserData } from '../../core/guest/cloud-init.ts';
 import type { ArchiveTransfer } from '../../ports/archives.ts';
 import type { Programs } from '../../ports/host.ts';
-import { fileFailure } from '../files/fs.ts';
+import { fileFailure, readStart } from '../files/fs.ts';
 import { maxUserDataBytes } from '../files/inputs.ts';
 import { checkQcow2Tables } from '../images/import.ts';
 import type { Extracted } from './read.ts';
@@ -64,7 +64,7 @@ async function findDiskProblem({ image, disks }: FrozenNode, checking: Checking)
 async function findFirmwareVarsProblem({ firmwareVars }: FrozenNode, checking: Checking): Promise<string | null> {
   if (firmwareVars === null) return null;
   if (sizeOf(firmwareVars, checking) > maxFirmwareVarsBytes) return `${firmwareVars} is too large for UEFI variables`;
-  const isRaw = !isQcow2(await readStart(firmwareVars, checking));
+  const isRaw = !isQcow2(await readStart(join(checking.directory, firmwareVars), maxClusterBytes));
   return isRaw ? null : findImageProblem(firmwareVars, selfContained, checking);
 }
 
@@ -78,7 +78,7 @@ async function findUserDataProblem({ userData, applied }: FrozenNode, checking: 
 }
 
 async function findImageProblem(name: string, expected: ExpectedImage, checking: Checking): Promise<string | null> {
-  const problem = findHeaderProblem(await readStart(name, checking), expected);
+  const problem = findHeaderProblem(await readStart(join(checking.directory, name), maxClusterBytes), expected);
   if (problem !== null) return `${name} ${problem}`;
   checking.images.add(name);
   return null;
@@ -86,14 +86,4 @@ async function findImageProblem(name: string, expected: ExpectedImage, checking:
 
 function sizeOf(name: string, { description }: Checking): number {
   return description.files.find((each) => each.name === name)?.sizeBytes ?? 0;
-}
-
-async function readStart(name: string, { directory }: Checking): Promise<Uint8Array> {
-  const handle = await open(join(directory, name));
-  try {
-    const { buffer, bytesRead } = await handle.read(Buffer.alloc(maxClusterBytes), 0, maxClusterBytes, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await handle.close();
-  }
 }

@@ -14,7 +14,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ArchiveTransfer } from '../../ports/archives.ts';
 import type { Processes } from '../../ports/host.ts';
 import { renameWithoutReplacing } from '../files/atomic-write.ts';
-import { catchFileErrors, errorCode, fileKind, syncDirectory } from '../files/fs.ts';
+import { catchFileErrors, errorCode, fileKind, syncPath } from '../files/fs.ts';
 import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
 import { checkFreeSpace } from '../images/download.ts';
 import { createMeter, type Meter } from './progress.ts';
@@ -124,6 +124,6 @@ async function publish(partial: string, file: string): Promise<Result<void>> {
     if (!['EPERM', 'ENOTSUP', 'ENOSYS'].includes(errorCode(error))) throw error;
     await rename(partial, file);
   }
-  await syncDirectory(dirname(file));
+  await syncPath(dirname(file));
   return ok(undefined);
 }

@@ -14,7 +14,7 @@ import {
   fileKindOfStats,
   removeIfKind,
   syncFile,
-  syncDirectory,
+  syncPath,
 } from './fs.ts';
 
 interface AtomicWriteOptions {
@@ -47,7 +47,7 @@ export async function writeFileAtomic(
       return owned;
     }
     await (kind === 'absent' ? renameWithoutReplacing(temporary, path) : rename(temporary, path));
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
     return ok(undefined);
   } catch (error) {
     await unlink(temporary).catch(() => undefined);
@@ -80,7 +80,7 @@ export async function replacePrivateFile(
   try {
     await createPrivateFile(temporary, text);
     await publish(temporary, path);
-    await syncDirectory(directory);
+    await syncPath(directory);
   } catch (error) {
     await rm(temporary, { force: true });
     throw error;
@@ -142,7 +142,7 @@ export async function ensureDirectory(
 ): Promise<Result<void>> {
   try {
     await mkdir(directory, { mode: 0o700 });
-    await syncDirectory(dirname(directory));
+    await syncPath(dirname(directory));
     return ok(undefined);
   } catch (error) {
     const code = errorCode(error);

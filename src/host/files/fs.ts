@@ -102,6 +102,17 @@ export async function collectBounded(
   return { kind: 'read', bytes: Buffer.concat(chunks) };
 }
 
+/** Reads up to `length` bytes from the start of a file. Throws system errors. */
+export async function readStart(path: string, length: number): Promise<Uint8Array> {
+  const handle = await open(path);
+  try {
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(length), 0, length, 0);
+    return buffer.subarray(0, bytesRead);
+  } finally {
+    await handle.close();
+  }
+}
+
 /** Reads a text file that Paddock wrote. Returns null if it is absent and `foreign_file` if it is not a regular file. */
 export function readPrivateFile(path: string, limits: { readonly maxBytes: number }): Promise<Result<string | null>> {
   try {
@@ -190,7 +201,7 @@ export async function removeKnownDirectory(directory: string, isKnown: FileNameF
 async function removeEmptyDirectory(directory: string): Promise<Result<void>> {
   try {
     await rmdir(directory);
-    await syncDirectory(dirname(directory));
+    await syncPath(dirname(directory));
     return ok(undefined);
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return ok(undefined);
@@ -205,7 +216,7 @@ export async function removeIfKind(path: string, expected: 'file' | 'socket'): P
     if (kind === 'absent') return ok(undefined);
     if (kind !== expected) return fail(failure('foreign_file', { path, kind }));
     await unlink(path);
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
     return ok(undefined);
   } catch (error) {
     if (errorCode(error) === 'ENOENT') return ok(undefined);
@@ -221,9 +232,9 @@ export function removeTree(path: string): Promise<Result<void>> {
 /** Flushes an open file to stable storage. Throws system errors. */
 export const syncFile: (descriptor: number) => Promise<void> = promisify(fsync);
 
-/** Flushes a directory's entries to stable storage. Throws system errors. */
-export async function syncDirectory(directory: string): Promise<void> {
-  const descriptor = openSync(directory, 'r');
+/** Flushes a file, or a directory's entries, to stable storage. Throws system errors. */
+export async function syncPath(path: string): Promise<void> {
+  const descriptor = openSync(path, 'r');
   try {
     await syncFile(descriptor);
   } finally {

@@ -1,21 +1,12 @@
 // Reads the start of a disk image, which holds its boot record and partition table.
-import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ok, type Result } from '../../core/errors/result.ts';
+import type { Result } from '../../core/errors/result.ts';
 import { partitionTableBytes } from '../../core/image/partitions.ts';
-import { catchFileErrors } from '../files/fs.ts';
+import { readStart, tryFileOperation } from '../files/fs.ts';
 import type { ImageCache } from './cache.ts';
 
 export function readRawStart(file: string): Promise<Result<Uint8Array>> {
-  return catchFileErrors({ path: file, doing: 'read it' }, async () => {
-    const handle = await open(file);
-    try {
-      const { buffer, bytesRead } = await handle.read(Buffer.alloc(partitionTableBytes), 0, partitionTableBytes, 0);
-      return ok(buffer.subarray(0, bytesRead));
-    } finally {
-      await handle.close();
-    }
-  });
+  return tryFileOperation({ path: file, doing: 'read it' }, () => readStart(file, partitionTableBytes));
 }
 
 /** Leaves a file in `stagingDirectory`. The image must have passed `checkImport`, or qemu-img would open other files. */

@@ -13,7 +13,7 @@ import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { FetchRequest, ImportRequest, NewLocalImage } from '../../ports/images.ts';
 import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files/atomic-write.ts';
-import { catchFileErrors, errorCode, syncDirectory, tryFileOperation } from '../files/fs.ts';
+import { catchFileErrors, errorCode, syncPath, tryFileOperation } from '../files/fs.ts';
 import { withScratchDirectory } from '../files/scratch-directory.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
 import { checkRoom, decompress } from './decompress.ts';
@@ -279,7 +279,7 @@ export async function registerImage(cache: ImageCache, image: NewImage): Promise
   const info = await cache.inspect(image.stagedFile);
   if (!info.ok) return info;
   return catchFileErrors({ path: join(cache.folder, cachePaths.images), doing: 'register the image' }, async () => {
-    await syncFile(image.stagedFile);
+    await syncPath(image.stagedFile);
     const digest = image.digest ?? (await digestFile(image.stagedFile));
     const file = join(cache.folder, cachePaths.image(digest));
     if (!existsSync(file)) await markManaged(cache, digest);
@@ -318,7 +318,7 @@ async function storeFile(incoming: string, file: string, digest: string): Promis
   for (;;) {
     try {
       await link(incoming, file);
-      await syncDirectory(dirname(file));
+      await syncPath(dirname(file));
       return;
     } catch (error) {
       if (errorCode(error) !== 'EEXIST') throw error;
@@ -344,7 +344,7 @@ export async function writeImageRecord(
   try {
     await createPrivateFile(tempFile, text);
     await link(tempFile, path);
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
     return ok(record);
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error;
@@ -364,15 +364,6 @@ async function resolveNameConflict(
   const { alias, digest } = record;
   if (existing.value !== null && (onConflict === 'keep' || existing.value.digest === digest)) return ok(existing.value);
   return fail(failure('image_exists', { alias, digest: existing.value?.digest ?? 'none', other: digest }));
-}
-
-async function syncFile(file: string): Promise<void> {
-  const handle = await open(file, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 interface StagingContext {

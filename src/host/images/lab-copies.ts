@@ -1,14 +1,14 @@
 // Keeps a hard link or copy of each base image in the lab directory, so that root disks do not depend on the cache.
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { copyFile, link, open, realpath, rename, rm, rmdir } from 'node:fs/promises';
+import { copyFile, link, realpath, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import pLimit from 'p-limit';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, refuseSymlinks, syncDirectory } from '../files/fs.ts';
+import { fileFailure, listDirectory, refuseSymlinks, syncPath } from '../files/fs.ts';
 import { keepVerified } from './cache.ts';
 
 type LabLayout = Pick<Layout, 'absolute' | 'cache'>;
@@ -38,7 +38,7 @@ export async function linkImmutable(cache: string, source: string, file: string)
       await rm(tempFile, { force: true });
     };
     await changeLinks(cache, file, store);
-    await syncDirectory(dirname(file));
+    await syncPath(dirname(file));
     return ok(undefined);
   } catch (error) {
     await rm(tempFile, { force: true }).catch(() => undefined);
@@ -85,10 +85,5 @@ function digestOf(baseImage: string): string {
 /** Uses a reflink where the file system supports it. */
 async function copyDurably(source: string, target: string): Promise<void> {
   await copyFile(source, target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-  const handle = await open(target, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await syncPath(target);
 }

@@ -14,7 +14,7 @@ import { templateFormat } from '../../core/migrations/files.ts';
 import { migrate } from '../../core/migrations/migrate.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
-import { catchFileErrors, errorCode, readPrivateFile, syncDirectory, tryFileOperation } from '../files/fs.ts';
+import { catchFileErrors, errorCode, readPrivateFile, syncPath, tryFileOperation } from '../files/fs.ts';
 import { isLeftover, newScratchPath, type ScratchLocation } from '../files/scratch-directory.ts';
 import type { ImageCache } from './cache.ts';
 import { isBaseImageName, unlinkImmutable } from './lab-copies.ts';
@@ -164,7 +164,7 @@ async function writeRecord(directory: string, contents: Parameters<TemplateStore
   }
   const record: TemplateRecord = { schema: templateFormat.current, ...contents, files };
   await createPrivateFile(join(directory, recordName), `${JSON.stringify(record)}\n`);
-  await syncDirectory(directory);
+  await syncPath(directory);
 }
 
 async function replaceDirectory(cache: TemplateCache, source: string, target: string): Promise<void> {
@@ -177,7 +177,7 @@ async function replaceDirectory(cache: TemplateCache, source: string, target: st
       await removeDirectory(cache, target);
     }
   }
-  await syncDirectory(dirname(target));
+  await syncPath(dirname(target));
 }
 
 /** The directory loses its name first, so that no command finds a partly deleted template. */

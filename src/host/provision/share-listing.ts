@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { isBelow } from '../../core/base/paths.ts';
 import { directoryStamp, type ListingFilter, type ShareListing } from '../../core/copy/shares.ts';
 import { errorCode } from '../files/fs.ts';
+import { inodeOf } from './tree.ts';
 
 const entriesPerTurn = 2000;
 
@@ -72,8 +73,4 @@ function stampOf(stats: BigIntStats): string {
 /** The output of this command may be redirected into the project. */
 function outputFiles(): readonly string[] {
   return [1, 2].map((descriptor) => inodeOf(fstatSync(descriptor, { bigint: true })));
-}
-
-function inodeOf({ dev, ino }: BigIntStats): string {
-  return `${String(dev)}:${String(ino)}`;
 }

@@ -142,7 +142,7 @@ async function readEntry({ tree, names }: Walk, name: string, location: string):
   return { name, path, kind, mode, sizeBytes, target, sameAs, inode, changedNs, modifiedNs };
 }
 
-function inodeOf({ dev, ino }: BigIntStats): string {
+export function inodeOf({ dev, ino }: BigIntStats): string {
   return `${String(dev)}:${String(ino)}`;
 }
 

@@ -18,7 +18,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import type { SshConfigFiles } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic, renameWithoutReplacing } from '../files/atomic-write.ts';
-import { errorCode, readPrivateFile, safeReadFlags, syncDirectory } from '../files/fs.ts';
+import { errorCode, readPrivateFile, safeReadFlags, syncPath } from '../files/fs.ts';
 import { maxConfigBytes, readFollowingSymlinks } from './user-config.ts';
 
 /** The user's config as it was read. If it is absent, `missing` says whether its directory is absent too. */
@@ -198,7 +198,7 @@ async function replaceUserFile(
     }
     if (remove !== undefined) await unlink(path);
     else await (original.kind === 'file' ? rename(temporary, path) : renameWithoutReplacing(temporary, path));
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
     if (remove === 'folder') await rmdir(dirname(path)).catch(() => undefined);
     return null;
   } catch (error) {

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { basename, join, normalize } from 'node:path';
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { createDeferred } from '../../core/base/primitives.ts';
 import { all, fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   bsdtarSendArgv,
@@ -125,10 +126,7 @@ async function uploadFiles(
   const command = receiveCommand(await assembleScript(deps, 'copy-upload-files'), { ...options, mode });
   const output = { stdout: '', stderr: '' };
   let upload: Promise<Result<void>> | undefined;
-  let answer: (text: string) => void;
-  const finalInput = new Promise<string>((resolve) => {
-    answer = resolve;
-  });
+  const { promise: finalInput, resolve: answer } = createDeferred<string>();
   const send = async (destination: string): Promise<Result<void>> => {
     const sent = await copyByScp(deps, target, { ...options, destination });
     // Deleting the stage frees the disk again.

@@ -1,5 +1,6 @@
 // Probes a pooled connection and runs a command in one session, which halves the cost of a short command. The guest
 // lists its login files and waits for a line of input. Until that line is sent, the command has not run.
+import { createDeferred } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { loginGate, splitLoginGate } from '../../core/guest/login-files.ts';
@@ -24,10 +25,7 @@ export function gatedCapture(deps: GuestDependencies, request: CaptureRequest, c
   if (typeof stdin !== 'object' || isInternal === true) return null;
   return async (target, gate) => {
     const session = { hasListed: false, hasStarted: false, stdout: '', stderr: '' };
-    let sendInput: (bytes: Uint8Array) => void;
-    const finalInput = new Promise<Uint8Array>((resolve) => {
-      sendInput = resolve;
-    });
+    const { promise: finalInput, resolve: sendInput } = createDeferred<Uint8Array>();
     const cancelTimeout = startActiveTimeout(gate.timeoutMs, globalThis, gate.giveUp);
     const readListing = async ({ from, text }: GuestOutput): Promise<void> => {
       if (session[from].length > gate.maxOutputLength) gate.giveUp();

@@ -1,5 +1,6 @@
 // Waits until a booting guest accepts an SSH login, and optionally runs a script in that same session.
 import { existsSync } from 'node:fs';
+import { createDeferred } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { outputAfterCheck, checkEndMarker, checkAndRunCommand } from '../../core/guest/check.ts';
 import type { Lockout } from '../../core/guest/lockout.ts';
@@ -252,13 +253,4 @@ function collectUntilMarker(
     if (done) resolve({ stdout: withoutStartupOutput(lines.join('\n')) });
     else lines.push(line);
   };
-}
-
-/** Stands in for Promise.withResolvers, which Node 20 lacks. */
-function createDeferred<T>(): { readonly promise: Promise<T>; readonly resolve: (value: T) => void } {
-  let resolve: (value: T) => void = () => undefined;
-  const promise = new Promise<T>((resolvePromise) => {
-    resolve = resolvePromise;
-  });
-  return { promise, resolve };
 }

@@ -1,4 +1,5 @@
 // Starts, follows and cancels provisioning steps in a guest, through run-step.sh.
+import { createDeferred } from '../../core/base/primitives.ts';
 import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import { readSudoRefusal } from '../../core/guest/lockout.ts';
 import { listLoginFiles, splitLoginFiles } from '../../core/guest/login-files.ts';
@@ -28,10 +29,7 @@ export async function runStepInGuest(
   const command = [...sudo, ...fastShell(runner, [typeof work === 'string' ? work : 'start', id, listLoginFiles])];
   const unsent: Failure[] = [];
   let stderr = '';
-  let confirm: (answer: string) => void;
-  const finalInput = new Promise<string>((resolve) => {
-    confirm = resolve;
-  });
+  const { promise: finalInput, resolve: confirm } = createDeferred<string>();
   const addError = (text: string): void => {
     stderr = (stderr + text).slice(-maxStderrLength);
     if (parseStepEnd(stderr) !== null) confirm('received\n');

@@ -22,14 +22,7 @@ import { checksumPrefix, stateJson } from '../../core/state/serialize.ts';
 import type { Identifiers, Processes } from '../../ports/host.ts';
 import type { SchemaBackup, DiskFullPolicy } from '../../ports/state.ts';
 import { ensureDirectory, replacePrivateFile, type WriteFaults, createPrivateFile } from '../files/atomic-write.ts';
-import {
-  catchFileErrors,
-  errorCode,
-  readPrivateFile,
-  safeReadFlags,
-  syncDirectory,
-  tryFileOperation,
-} from '../files/fs.ts';
+import { catchFileErrors, errorCode, readPrivateFile, safeReadFlags, syncPath, tryFileOperation } from '../files/fs.ts';
 import { temporaryFileName, cachedFileInfo, listState, maxStateBytes, cacheFileInfo, versionFileName } from './read.ts';
 
 export interface CommitOptions {
@@ -216,7 +209,7 @@ async function finishCommit(temporary: string, request: CommitRequest): Promise<
 async function makeDurable({ directory, faults }: CommitRequest): Promise<Result<void>> {
   try {
     await faults.before?.('sync_folder');
-    await syncDirectory(directory);
+    await syncPath(directory);
     return ok(undefined);
   } catch (error) {
     return fail(failure('state_not_durable', { folder: directory, problem: errorCode(error) }));

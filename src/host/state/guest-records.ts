@@ -8,7 +8,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import type { GuestRecords, RecordDraft, StoredRecord } from '../../ports/guest-records.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
-import { listDirectory, safeReadFlags, syncDirectory, tryFileOperation } from '../files/fs.ts';
+import { listDirectory, safeReadFlags, syncPath, tryFileOperation } from '../files/fs.ts';
 import { collectGarbageEarly } from '../system/resources.ts';
 
 const draftPrefix = '.draft-';
@@ -74,7 +74,7 @@ function createDraft(home: string, directory: string, name: string): RecordDraft
           await rename(path, join(directory, `${name}@${node}`));
         }
         for (const each of obsolete) await rm(join(directory, `${each.name}@${each.node}`), { force: true });
-        await syncDirectory(directory);
+        await syncPath(directory);
       }),
     async discard() {
       const files = await listDirectory(directory);

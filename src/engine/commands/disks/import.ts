@@ -3,7 +3,6 @@ import { displaySize } from '../../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { DiskFileInfo, ImageInfo } from '../../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../../core/plan/authorize-disk.ts';
-import type { ManifestProtection } from '../../../core/plan/authorize-state.ts';
 import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
 import { isBuiltInStep } from '../../../core/provision/model.ts';
 import { parseSavedManifest } from '../../../core/recovery/rebuild.ts';
@@ -16,6 +15,7 @@ import type { Preview } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import {
   type DiskChange,
+  type DiskRequest,
   inspectDiskImage,
   previewDiskChange,
   requireDiskIdle,
@@ -23,14 +23,11 @@ import {
   runDiskChange,
 } from './disk.ts';
 
-export interface DiskImportRequest extends ManifestProtection {
-  readonly node: string;
+export interface DiskImportRequest extends Omit<DiskRequest, 'snapshot'> {
   /** The mount path of a data disk, or `/`. */
   readonly path: string;
   /** The absolute path of a qcow2 or raw image. */
   readonly file: string;
-  readonly yes: boolean;
-  readonly signal: AbortSignal;
 }
 
 /** Prompts, then replaces the contents of a disk atomically. The disk keeps its size and its snapshots. */

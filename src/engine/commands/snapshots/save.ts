@@ -18,7 +18,12 @@ import { type LabSnapshot, type SavedNode, snapshotTag } from '../../../core/sta
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../../inspect/disks.ts';
 import { requireVms } from '../../inspect/vms.ts';
-import { checkMemorySavable, checkMemorySpace, findMemoryBlockers } from '../../preflight/saved-vm.ts';
+import {
+  checkMemorySavable,
+  checkMemorySpace,
+  findMemoryBlockers,
+  requireFreeSpace,
+} from '../../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { inspectDisks } from '../../steps/disks.ts';
@@ -139,14 +144,8 @@ async function inspectNode(
   return ok(newSavedNode(record, { wasRunning, diskBytes }));
 }
 
-async function checkDiskSpace({ resources, layout }: EnginePorts, nodes: readonly SavedNode[]): Promise<Result<void>> {
-  const space = await resources.diskSpace(layout.home);
-  if (!space.ok) return space;
-  const { freeBytes, mountPoint } = space.value;
-  const neededBytes = nodes.flatMap(({ disks }) => disks).length * bytesPerDisk;
-  return freeBytes < neededBytes
-    ? fail(failure('disk_space_short', { mountPoint, freeBytes, neededBytes }))
-    : ok(undefined);
+function checkDiskSpace(ports: EnginePorts, nodes: readonly SavedNode[]): Promise<Result<void>> {
+  return requireFreeSpace(ports, nodes.flatMap(({ disks }) => disks).length * bytesPerDisk);
 }
 
 /** Has the guests write their caches to disk, and returns the work that saves them. The caller must hold the lock. */
