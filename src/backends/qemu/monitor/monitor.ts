@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
-import { type QmpClient, runQmpCommand, withVm } from './qmp.ts';
+import { identify, openQmp, type QmpClient, runQmpCommand, toFailure } from './qmp.ts';
 import { readStatus } from './replies.ts';
 
 const migrationEndTimeoutMs = 30_000;
@@ -16,22 +16,26 @@ export interface Monitor {
   run(command: string, args?: object): Promise<Result<unknown>>;
 }
 
-export function withMonitor<T>(
+/** Connects to a monitor, verifies that it belongs to `target`, runs `use` and disconnects. */
+export async function withMonitor<T>(
   target: VmTarget,
   timeoutMs: number,
   use: (monitor: Monitor) => Promise<Result<T>>,
   socket = target.sockets.monitor,
 ): Promise<Result<T>> {
   const node = target.name;
-  return withVm(target, socket, {
-    timeoutMs,
-    then: (client) =>
-      use({
-        node,
-        client,
-        run: (command, args) => runQmpCommand(client, command, { node, timeoutMs, arguments: args }),
-      }),
-  });
+  const opened = await openQmp(socket, timeoutMs);
+  if (!opened.ok) return toFailure(node, 'hello', opened.error);
+  const client = opened.value;
+  try {
+    const { qmp, detail } = await identify(client, target, timeoutMs);
+    if (qmp === 'silent') return fail(failure('vm_unreachable', { node, detail }));
+    if (qmp !== 'ours') return fail(failure('identity_mismatch', { node, detail }));
+    const run: Monitor['run'] = (command, args) => runQmpCommand(client, command, { node, timeoutMs, arguments: args });
+    return await use({ node, client, run });
+  } finally {
+    client.close();
+  }
 }
 
 export function refused({ node }: Monitor, command: string, detail: string): Result<never> {

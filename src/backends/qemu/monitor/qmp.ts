@@ -6,7 +6,6 @@ import { startActiveTimeout } from '../../../core/base/timeout.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { QmpEvidence } from '../../../core/recovery/evidence.ts';
 import { awaitingMemory } from '../../../core/spec/vm.ts';
-import type { VmTarget } from '../../../ports/backend.ts';
 import {
   hasInactiveNode,
   migratedState,
@@ -41,26 +40,6 @@ type QmpError =
 
 type QmpResult<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: QmpError };
 
-/** Connects to a monitor, verifies that it belongs to `target`, runs `session.then` and disconnects. */
-export async function withVm<T>(
-  target: VmTarget,
-  socket: string,
-  session: { readonly timeoutMs: number; readonly then: (client: QmpClient) => Promise<Result<T>> },
-): Promise<Result<T>> {
-  const opened = await openQmp(socket, session.timeoutMs);
-  if (!opened.ok) return toFailure(target.name, 'hello', opened.error);
-  try {
-    const identity = await identify(opened.value, target, session.timeoutMs);
-    if (identity.qmp === 'silent')
-      return fail(failure('vm_unreachable', { node: target.name, detail: identity.detail }));
-    if (identity.qmp !== 'ours')
-      return fail(failure('identity_mismatch', { node: target.name, detail: identity.detail }));
-    return await session.then(opened.value);
-  } finally {
-    opened.value.close();
-  }
-}
-
 /** Runs a command and converts a QMP error into a failure of `node`. */
 export async function runQmpCommand(
   client: QmpClient,
@@ -81,7 +60,7 @@ export async function hasReleasedDisks(client: QmpClient, timeoutMs: number): Pr
   return nodes.ok && hasInactiveNode(nodes.value);
 }
 
-function toFailure(node: string, command: string, error: QmpError): Failed {
+export function toFailure(node: string, command: string, error: QmpError): Failed {
   const { detail } = error;
   if (error.kind === 'refused') return fail(failure('vm_refused', { node, command, detail }));
   if (error.kind === 'outcome_unknown') return fail(failure('vm_outcome_unknown', { node, command, detail }));

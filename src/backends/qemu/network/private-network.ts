@@ -6,9 +6,7 @@ import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
 import { isRestrictedVm } from '../process/process-table.ts';
-import { withMonitor } from '../monitor/monitor.ts';
-import { withVm } from '../monitor/qmp.ts';
-import { readStatus } from '../monitor/replies.ts';
+import { queryRunState, withMonitor } from '../monitor/monitor.ts';
 
 const qmpTimeoutMs = 5_000;
 /** Matches the whole command line, because macOS does not report the boundaries of arguments. */
@@ -74,15 +72,10 @@ function runningArgv(target: VmTarget, processes: Processes): readonly string[] 
  * Pausing a VM flushes its network queues, so this pauses and resumes it. A paused or unreachable VM is left alone.
  */
 export async function flushTransmitQueue(target: VmTarget): Promise<void> {
-  const options = { timeoutMs: qmpTimeoutMs };
-  await withVm(target, target.sockets.monitor, {
-    ...options,
-    then: async (client) => {
-      const state = await client.execute('query-status', options);
-      // Both commands are sent at once, so that a slow reply cannot leave the VM paused.
-      if (state.ok && readStatus(state.value)?.status === 'running')
-        await Promise.all([client.execute('stop', options), client.execute('cont', options)]);
-      return ok(undefined);
-    },
+  await withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    const state = await queryRunState(monitor);
+    // Both commands are sent at once, so that a slow reply cannot leave the VM paused.
+    if (state.ok && state.value === 'running') await Promise.all([monitor.run('stop'), monitor.run('cont')]);
+    return ok(undefined);
   });
 }

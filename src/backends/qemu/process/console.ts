@@ -3,7 +3,8 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { type Console, type DetachReason, consoleEscape, type VmTarget } from '../../../ports/backend.ts';
-import { connectSocket, runQmpCommand, withVm } from '../monitor/qmp.ts';
+import { withMonitor } from '../monitor/monitor.ts';
+import { connectSocket } from '../monitor/qmp.ts';
 import { hasClient } from '../monitor/replies.ts';
 
 const timeoutMs = 3_000;
@@ -32,10 +33,7 @@ export function qemuConsole(streams: ConsoleStreams): Console {
 
 /** QEMU silently queues a second client, so only the monitor can tell whether a socket is in use. */
 export function queryChardevs(target: VmTarget): Promise<Result<unknown>> {
-  return withVm(target, target.sockets.probe, {
-    timeoutMs,
-    then: (client) => runQmpCommand(client, 'query-chardev', { node: target.name, timeoutMs }),
-  });
+  return withMonitor(target, timeoutMs, (monitor) => monitor.run('query-chardev'), target.sockets.probe);
 }
 
 async function relay(streams: ConsoleStreams, socket: Socket, signal: AbortSignal): Promise<DetachReason> {

@@ -3,7 +3,7 @@
 import { type BigIntStats, existsSync, statSync } from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
 import { attempt } from '../../../core/base/primitives.ts';
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { ok, type Result } from '../../../core/errors/result.ts';
 import {
   evaluateEvidence,
   type Evidence,
@@ -21,8 +21,8 @@ import { findTool } from '../host/capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
 import { findHalt } from './halt.ts';
 import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
-import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
-import { queryIdentity, type QmpClient, runQmpCommand, withVm } from '../monitor/qmp.ts';
+import { type Monitor, queryRunState, refused, withMonitor } from '../monitor/monitor.ts';
+import { queryIdentity, type QmpClient } from '../monitor/qmp.ts';
 import {
   readCpuCount,
   readDiskIdleMs,
@@ -249,26 +249,22 @@ function diskKey(file: string): string {
 
 /** Queries the current run state, CPU count and memory size over the probe monitor. */
 export function inspectVm(target: VmTarget): Promise<Result<VmInfo>> {
-  return withVm(target, target.sockets.probe, {
-    timeoutMs: qmpTimeoutMs,
-    then: async (client): Promise<Result<VmInfo>> => {
-      const node = target.name;
-      const query = (command: string) => runQmpCommand(client, command, { node, timeoutMs: qmpTimeoutMs });
-      const statusReply = await query('query-status');
-      if (!statusReply.ok) return statusReply;
-      const cpusReply = await query('query-cpus-fast');
-      if (!cpusReply.ok) return cpusReply;
-      const memoryReply = await query('query-memory-size-summary');
-      if (!memoryReply.ok) return memoryReply;
-      const status = readStatus(statusReply.value)?.status;
-      const cpus = readCpuCount(cpusReply.value);
-      const memoryBytes = readMemoryBytes(memoryReply.value);
-      const stall = status === ioError ? await queryDiskStall(client, qmpTimeoutMs) : null;
-      if (status !== undefined && cpus !== null && memoryBytes !== null)
-        return ok({ status, cpus, memoryBytes, stall });
-      return fail(failure('vm_refused', { node, command: 'query-status', detail: 'malformed QMP reply' }));
-    },
-  });
+  return withMonitor(target, qmpTimeoutMs, queryVmInfo, target.sockets.probe);
+}
+
+async function queryVmInfo(monitor: Monitor): Promise<Result<VmInfo>> {
+  const statusReply = await monitor.run('query-status');
+  if (!statusReply.ok) return statusReply;
+  const cpusReply = await monitor.run('query-cpus-fast');
+  if (!cpusReply.ok) return cpusReply;
+  const memoryReply = await monitor.run('query-memory-size-summary');
+  if (!memoryReply.ok) return memoryReply;
+  const status = readStatus(statusReply.value)?.status;
+  const cpus = readCpuCount(cpusReply.value);
+  const memoryBytes = readMemoryBytes(memoryReply.value);
+  const stall = status === ioError ? await queryDiskStall(monitor.client, qmpTimeoutMs) : null;
+  if (status !== undefined && cpus !== null && memoryBytes !== null) return ok({ status, cpus, memoryBytes, stall });
+  return refused(monitor, 'query-status', 'malformed QMP reply');
 }
 
 export async function diskIdleMs(target: VmTarget): Promise<number> {

@@ -17,12 +17,13 @@ import type { ShutdownOptions, VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { resumeVm } from '../monitor/control.ts';
 import type { QemuHost } from '../files.ts';
+import { queryRunState, withMonitor } from '../monitor/monitor.ts';
 import { isInEmergencyMode, powerOffInRootShell } from './emergency-mode.ts';
 import { isGone, sendSignal, waitForProcessExit } from '../../process/signals.ts';
 import { findHalt } from './halt.ts';
 import { queryDiskStall, observeVm, inspectRecordedProcess } from './observe.ts';
-import { identityFromError, identify, type IdentityAnswer, openQmp, withVm } from '../monitor/qmp.ts';
-import { migratedState, pausedState, readStatus } from '../monitor/replies.ts';
+import { identityFromError, identify, type IdentityAnswer, openQmp } from '../monitor/qmp.ts';
+import { migratedState, pausedState } from '../monitor/replies.ts';
 
 /** Under TCG, a guest can take tens of seconds to stop its services. */
 const shutdownTimeoutMs = 90_000;
@@ -201,13 +202,10 @@ function shutdownTimedOut({ name: node }: VmTarget, waitedMs: number): Result<ne
  * Passes if the monitor does not reply.
  */
 async function checkNoStalledWrites(target: VmTarget, atPowerdown: IdentityAnswer): Promise<Result<void>> {
-  const stalled = await withVm(target, target.sockets.monitor, {
-    timeoutMs: qmpTimeoutMs,
-    then: async (client) => {
-      const state = await client.execute('query-status', { timeoutMs: qmpTimeoutMs });
-      const isStalled = state.ok && readStatus(state.value)?.status === ioError;
-      return ok(isStalled ? { disk: await queryDiskStall(client, qmpTimeoutMs) } : null);
-    },
+  const stalled = await withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    const state = await queryRunState(monitor);
+    const isStalled = state.ok && state.value === ioError;
+    return ok(isStalled ? { disk: await queryDiskStall(monitor.client, qmpTimeoutMs) } : null);
   });
   if (!stalled.ok || stalled.value === null) return ok(undefined);
   const { file, noSpace } = stalled.value.disk ?? { file: null, noSpace: false };

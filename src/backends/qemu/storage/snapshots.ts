@@ -9,8 +9,8 @@ import { describePathError } from '../../../core/spec/host-tools.ts';
 import type { ExportRequest, RestoredDisk, SnapshotRequest } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
 import { errorCodeOrText, type QemuHost, syncPath, withoutBacking } from '../files.ts';
+import { withMonitor } from '../monitor/monitor.ts';
 import { observeVm } from '../process/observe.ts';
-import { runQmpCommand, withVm } from '../monitor/qmp.ts';
 import { readSavedDisk } from './saved-disk.ts';
 import { growImage, inspectImage, queryLiveImage, runQemuImg } from './volumes.ts';
 
@@ -95,19 +95,11 @@ async function changeSnapshot(
 }
 
 function changeOnline({ target, file, snapshot }: SnapshotRequest, command: string): Promise<Result<void>> {
-  return withVm(target, target.sockets.monitor, {
-    timeoutMs: qmpTimeoutMs,
-    then: async (client): Promise<Result<void>> => {
-      const image = await queryLiveImage(client, { target, file, command });
-      if (!image.ok) return image;
-      const args = { device: image.value.nodeName, name: snapshot };
-      const reply = await runQmpCommand(client, command, {
-        node: target.name,
-        timeoutMs: qmpTimeoutMs,
-        arguments: args,
-      });
-      return reply.ok ? ok(undefined) : reply;
-    },
+  return withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    const image = await queryLiveImage(monitor, file, command);
+    if (!image.ok) return image;
+    const reply = await monitor.run(command, { device: image.value.nodeName, name: snapshot });
+    return reply.ok ? ok(undefined) : reply;
   });
 }
 

@@ -10,6 +10,7 @@ import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import type { CreatedDisk, VmTarget } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
 import { errorCodeOrText, lockedImage, type QemuHost, syncPath } from '../files.ts';
+import { type Monitor, refused, withMonitor } from '../monitor/monitor.ts';
 import { observeVm } from '../process/observe.ts';
 import {
   fileSystemBySignature,
@@ -23,7 +24,7 @@ import {
   l2TableOffsets,
   signatureBytes,
 } from './qcow2.ts';
-import { hasReleasedDisks, type QmpClient, runQmpCommand, withVm } from '../monitor/qmp.ts';
+import { hasReleasedDisks, runQmpCommand } from '../monitor/qmp.ts';
 import { type LiveImage, readLiveImage } from '../monitor/replies.ts';
 
 const createTimeoutMs = 30_000;
@@ -190,20 +191,14 @@ export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Re
 
 function growOnline({ target, file, sizeBytes }: GrowRequest, host: QemuHost): Promise<Result<GrownDisk>> {
   const command = 'block_resize';
-  return withVm(target, target.sockets.monitor, {
-    timeoutMs: host.monitorTimeoutMs ?? qmpTimeoutMs,
-    then: async (client): Promise<Result<GrownDisk>> => {
-      const before = await queryLiveImage(client, { target, file, command });
-      // block_resize would shrink the image without warning.
-      if (!before.ok || before.value.virtualSizeBytes >= sizeBytes) return before;
-      const args = { 'node-name': before.value.nodeName, size: sizeBytes };
-      const grown = await runQmpCommand(client, command, {
-        node: target.name,
-        timeoutMs: qmpTimeoutMs,
-        arguments: args,
-      });
-      return grown.ok ? queryLiveImage(client, { target, file, command }) : grown;
-    },
+  return withMonitor(target, host.monitorTimeoutMs ?? qmpTimeoutMs, async (monitor) => {
+    const before = await queryLiveImage(monitor, file, command);
+    // block_resize would shrink the image without warning.
+    if (!before.ok || before.value.virtualSizeBytes >= sizeBytes) return before;
+    const args = { 'node-name': before.value.nodeName, size: sizeBytes };
+    const request = { node: monitor.node, timeoutMs: qmpTimeoutMs, arguments: args };
+    const grown = await runQmpCommand(monitor.client, command, request);
+    return grown.ok ? queryLiveImage(monitor, file, command) : grown;
   });
 }
 
@@ -220,21 +215,15 @@ export async function growImage(
 }
 
 /** Finds a file's block node in a running VM. If there is none, the failure names the intended `command`. */
-export async function queryLiveImage(
-  client: QmpClient,
-  { target, file, command }: { readonly target: VmTarget; readonly file: string; readonly command: string },
-): Promise<Result<LiveImage>> {
-  if (await hasReleasedDisks(client, qmpTimeoutMs)) {
-    const detail = 'it is paused after an interrupted save or resume. Run start in this lab first';
-    return fail(failure('vm_refused', { node: target.name, command, detail }));
-  }
-  const request = { node: target.name, timeoutMs: qmpTimeoutMs, arguments: { flat: true } };
+export async function queryLiveImage(monitor: Monitor, file: string, command: string): Promise<Result<LiveImage>> {
+  const { client, node } = monitor;
+  if (await hasReleasedDisks(client, qmpTimeoutMs))
+    return refused(monitor, command, 'it is paused after an interrupted save or resume. Run start in this lab first');
+  const request = { node, timeoutMs: qmpTimeoutMs, arguments: { flat: true } };
   const reply = await runQmpCommand(client, 'query-named-block-nodes', request);
   if (!reply.ok) return reply;
   const image = readLiveImage(reply.value, file);
-  if (image !== null) return ok(image);
-  const detail = `it does not have ${file} open`;
-  return fail(failure('vm_refused', { node: target.name, command, detail }));
+  return image === null ? refused(monitor, command, `it does not have ${file} open`) : ok(image);
 }
 
 /** Reads an image's metadata with `qemu-img info`. */
