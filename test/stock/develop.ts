@@ -124,7 +124,9 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
   await useRepository(reader, '.', proxy, { node: 'db' });
   await followUntil('git worktree add');
   expect(reader.transcript.join('\n')).toContain('CREATE TABLE');
-  expect((await run(`paddock exec -- psql ${databaseUrl} -Atc "select to_regclass('orders') is null"`)).stdout).toBe('t');
+  expect((await run(`paddock exec -- psql ${databaseUrl} -Atc "select to_regclass('orders') is null"`)).stdout).toBe(
+    't',
+  );
   expect([await readPage(), server.child.exitCode]).toEqual(['Welcome, shop', null]);
   // The rest of the page needs no second guest.
   await run('paddock destroy db --yes');
@@ -234,7 +236,9 @@ async function useRepository({ lab, run }, directory, proxy, { node = 'dev', opt
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
 echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test`;
   writeFileSync(join(lab.folder, 'prepare.sh'), script);
-  await run(`cd ${directory} && paddock up --no-provision ${options} && paddock exec ${node} -- sudo sh -e <~/prepare.sh`);
+  await run(
+    `cd ${directory} && paddock up --no-provision ${options} && paddock exec ${node} -- sudo sh -e <~/prepare.sh`,
+  );
 }
 
 /** A block has further steps, a further node, or variables. */

@@ -61,7 +61,8 @@ export const initCommand: Command = {
     },
     {
       flags: '--mem <size>',
-      description: 'Memory per node (default: 2GiB, 4GiB for dev, or 256MiB for local-mini). A large inventory gets less',
+      description:
+        'Memory per node (default: 2GiB, 4GiB for dev, or 256MiB for local-mini). A large inventory gets less',
     },
     {
       flags: '--cidr <network>',
