@@ -243,7 +243,7 @@ export const qemuTexts = {
       [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
     ],
     explanation:
-      'The root shell needs a running guest with systemd. If the guest lacks the service, run up. If the VM lacks the device, restart the node.',
+      'The root shell needs a running guest with systemd. Run up if the guest lacks the service, and restart the node if its VM lacks the device.',
   }),
   root_shell_lost: defineError<{ node: string }>({
     class: 'conflict',

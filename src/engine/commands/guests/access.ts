@@ -7,6 +7,7 @@ import { renderSshConfig, withQualifiedNames, type SshConfigHost, absoluteSshFil
 import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
+import type { Evidence } from '../../../core/recovery/evidence.ts';
 import { forwardsAgent, hasAutoPorts, usesLoginShell } from '../../../core/spec/sessions.ts';
 import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
@@ -40,6 +41,7 @@ type ReadLab = BestEffortState & Pick<FoundNode, 'state' | 'lab'>;
 
 interface FoundVm extends FoundNode {
   readonly target: VmTarget;
+  readonly evidence: Evidence;
 }
 
 /** What a session with a guest needs on the user's machine. The lab itself may be on a server. */
@@ -128,7 +130,7 @@ export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Resu
   const refusals = vmRefusals({ ...found.value, evidence }, 'console');
   if (refusals.length > 0) return fail(...refusals);
   warnIfMonitorUnavailable(ports, record.name, evidence);
-  return ok({ ...found.value, target });
+  return ok({ ...found.value, target, evidence });
 }
 
 /** Finds an existing node, whether or not it is running. */
