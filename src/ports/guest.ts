@@ -48,7 +48,7 @@ export interface Guest {
    * Runs a built-in script as root. The guest verifies the script and its input first, and runs one script at a time. A
    * nonzero exit status is not a failure. Fails like `check`, or with `guest_script_refused` (nothing ran),
    * `guest_script_late` (timed out) or `guest_script_cut_off` (progress unknown, so scripts must be idempotent). If the
-   * caller dies, the script continues until its timeout. Directly after `check`, it needs no new login.
+   * caller dies, the script continues until its timeout. It logs in only if no open connection is current.
    */
   runScript(target: GuestTarget, run: ScriptRequest): Promise<Result<ScriptResult>>;
   /**

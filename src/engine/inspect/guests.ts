@@ -232,7 +232,7 @@ export async function runWhenReady(
   const found = guestTarget(record);
   if (!found.ok) return found;
   const target = found.value;
-  // A check lets the script reuse a connection, which costs far less than a login. The script reports any failure.
+  // The check's connection stays open for this script and for later commands. The script reports any failure.
   await guest.check(target, run.signal);
   const result = await guest.runScript(target, run);
   // After any other failure the script may have run, so a retry is not safe.

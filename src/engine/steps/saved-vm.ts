@@ -61,7 +61,8 @@ export async function flushGuest(
   const timeout = AbortSignal.timeout(syncTimeoutMs);
   const status = await guest.capture(target.value, {
     command: ['sync'],
-    stdin: 'none',
+    // With input, the command shares a session with the probe of its connection.
+    stdin: new Uint8Array(),
     signal: AbortSignal.any([signal, timeout]),
     onOutput: () => Promise.resolve(),
   });

@@ -260,20 +260,17 @@ export async function checkPooled(
   return info;
 }
 
-/** Like `runGuestScript`, but uses a connection that a check has just proven, if there is one. */
-export async function runScriptAfterCheck(
+/** Like `runGuestScript`, but uses an idle connection if one is current. */
+export async function runScriptPooled(
   deps: ConnectionDependencies,
   target: GuestTarget,
   run: ScriptRequest,
 ): Promise<Result<ScriptResult>> {
   const prefix = poolPrefix(deps, target.uuid);
-  const connection = prefix === null ? null : takeIdle(prefix);
-  if (prefix === null || connection === null) return runGuestScript(deps, target, run);
+  const probe = { target, script: ':', acceptsListing: true, signal: run.signal };
+  const connection = prefix === null ? null : (await reuseIdle(deps, { ...probe, prefix }))?.connection;
+  if (prefix === null || !connection) return runGuestScript(deps, target, run);
   const { socket } = connection;
-  if (!takeRecentListing(deps, socket)) {
-    await release(deps, prefix, connection);
-    return runGuestScript(deps, target, run);
-  }
   const connected = { ...target, control: { socket, mode: 'reuse' } } as const;
   const session = await runSession(deps, socket, await scriptSession(deps, connected, run));
   await releaseAfter(deps, prefix, connection, session.ok ? ok(session.value.exitStatus) : session);
@@ -430,7 +427,7 @@ async function logIn(deps: GuestDependencies, probe: Probe): Promise<ProbeResult
   return opened;
 }
 
-async function reuseIdle(deps: GuestDependencies, probe: Probe): Promise<ProbeResult | null> {
+async function reuseIdle(deps: GuestDependencies, probe: Omit<Probe, 'timeoutMs'>): Promise<ProbeResult | null> {
   const idle = takeIdle(probe.prefix);
   if (idle === null) return null;
   if (takeRecentListing(deps, idle.socket) && probe.acceptsListing === true)

@@ -9,7 +9,7 @@ import {
   keepOldConnection,
   queryOldConnection,
   runPooled,
-  runScriptAfterCheck,
+  runScriptPooled,
 } from './connections.ts';
 import { copyFiles } from './copy.ts';
 import { assembleScript, captureInGuest, checkGuestTools, provisionGuest } from './exec.ts';
@@ -46,7 +46,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
       });
     },
     disconnect: (uuid) => disconnect(deps, uuid),
-    runScript: (target, run) => runScriptAfterCheck(deps, target, run),
+    runScript: (target, run) => runScriptPooled(deps, target, run),
     provision: (target, run) => provisionGuest(deps, target, run),
     runStep: async (target, request) => (await import('./steps.ts')).runStepInGuest(deps, target, request),
     proxy: (target, request) => proxyThroughGuest(deps, target, request),
