@@ -40,7 +40,31 @@ export function stateJson(state: LabState): string {
   const stored = toStored(state);
   const checked = validate(storedStateSchema, stored, 'state');
   if (!checked.ok) throw new Error(`refusing to write invalid state: ${checked.error}`);
-  return stringify(stored);
+  return stringifyChanges(stored, recordDepth);
+}
+
+/** The level of a snapshot or a step in the state. */
+const recordDepth = 3;
+const encodedParts = new WeakMap<object, string>();
+
+/** Like `stringify`, but reuses the text of unchanged objects down to `depth`. A command can commit a hundred times. */
+function stringifyChanges(value: unknown, depth: number): string {
+  if (typeof value !== 'object' || value === null) return stringify(value);
+  const text = encodedParts.get(value) ?? (depth === 0 ? stringify(value) : joinParts(value, depth - 1));
+  encodedParts.set(value, text);
+  return text;
+}
+
+function joinParts(value: object, depth: number): string {
+  if (!isRecord(value))
+    return `[${Object.values(value)
+      .map((each) => stringifyChanges(each, depth))
+      .join(',')}]`;
+  const keys = Object.keys(value).filter((key) => value[key] !== undefined);
+  return `{${keys
+    .sort()
+    .map((key) => `${stringify(key)}:${stringifyChanges(value[key], depth)}`)
+    .join(',')}}`;
 }
 
 /** The ASCII text that replaces the opening brace of the JSON in a state file. */

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
+import stringify from 'fast-json-stable-stringify';
 import { describe, expect, it } from 'vitest';
 import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
 import { stateFormat } from '../../../../src/core/migrations/state.ts';
 import type { LabState } from '../../../../src/core/state/model.ts';
-import { decodeStateFile, encodeStateFile } from '../../../../src/core/state/serialize.ts';
+import { decodeStateFile, encodeStateFile, stateJson } from '../../../../src/core/state/serialize.ts';
 import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { at, modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
 
@@ -45,6 +46,20 @@ describe('a state file', () => {
   it('has the same text regardless of field order', () => {
     const reversed = Object.fromEntries(Object.entries(state).reverse()) as unknown as LabState;
     expect(encodeStateFile(reversed, sha256)).toBe(encodeStateFile(state, sha256));
+  });
+
+  it('has the canonical text after each change, although it reuses the text of unchanged records', () => {
+    const [name, node] = Object.entries(state.nodes)[0];
+    const changes = [
+      {},
+      { nodes: { ...state.nodes, [name]: { ...node, sshPort: 4242 } } },
+      { events: [...state.events, ...state.events], retained: [] },
+      { lab: null, operation: modelOperation([]) },
+    ];
+    for (const change of changes) {
+      const next = { ...state, ...change };
+      expect(stateJson(next)).toBe(stringify(toStored(next)));
+    }
   });
 
   it('is one line', () => {
