@@ -67,10 +67,10 @@ export async function status(
 export function summarize(_request: EmptyRequest, context: OperationContext): Promise<Result<Summary>> {
   return withPorts(context, async (ports) => {
     const engine = await import('../../engine/commands/state/status.ts');
-    const report = await engine.status(ports, { scope: null });
+    const report = await engine.observeLab(ports, null);
     if (!report.ok) return report;
-    const { note, unregistered } = report.value;
-    const nodes = report.value.nodes.map((node) => ({ name: node.name, state: node.observed }));
+    const { note, unregistered, observed } = report.value;
+    const nodes = observed.map((node) => ({ name: node.record.name, state: engine.observedNodeState(node) }));
     const first = nodes[0]?.state ?? (unregistered.length > 0 ? 'unknown' : 'empty');
     const state = nodes.every((node) => node.state === first) ? first : 'mixed';
     return ok({ diskBytes: await labRegistry.diskUsageBytes(ports.layout.home), state, nodes, note });

@@ -58,18 +58,49 @@ export interface StatusQuery {
  * The optional guest check also corrects a wrong guest clock.
  */
 export async function status(ports: EnginePorts, query: StatusQuery): Promise<Result<StatusReport>> {
+  const lab = await observeLab(ports, query.scope);
+  if (!lab.ok) return lab;
+  const { display, observed, note, unregistered, isSelected } = lab.value;
+  const { state, recorded } = display;
+  const orphanedDisks = await findOrphanedDisks(ports, recorded);
+  if (!orphanedDisks.ok) return markNothingChanged(orphanedDisks);
+  const running = observed
+    .filter(({ record, instance, evidence }) => instance === record && evidence.kind === 'running')
+    .map(({ record }) => record);
+  const nodes = await Promise.all(observed.map((node) => nodeStatus(ports, state, node)));
+  const network = await inspectNetwork(ports, state);
+  const warnings = wayOutWarnings(state, { selected: observed.map(({ record }) => record) });
+  return ok({
+    deployment: labStatus(state?.lab ?? null, display),
+    note,
+    nodes:
+      query.check === undefined ? nodes : await checkHealth(ports, nodes, { state, running, network, ...query.check }),
+    ...(network !== null && { network }),
+    ...(warnings.length > 0 && { warnings }),
+    retained: state?.retained ?? [],
+    unregistered,
+    unregisteredDisks: orphanedDisks.value.filter(({ of }) => isSelected(of?.node)),
+  });
+}
+
+interface ObservedLab extends Pick<StatusReport, 'note' | 'unregistered'> {
+  readonly display: DisplayState;
+  readonly observed: readonly ObservedNode[];
+  readonly isSelected: (name: NodeName | undefined) => boolean;
+}
+
+/** The part of `status` that `list` needs. It examines no disk, share or network. */
+export async function observeLab(ports: EnginePorts, scope: StatusQuery['scope']): Promise<Result<ObservedLab>> {
   const state = await readDisplayState(ports);
   if (!state.ok) return markNothingChanged(state);
   const { state: labState, note, recorded } = state.value;
   const orphans = await findOrphanedNodes(ports, recorded);
   if (!orphans.ok) return markNothingChanged(orphans);
-  const orphanedDisks = await findOrphanedDisks(ports, recorded);
-  if (!orphanedDisks.ok) return markNothingChanged(orphanedDisks);
 
   const existing = Object.values(labState?.nodes ?? {}).filter((record) => record.phase !== 'destroyed');
   const orphanNames = orphans.value.found.flatMap(({ made: identity }) => identity?.name ?? []);
   const selectable = [...existing, ...orphanNames.map((name) => ({ name, address: '' }))];
-  const selected = selectNodes(query.scope, { nodes: selectable, skipped: [] });
+  const selected = selectNodes(scope, { nodes: selectable, skipped: [] });
   if (!selected.ok) return selected;
   const isSelected = (name: NodeName | undefined): boolean =>
     selected.value === null || (name !== undefined && selected.value.includes(name));
@@ -77,29 +108,17 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
 
   const instances = records.flatMap((record) => instancesToProbe(labState, record));
   const evidence = await observeNodes(ports, instances);
-  const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
-  const nodes = await Promise.all(
-    records.map((record) => nodeStatus(ports, labState, selectInstance(labState, record, evidence))),
-  );
   // State from a newer Paddock cannot be read, but it presumably tracks these nodes, so they are not orphans.
   const isInNewerState = (uuid: string | undefined): boolean =>
     state.value.registration === 'newer' && existing.some((record) => record.uuid === uuid);
-  const network = await inspectNetwork(ports, labState);
-  const warnings = wayOutWarnings(labState, { selected: records });
   return ok({
-    deployment: labStatus(labState?.lab ?? null, state.value),
+    display: state.value,
+    observed: records.map((record) => selectInstance(labState, record, evidence)),
+    isSelected,
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
-    nodes:
-      query.check === undefined
-        ? nodes
-        : await checkHealth(ports, nodes, { state: labState, running, network, ...query.check }),
-    ...(network !== null && { network }),
-    ...(warnings.length > 0 && { warnings }),
-    retained: labState?.retained ?? [],
     unregistered: orphans.value.found.filter(
       ({ made: identity }) => !isInNewerState(identity?.uuid) && isSelected(identity?.name),
     ),
-    unregisteredDisks: orphanedDisks.value.filter(({ of }) => isSelected(of?.node)),
   });
 }
 
@@ -227,7 +246,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
   };
 }
 
-function observedNodeState({ record, evidence }: ObservedNode): NodeStatus['observed'] {
+export function observedNodeState({ record, evidence }: ObservedNode): NodeStatus['observed'] {
   return evidence.kind === 'not_running' && record.suspended !== undefined ? 'suspended' : observedState(evidence);
 }
 
