@@ -2,6 +2,7 @@ import { ansibleSuites } from './groups/ansible.ts';
 import { bootSuites } from './groups/boot.ts';
 import { cacheSuites } from './groups/cache.ts';
 import { changesSuites } from './groups/changes.ts';
+import { commandSuites } from './groups/commands.ts';
 import { developSuites } from './groups/develop.ts';
 import { upFromSuites } from './groups/up-from.ts';
 import { fileCopySuites } from './groups/file-copies.ts';
@@ -32,6 +33,7 @@ const withGuests = [
   shareWatchSuites,
   networkSuites,
   restoreScaleSuites,
+  commandSuites,
   debianSuites,
   changesSuites,
   cacheSuites,
