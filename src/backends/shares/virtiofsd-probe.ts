@@ -105,7 +105,8 @@ async function probeOwnSandbox({ programs }: ProbedHost, server: InstalledServer
 async function probeNamespace(host: ProbedHost, server: InstalledServer): Promise<Result<ShareServer>> {
   const ids = await readHostIds();
   if (ids === null) {
-    const problem = 'this user has no range in /etc/subuid and /etc/subgid';
+    const problem =
+      'this user has no range in /etc/subuid and /etc/subgid. Add a free one with sudo usermod --add-subuids FIRST-LAST --add-subgids FIRST-LAST USER';
     return fail(failure('share_needs_root', { server: server.executable, problem }));
   }
   const helper = findTool('newuidmap', host);

@@ -110,7 +110,8 @@ export const shareTexts = {
     message: (f) =>
       `node ${f.node}: vm_shares: the kernel of ${f.image} has no 9p, and virtiofs cannot be used (${f.problem})`,
     next: (f) => f.next,
-    explanation: 'The guest kernel has no 9p, and virtiofs is unavailable. Install virtiofsd, or use another image.',
+    explanation:
+      'The guest kernel has no 9p, and virtiofs is unavailable. Fix the cause that the message names, or use another image.',
     commands: ['doctor'],
   }),
   share_blocks_boot: defineError<{ node: NodeName; guest: string }>({

@@ -78,6 +78,6 @@ async function watchListeners(
   const exit = await Promise.race([watching, sessionEnd]);
   await forwards.close();
   if (exit === null) return null;
-  const detail = sanitizeGuestMessage(output.stderr) || 'the search for them has ended';
+  const detail = sanitizeGuestMessage(output.stderr) || 'their connection to the guest has ended';
   return { exitStatus: exit.ok ? exit.value : 1, detail };
 }
