@@ -123,8 +123,8 @@ function timelineBar({ startedAt, endedAt }: PastStep, columnAt: (time: string) 
 
 /** Renders the unfinished steps of each interrupted operation, with the evidence and verdict for each step. */
 export function recoverText({ dryRun, operations, accepted }: RecoverReport, options: InvocationOptions): string {
-  if (operations.length === 0 && accepted === undefined) return 'nothing was interrupted';
-  if (accepted?.length === 0) return 'nothing was interrupted, and no VM needs --accept';
+  if (operations.length === 0 && accepted === undefined) return 'nothing to recover';
+  if (accepted?.length === 0) return 'nothing to recover, and no VM needs --accept';
   const verb = dryRun ? 'would be' : 'is';
   return [
     ...operations.flatMap(({ id, command, status, steps, next = [] }) => [

@@ -127,9 +127,10 @@ export async function operationOutcome(
   if (status === 'complete') return success(output);
   // Unfinished nodes are pending rather than failed, so an interrupted command may have no other failure.
   const isReported = failures.some((each) => each.reason === 'interrupted' && each.command === command);
+  const hasStoppedVm = report.steps.some(({ kind, state }) => kind === 'stop_vm' && state !== 'pending');
   const all =
     status === 'cancelled' && !isReported
-      ? [...failures, failure('interrupted', { command, leaves: 'machines' })]
+      ? [...failures, failure('interrupted', hasStoppedVm ? { command } : { command, leaves: 'machines' })]
       : failures;
   // A retry would fail in the same way until the user has repaired the node.
   const retryArgs =

@@ -2,6 +2,8 @@
 import { shortImageName } from '../core/image/selector.ts';
 import { displaySize } from '../core/base/text.ts';
 import { isClockOff } from '../core/guest/results.ts';
+import type { ActionKind } from '../core/plan/actions.ts';
+import { stepKinds } from '../core/plan/step-kinds.ts';
 import type {
   GuestAnswer,
   NodeReport,
@@ -165,12 +167,35 @@ export function operationText(command: string, report: OperationReport, options:
       warningTexts(warnings, options).map((warning) => `warning: ${name}: ${warning}`),
     ),
     ...nodes.flatMap(({ name, repairs }) => repairs.map((repair) => `repaired: ${name}: ${repair}`)),
+    ...nodes.flatMap((node) => lastingStepLines(report, node)),
     ...retained.map(retainedDiskLine),
     ...(report.provisioning === undefined
       ? []
       : stepReportLines(report.provisioning, options, report.status === 'complete')),
     operationSummary(command, report),
   ].join('\n');
+}
+
+/** The steps that end a guest's programs or replace its data. */
+const lastingSteps: readonly ActionKind[] = [
+  'stop_vm',
+  'revert_disks',
+  'restore_data_disk',
+  'import_root_disk',
+  'import_data_disk',
+  'remove_root_disk',
+  'remove_data_disk',
+  'delete_saved_vm',
+];
+
+/** An unfinished node has no action in the table, which alone would read as if nothing had happened to it. */
+function lastingStepLines({ steps }: OperationReport, { name, state }: NodeReport): readonly string[] {
+  if (state !== 'pending' && state !== 'error') return [];
+  const done = steps.filter((step) => step.node === name && step.state === 'complete');
+  const events = lastingSteps.filter((kind) => done.some((step) => step.kind === kind));
+  return events.length === 0
+    ? []
+    : [`${name}: already done: ${events.map((kind) => stepKinds[kind].event).join(', ')}`];
 }
 
 function hasStartedVm({ steps }: OperationReport, name: string): boolean {

@@ -30,3 +30,14 @@ test("a library error includes the failed program's stderr", () => {
   const described = failedOutcomeJson({ kind: 'failed', failures, report: null }, { file: null, home: null });
   expect(new PaddockError(described).message).toContain('Input/output error');
 });
+
+test.each([
+  ['pending', 'machines'],
+  ['complete', undefined],
+])('an interruption promises running VMs only before a stop: %s', async (state, leaves) => {
+  const steps = [{ node: 'db', kind: 'stop_vm', state }];
+  const report = { operationId: null, status: 'cancelled', nodes: [], steps, retained: [], failures: [] };
+  const invocation = { commandOptions: { file: null, home: '/lab' }, arguments: ['before'], options: {} };
+  const { failures } = await operationOutcome('snapshot restore', report, invocation);
+  expect(failures.map((each) => [each.reason, each.leaves])).toEqual([['interrupted', leaves]]);
+});

@@ -55,6 +55,20 @@ describe('operation summary', () => {
     ]);
   });
 
+  it.each(['pending', 'error'])('says what has happened to the data of a node that ends as %s', (state) => {
+    const nodes = [node('db', { state }), node('web', { state }), node('queue', { action: 'restored' })];
+    const steps = [
+      ...['db', 'queue'].flatMap((name) =>
+        ['stop_vm', 'revert_disks'].map((kind) => ({ node: name, kind, state: 'complete' })),
+      ),
+      { node: 'web', kind: 'revert_disks', state: 'pending' },
+    ];
+    const lines = operationText('snapshot restore', report({ status: 'cancelled', nodes, steps }), {}).split('\n');
+    expect(lines.filter((line) => line.includes('already'))).toEqual([
+      'db: already done: VM stopped, disks restored from a snapshot',
+    ]);
+  });
+
   it('reports that there was nothing to do', () => {
     const text = operationText('up', report({ operationId: null, nodes: [node('meta', { action: 'none' })] }), {});
     expect(text.split('\n').at(-1)).toBe('up: nothing to do');
