@@ -3,11 +3,12 @@ import type { Result } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
 import type { ExportReport } from '../../engine/commands/copies/export.ts';
 import type { ImportReport } from '../../engine/commands/copies/import.ts';
-import { isAtOrBelow } from '../../core/base/paths.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../selection/new-lab.ts';
+import { findProject } from '../selection/project.ts';
+import { readLabs } from '../selection/records.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { findRehearsal, markRehearsal, rehearsalPath } from '../ansible/rehearsal.ts';
 
@@ -42,7 +43,7 @@ export async function importLab(
 ): Promise<Result<ImportReport>> {
   const engine = await import('../../engine/commands/copies/import.ts');
   const withLab = async <T>(create: () => Promise<Result<T>>): Promise<Result<T>> => {
-    const lab = importTarget(context);
+    const lab = await importTarget(context);
     if (lab === null) return create();
     const { thisMachine, withNewLab } = await import('../selection/new-lab.ts');
     return withNewLab(context, { ...lab, site: thisMachine(context) }, create);
@@ -58,9 +59,11 @@ export async function importLab(
 }
 
 /** As with `up`, a new lab joins the caller's project. Returns null for a lab directory that the user chose. */
-export function importTarget({ selected, cwd }: OperationContext): NewLab | null {
+export async function importTarget({ selected, cwd, env }: OperationContext): Promise<NewLab | null> {
   if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return null;
   const { name, project, newProject = null, selectedBy } = selected;
-  const isOwn = selectedBy === 'directory' || isAtOrBelow(directories.realPath(cwd ?? '/'), project ?? '');
+  const labs = await readLabs(env);
+  const callers = labs.ok && cwd !== null ? await findProject(directories.realPath(cwd), labs.value) : null;
+  const isOwn = selectedBy === 'directory' || callers === project;
   return { name, project: (isOwn ? project : null) ?? newProject, mayBeMain: true };
 }

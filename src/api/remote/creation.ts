@@ -34,7 +34,7 @@ export async function importLab(
 ): Promise<Result<ResultOf<'import'>>> {
   const fill = (target: RemoteLab): Promise<Result<ResultOf<'import'>>> =>
     whileClaimed(target, () => callServer(target, 'import', request, context));
-  const named = importTarget(context);
+  const named = await importTarget(context);
   if (named !== null) return withNewLab(context, { ...named, site: serverSite(lab, context) }, fill);
   const own = await requireOwnName(lab);
   return own.ok ? fill(lab) : own;
