@@ -19,27 +19,28 @@ function openProject(version) {
   return { ...computer, encrypt };
 }
 
+// The secrets have three letters, because Ansible 2.22 masks longer ones in its output.
 describe.each(versions)('with the %s Ansible', (version) => {
   test('vars_files opens a vault only outside a rehearsal, or if the manifest lists it', async () => {
     const { run, write, encrypt } = openProject(version);
     const file = 'group_vars/users.yml';
-    write([say('{{ secret }}')], { [file]: encrypt('secret: real') }, { vars_files: [file] });
+    write([say('{{ secret }}')], { [file]: encrypt('secret: prd') }, { vars_files: [file] });
     const { exitCode, said, output } = await run({ ...guarded, realVaults: ['users.yml'] });
     expect([exitCode > 0, said]).toEqual([true, []]);
     expect(output.replace(/\s+/gu, ' ')).toMatch(/lab\/group_vars\/users\.yml.*real_vaults/u);
     for (const policy of [{ ...guarded, realVaults: ['./group_vars/*'] }, { localTasks: true }])
-      expect((await run(policy)).said).toEqual(['real']);
+      expect((await run(policy)).said).toEqual(['prd']);
   });
 
   test('every task that needs a vault fails, until real_vaults allows it', async () => {
     const { root, run, write, encrypt } = openProject(version);
-    const [vault, value] = [encrypt('secret: real'), encrypt('real')];
+    const [vault, value] = [encrypt('secret: prd'), encrypt('prd')];
     const uses = [
       [{ include_vars: 'included.yml' }, say('{{ secret }}')],
       [say('{{ hostvars.b.secret }}')],
       [say('{{ token }}')],
       [say('{{ lookup("file", "key") }}')],
-      [{ copy: { src: 'key', dest: `${root}/sent` }, no_log: true }, say('real')],
+      [{ copy: { src: 'key', dest: `${root}/sent` }, no_log: true }, say('prd')],
     ];
     write(
       uses.map((block) => ({ block, rescue: [say('refused')] })),
@@ -55,12 +56,12 @@ describe.each(versions)('with the %s Ansible', (version) => {
     ]);
     expect(reported('warning').filter(({ text }) => text.includes('lab/key'))).toHaveLength(2);
     const allowed = await run({ ...guarded, realVaults: ['included.yml', 'host_vars/b.yml', '*/all.yml', 'key'] });
-    expect(allowed.said, allowed.output).toEqual(uses.map(() => 'real'));
+    expect(allowed.said, allowed.output).toEqual(uses.map(() => 'prd'));
   });
 
   test("an override may be encrypted, but not with a copy of the project's value", async () => {
     const { project, run, write, encrypt } = openProject(version);
-    const [real, standIn] = [encrypt('real'), encrypt('test')];
+    const [real, standIn] = [encrypt('prd'), encrypt('tst')];
     const tasks = [
       { include_vars: { dir: 'private' } },
       say('{{ own }} {{ listed }} {{ added }} {{ lookup("file", "key") }}'),
@@ -69,20 +70,20 @@ describe.each(versions)('with the %s Ansible', (version) => {
     write(tasks, {
       ...{ key: real, 'lab/key': standIn, 'group_vars/all.yml': inline('own', real) + inline('copied', real) },
       'lab/group_vars/all.yml': inline('own', standIn) + inline('copied', real),
-      ...{ 'private/a.yml': encrypt('listed: real'), 'lab/private/b.yml': inline('added', standIn) },
+      ...{ 'private/a.yml': encrypt('listed: prd'), 'lab/private/b.yml': inline('added', standIn) },
     });
     const { said, output } = await run({ ...guarded, overrides: join(project, 'lab'), realVaults: ['private/a.yml'] });
     expect(
       said.filter((text) => !text.includes('{{')),
       output,
-    ).toEqual(['test real test test', 'refused']);
+    ).toEqual(['tst prd tst tst', 'refused']);
   });
 
   test('a value of unknown origin needs real_vaults: true', async () => {
     const { run, write, encrypt } = openProject(version);
     write([say('{{ token }}')]);
-    const args = ['-e', JSON.stringify({ token: { __ansible_vault: encrypt('real') } })];
+    const args = ['-e', JSON.stringify({ token: { __ansible_vault: encrypt('prd') } })];
     expect(await run(guarded, { args })).toMatchObject({ exitCode: 2, output: expect.stringContaining('real_vaults') });
-    expect((await run({ ...guarded, realVaults: true }, { args })).said).toEqual(['real']);
+    expect((await run({ ...guarded, realVaults: true }, { args })).said).toEqual(['prd']);
   });
 });
