@@ -92,11 +92,12 @@ test('every command that asks for confirmation has a form', () => {
 const tested = byTier({ default: asking.filter(({ name }) => name === 'snapshot restore'), release: asking });
 
 describe.each(tested)('$name', ({ name, options }) => {
-  // A dry run does not ask, and `up` resets no disk without waiting for the guest.
+  // A dry run does not ask, and `up` resets no disk in a new copy or without waiting for the guest.
+  // `purge --missing` needs a registry of labs, so sequence/all-labs checks its suggestion.
   const added = options
     .map(({ flags }) => /(--[\w-]+)( <)?/u.exec(flags))
-    .filter(([, flag]) => flag !== '--yes' && flag !== '--dry-run')
-    .filter(([, flag]) => name !== 'up' || flag !== '--no-wait')
+    .filter(([, flag]) => !['--yes', '--dry-run', '--missing'].includes(flag))
+    .filter(([, flag]) => name !== 'up' || !['--no-wait', '--from'].includes(flag))
     .map(([, flag, takesValue]) => (takesValue ? `${flag} ${values[flag] ?? 'VALUE'}` : flag));
 
   const cases = byTier({ default: ['--disk-only'], release: ['', '--home /absent', ...added] });
