@@ -55,18 +55,20 @@ route_add() {
 # route_print_gateway_lines GATEWAY SOURCE DEVICE PREFIX: logins and forwards come from 10.0.2.2, so answers to it must
 # stay on the management NIC. Only a new connection has no source yet. It gets PREFIX.4, by which these rules and the
 # switch recognize it. The local route provides that address and PREFIX.2 without showing them on an interface.
+# A closed node may still know the name server. The switch answers for it at once, and the management NIC never would.
 route_print_gateway_lines() {
   echo "route add $1 dev $3 src $2
 route add default via $1 dev $3 src $2 metric 50
 route add local $4.0/29 dev lo table local
 route add 10.0.2.2 via $1 dev $3 src $4.4 table 216
 rule add pref 32762 from 0.0.0.0/32 table 216
-rule add pref 32763 from $4.4/32 table 216"
-  ! route_is_filtered || echo "route replace 10.0.2.3 via $1 dev $3 src $2"
+rule add pref 32763 from $4.4/32 table 216
+route replace 10.0.2.3 via $1 dev $3 src $2"
 }
 
+# The chassis tag is outdated if a closed node continues from the memory of an open one.
 route_is_filtered() {
-  [ -e /run/paddock-filter ] || route_booted_filtered
+  [ -e /run/paddock-filter ] || { [ ! -e /run/paddock-closed ] && route_booted_filtered; }
 }
 
 # Such a guest never had a route through its management NIC.

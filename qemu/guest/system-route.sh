@@ -6,7 +6,10 @@ ROUTE_SCRIPT=/etc/paddock/route.sh
 # install_route LINES: every systemd guest gets the units, so that they are in place when a reload changes the route.
 install_route() {
   # The asset tag is outdated if the guest continues from the memory of an open node.
-  if find_setting "$1" internet && [ "$REPLY" = no ]; then : >/run/paddock-closed; fi
+  if find_setting "$1" internet && [ "$REPLY" = no ]; then
+    : >/run/paddock-closed
+    find_setting "$1" filter || rm -f /run/paddock-filter
+  fi
   if find_setting "$1" filter; then echo "$REPLY" >/run/paddock-filter; fi
   # A VM that booted before an upgrade has no asset tag yet, but needs the route at its next boot.
   has_systemd || route_find || find_setting "$1" name-server || return 0
@@ -83,8 +86,10 @@ install_name_server() {
   fi
   # A reload would need D-Bus, which has not started when the boot hook runs.
   [ ! -d /run/NetworkManager ] || systemctl kill --kill-who=main --signal=HUP NetworkManager
-  # The restart takes seconds under emulation, and only user data looks up names that early.
-  [ ! -d /run/systemd/resolve ] || ! find_setting "$1" user-data || timeout 60 systemctl try-restart systemd-resolved
+  # The restart takes seconds under emulation, and only user data needs a new fallback that early. Without the restart,
+  # a removed fallback would stay in use until the next boot.
+  if [ -e "$resolved" ] && ! find_setting "$1" user-data; then return 0; fi
+  [ ! -d /run/systemd/resolve ] || timeout 60 systemctl try-restart systemd-resolved
   return 0
 }
 

@@ -7,6 +7,7 @@ import { shippedScripts } from './script-fixture.ts';
 
 const dropIn = (network) => `etc/systemd/network/${network}.network.d/00-paddock-name-server.conf`;
 const managedBy = (network) => ({ 'run/systemd/netif/links/3': `NETWORK_FILE=/run/network/${network}.network\n` });
+const fallback = 'etc/systemd/resolved.conf.d/paddock.conf';
 const bus = { 'run/dbus/system_bus_socket': '' };
 
 /** A directory that simulates a guest with a list and systemd-resolved. */
@@ -22,9 +23,10 @@ function openGuest() {
     'sys/class/net/ens3/ifindex': '3\n',
     'bin/ip': `#!/bin/sh\n[ "$3" != addr ] || echo '3: ens3 inet 10.10.10.10/24'`,
     'bin/networkctl': `#!/bin/sh\n${record}`,
+    'bin/systemctl': `#!/bin/sh\n${record}`,
     'bin/resolvectl': `#!/bin/sh\n[ $# -gt 2 ] || exec echo "Link 3 (ens3):$(cat ${root}/servers)"\n${record}`,
   };
-  const functions = ['boot-route', 'boot-addresses', 'system-route']
+  const functions = ['boot-route', 'boot-addresses', 'system-route', 'set-up-system']
     .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
     .join('')
     .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`);
@@ -35,13 +37,17 @@ function openGuest() {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       writeFileSync(join(root, path), text, { mode: 0o755 });
     }
-    execFileSync('sh', ['-uc', `${functions}\n${command}`], { env: { PATH: `${root}/bin:${process.env['PATH']}` } });
+    execFileSync(
+      'sh',
+      ['-uc', `${functions}\nhas_systemd() { :; }; print_wait_function() { :; }\n${command}`, '/dev/null'],
+      { env: { NL: '\n', PATH: `${root}/bin:${process.env['PATH']}` } },
+    );
     return read('calls');
   }
   return { read, run };
 }
 
-describe.skipIf(process.platform !== 'linux')('the name server of a node with a list', () => {
+describe.skipIf(process.platform !== 'linux')('the name server of a node behind the gateway', () => {
   it("joins the link's current network file once D-Bus runs, and leaves with the list", () => {
     const guest = openGuest();
     expect(guest.run('route_main add', managedBy('first'))).toBe('');
@@ -55,6 +61,29 @@ describe.skipIf(process.platform !== 'linux')('the name server of a node with a 
     expect(guest.run('remove_link_server')).toBe('networkctl reload\n');
     expect([guest.read(dropIn('first')), guest.read(dropIn('renamed'))]).toEqual([null, null]);
     expect(guest.run('remove_link_server')).toBe('');
+  });
+
+  it('does not return to a closed node that continues from the memory of an open one', () => {
+    const guest = openGuest();
+    const files = {
+      ...bus,
+      ...managedBy('first'),
+      'sys/class/dmi/id/chassis_asset_tag': 'paddock-route:10.0.2.4:10.10.10.10\n',
+      'sys/class/dmi/id/chassis_version': 'paddock-filter\n',
+    };
+    const close = `install_file() { return 1; }; install_route 'internet no\n'`;
+    expect(guest.run(`${close}; route_main add`, files)).toBe('');
+    expect([guest.read('run/paddock-filter'), guest.read(dropIn('first'))]).toEqual([null, null]);
+  });
+
+  it.each([
+    ['name-server gateway', {}, ''],
+    ['name-server gateway\nuser-data yes', {}, 'systemctl try-restart systemd-resolved\n'],
+    ['internet no', { [fallback]: '' }, 'systemctl try-restart systemd-resolved\n'],
+    ['internet no', {}, ''],
+  ])('with %j and the files %j, the resolver gets the calls %j', (lines, files, calls) => {
+    const stubs = 'install_link_server_unit() { :; }; install_file() { mkdir -p "${1%/*}" && : >"$1"; }';
+    expect(openGuest().run(`${stubs}; install_name_server '${lines}\n'`, files)).toBe(calls);
   });
 
   it('is set directly on a link of another network manager, unless the link has a server', () => {

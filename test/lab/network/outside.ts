@@ -73,7 +73,7 @@ export function withOutsideResolver(directory: string, options = '') {
   return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolver];
 }
 
-const dnsQuery = (name: string) => `\\0\\1\\1\\0\\0\\1\\0\\0\\0\\0\\0\\0\\5${name}\\0\\0\\1\\0\\1`;
+export const dnsQuery = (name: string) => `\\0\\1\\1\\0\\0\\1\\0\\0\\0\\0\\0\\0\\5${name}\\0\\0\\1\\0\\1`;
 
 /**
  * Runs as root. It first gives itself the routes of an open node, as a guest that wants to get out would. The datagrams

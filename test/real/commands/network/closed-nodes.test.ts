@@ -13,7 +13,7 @@ import {
 } from '../../../lab/network/default-route.ts';
 import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
-import { openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
+import { dnsQuery, openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
@@ -76,6 +76,11 @@ withRealQemu(() => {
     await expectOnlyIpv4Route();
     await expectClosed();
     expect(await lab.guest('box', 'cat mark')).toBe('ran\n');
+  });
+
+  test('the name server of its open boot, which a guest may still use, answers that a name is unknown', async () => {
+    const query = `exec 3<>/dev/udp/10.0.2.3/53; printf "${dnsQuery('probe')}" >&3; head -c 4 <&3`;
+    expect(await box(lab)(`timeout 60 bash -c '${query}' | od -An -tx1`)).toContain('00 01 81 83');
   });
 
   test('cp and forwards work, and a UDP forward delivers', async () => {
