@@ -13,7 +13,7 @@ const manifest = (internet) => `all:
 
 let hosts: RemoteHosts;
 let outside: Awaited<ReturnType<typeof openOutside>>;
-const { check, json, guest } = remoteCli(() => hosts);
+const { check, json, guest, shell } = remoteCli(() => hosts);
 const box = (script) => guest('box', script, { sudo: true });
 const slow = { timeoutMs: 400_000 };
 
@@ -40,5 +40,8 @@ test("a node of a remote lab uses the gateway, and reaches none of the server's 
   await check('snapshot restore open --yes', slow);
   await outside.expectClosed(box);
   expect((await json('status')).nodes[0].internet).toBe(false);
-  expect((await check('ssh -A box true')).stderr).toContain('ssh -A lets this closed node');
+  expect(await shell('ssh-agent paddock ssh -A box true')).toMatchObject({
+    exit: 0,
+    stderr: expect.stringContaining('lets this closed node reach your SSH agent'),
+  });
 });
