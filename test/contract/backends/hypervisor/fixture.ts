@@ -108,6 +108,7 @@ export function createBackendFixture(
       uuid,
       machine,
       management,
+      nics: [{ ...sampleVm.nics[0], socket: join(directory, 's/n') }],
       rootDisk,
       sockets,
       features,
