@@ -75,14 +75,14 @@ function openGuest(name = 'bash') {
       const exit = await guest.capture({ ...target, ...fields }, request);
       return exit.ok ? `${output}[${exit.value}]` : exit.failures;
     },
-    /** Types the input into `paddock ssh`, and returns its output. */
+    /** Types the input into `paddock ssh`, and returns its stderr, then its stdout. The two pipes have no common order. */
     async ssh(command, fields, { input = '', onTerminal = false } = {}) {
-      let output = '';
+      const streams = { stderr: '', stdout: '' };
       attach = async (request) => {
         // Fish cannot read commands from a socket.
         const line = onTerminal ? `script -qc 'exec "$SHELL" -c "$LINE"' /dev/null` : 'cat | "$SHELL" -c "$LINE"';
         const wrapper = { executable: 'sh', arguments: ['-c', line], env: { ...env, LINE: request.arguments[1] } };
-        const onOutput = async (chunk) => void (output += chunk.text);
+        const onOutput = async (chunk) => void (streams[chunk.from] += chunk.text);
         return real.relay({
           ...request,
           ...wrapper,
@@ -92,7 +92,9 @@ function openGuest(name = 'bash') {
           onOutput,
         });
       };
-      expect(await guest.run({ ...target, ...fields }, command, { terminal: 'auto', signal }), output).toEqual(ok(0));
+      const exit = await guest.run({ ...target, ...fields }, command, { terminal: 'auto', signal });
+      const output = streams.stderr + streams.stdout;
+      expect(exit, output).toEqual(ok(0));
       return output;
     },
   };
