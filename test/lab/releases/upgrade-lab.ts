@@ -65,11 +65,13 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
     // The clock of a guest stops while its memory is saved.
     expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
     const checked = JSON.parse(await current('status', '--check', '--json'));
-    const expected = checked.nodes.map(({ name, pid, internet }) => ({
+    // The two commands list the nodes in different orders.
+    const byName = (report, describe) => Object.fromEntries(report.map((node) => [node.name, describe(node)]));
+    const expected = byName(checked.nodes, ({ name, pid, internet }) => ({
       isUnfiltered: startedByRelease.has(pid) && internet !== false,
       others: warnings[name] ?? [],
     }));
-    for (const report of [nodes, checked.nodes]) expect(report.map(splitWarnings)).toEqual(expected);
+    for (const report of [nodes, checked.nodes]) expect(byName(report, splitWarnings)).toEqual(expected);
   };
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
