@@ -42,8 +42,9 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
 
   await expectWorking('before');
   expect(lab.state()).toEqual(state);
-  const unchanged = { nodes: names.map(() => unfilteredNode) };
-  expect(JSON.parse(await current('status', '--check', '--json'))).toMatchObject(unchanged);
+  const meta = { warningDetails: [...unfilteredNode.warningDetails, { reason: 'share_cached' }] };
+  const unchanged = { nodes: [meta, unfilteredNode] };
+  expect(JSON.parse(await current('status', '--check', '--json')).nodes).toMatchObject([unfilteredNode, meta]);
   // Each guest is set up once, for the current boot scripts and mount helper. No forward is replaced.
   expect(JSON.parse(await current('up', '--json'))).toMatchObject(unchanged);
   const { steps } = lab.documents().findLast(({ operation }) => operation !== null).operation;

@@ -77,10 +77,17 @@ test('running and suspended nodes of 0.8 keep their memory, server addresses, pa
   await expectAddresses();
   const { nodes } = await lab.json('changes --since released --patch');
   expect(nodes).toMatchObject(names.map((name) => ({ name, status: 'changed', event: null })));
-  for (const { changes } of nodes)
-    expect(changes).toMatchObject(
-      ['/data/marker', '/marker'].map((name) => ({ name, patch: expect.stringContaining('-saved\n+latest') })),
-    );
+  const patch = expect.stringContaining('-saved\n+latest');
+  // Guest setup has added the host's name, and corrected the boot script of the old mini image.
+  // The resumed node also has a new VM, whose management NIC has no IPv6.
+  for (const { name, changes } of nodes)
+    expect(changes).toMatchObject([
+      ...(name === 'suspended' ? [{ name: 'net.ipv6.conf.mgmt0.disable_ipv6', details: ['0 → 1'] }] : []),
+      { name: '/data/marker', patch },
+      { name: '/etc/hosts', details: ['+1 -0'], patch: expect.stringContaining('+10.0.2.2 host.paddock.internal') },
+      { name: '/marker', patch },
+      { name: '/usr/lib/mini/identity' },
+    ]);
   // Without the seed, only the file that 0.8 created has the password.
   rmSync(join(lab.cache, 'password-seed'));
   await expectSamePassword();
