@@ -192,8 +192,11 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       existsSync(join(root, 'formats')) ? readFileSync(join(root, 'formats'), 'utf8').trim().split('\n').length : 0,
     isMounted: () => spawnSync('mountpoint', ['-q', path]).status === 0,
     close: () => {
-      // Any process on the host that looks at the mount makes it busy for a moment.
-      spawnSync('umount', ['--lazy', path]);
+      // Any process on the host that looks at a mount makes it busy for a moment. A later mount can hide an earlier one.
+      const mounts = execFileSync('findmnt', ['--list', '-no', 'TARGET'], { encoding: 'utf8' }).split('\n');
+      const own = mounts.filter((target) => target.startsWith(`${realpathSync(root)}/`));
+      // The list is in no reliable order, so each pass uncovers the next layer.
+      for (const target of own.flatMap(() => own)) spawnSync('umount', ['--lazy', target]);
       spawnSync('losetup', ['-d', device]);
       rmSync(root, { recursive: true, force: true });
     },

@@ -257,7 +257,6 @@ describe('a data disk', needs('root and loop devices', present), () => {
     const there = { path: join(bench.path, 'in') };
     expect(bench.setUp(there)).toEqual([`formatted serial ext4`, done('ok')]);
     expect(bench.setUp({ ...there, blank: false })).toEqual([done('ok')]);
-    spawnSync('umount', [join(bench.root, 'run/in')]);
   });
 
   it('is not formatted if its mount point is a symlink', () => {
@@ -287,9 +286,7 @@ describe('a mount below the mount point of a data disk', needs('root and loop de
         new RegExp(`${device} .*nosuid`, 'u'),
       );
     } finally {
-      for (let times = 0; times < 2; times += 1) spawnSync('umount', [below()]);
-      bench.unmount();
-      spawnSync('umount', [below()]);
+      // The kernel detaches the device when the fixture has unmounted it.
       spawnSync('losetup', ['-d', device]);
     }
   });
