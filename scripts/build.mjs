@@ -1,4 +1,4 @@
-// Builds dist/: the launchers (paddock.cjs, paddock-inventory.cjs), the minified bundle (program.cjs), its V8 code cache
+// Builds dist/: a launcher for each executable (such as paddock.cjs), the minified bundle (program.cjs), its V8 code cache
 // (program.cache), the network switch (switch.cjs), the library (library.cjs) with its declarations and its worker
 // (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for the live view, the HTTP client
 // and transliteration.
@@ -18,6 +18,7 @@ const chunks = [
 const executables = [
   { entry: 'src/main.ts', name: 'paddock' },
   { entry: 'src/inventory.ts', name: 'paddock-inventory' },
+  { entry: 'src/git-remote.ts', name: 'git-remote-paddock' },
 ];
 const notices = 'THIRD-PARTY-NOTICES.txt';
 const outputs = [

@@ -11,12 +11,14 @@ if (process.argv.length !== 5) {
   process.exit(2);
 }
 const [archive, repository, tag] = process.argv.slice(2);
-const { version, license } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { version, license, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const url = `${repository}/releases/download/${encodeURIComponent(tag)}/${encodeURIComponent(basename(archive))}`;
 const digest = createHash('sha256').update(readFileSync(archive)).digest('hex');
 
 /** Ruby interpolates after `#` in double quotes. */
 const quote = (text) => JSON.stringify(text).replaceAll('#', '\\#');
+
+const executables = Object.keys(bin).map((name) => `libexec/${quote(`bin/${name}`)}`);
 
 process.stdout.write(`class Paddock < Formula
   desc ${quote(summary)}
@@ -32,7 +34,7 @@ process.stdout.write(`class Paddock < Formula
 
   def install
     libexec.install "bin", "lib"
-    bin.install_symlink libexec/"bin/paddock", libexec/"bin/paddock-inventory"
+    bin.install_symlink ${executables.join(', ')}
     man1.install Dir["share/man/man1/*"]
     bash_completion.install "share/bash-completion/completions/paddock"
     fish_completion.install "share/fish/vendor_completions.d/paddock.fish"

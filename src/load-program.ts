@@ -11,6 +11,7 @@ export interface Program {
   readonly runWorker: () => Promise<void>;
   readonly runRemoteWorker: () => Promise<void>;
   readonly runInventory: (argv: readonly string[]) => Promise<number>;
+  readonly runGitRemote: (argv: readonly string[]) => Promise<number>;
 }
 
 export interface LoadedProgram extends Program {

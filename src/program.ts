@@ -28,3 +28,9 @@ export async function runInventory(argv: readonly string[]): Promise<number> {
   const { runInventoryScript } = await import('./cli/inventory-script.ts');
   return runInventoryScript(argv, process);
 }
+
+/** Serves one Git command for a `paddock::` URL, and returns the exit status. */
+export async function runGitRemote(argv: readonly string[]): Promise<number> {
+  const { runGitRemoteHelper } = await import('./cli/git-remote.ts');
+  return runGitRemoteHelper(argv, process, handleSignals().signal);
+}

@@ -27,7 +27,9 @@ export async function stageTree(tree, { runtime, work, metadata }) {
   const renderer = await bundle('scripts/package/manual-page.ts', { work, metadata });
   const page = createRequire(import.meta.url)(renderer).manualPage({ ...metadata, date: new Date() });
   writeFile(join(tree, 'share/man/man1/paddock.1.gz'), gzipSync(page, { level: 9 }));
-  writeFile(join(tree, 'share/man/man1/paddock-inventory.1.gz'), gzipSync('.so man1/paddock.1\n', { level: 9 }));
+  for (const program of Object.keys(metadata.bin).filter((name) => name !== 'paddock')) {
+    writeFile(join(tree, `share/man/man1/${program}.1.gz`), gzipSync('.so man1/paddock.1\n', { level: 9 }));
+  }
 }
 
 export function writeLauncher(tree, program) {

@@ -31,6 +31,7 @@ describe('the built command', () => {
     const files = [
       'THIRD-PARTY-NOTICES.txt',
       'ascii.mjs',
+      'git-remote-paddock.cjs',
       'http.mjs',
       'library.cjs',
       'library.d.cts',

@@ -37,3 +37,12 @@ test.for([
   expect(ordinary.stderr).toContain('error: ');
   expect(run('--env-file')).toEqual(ordinary);
 });
+
+test.for(['npm', 'package'])('Git finds the %s launcher of its remote helper on PATH', (kind) => {
+  const tree = temporaryDirectory('paddock launcher-');
+  installers[kind](tree, 'git-remote-paddock');
+  const env = { PATH: `${join(tree, 'bin')}:${dirname(process.execPath)}:/usr/bin:/bin`, HOME: tree };
+  // Without arguments, the helper prints its usage. Git would turn --help into a call of man.
+  const { status, stderr } = spawnSync('git', ['remote-paddock'], { cwd: tree, env, encoding: 'utf8' });
+  expect([status, stderr]).toEqual([2, expect.stringContaining('paddock::')]);
+});

@@ -29,6 +29,7 @@ describe.each(versions)('on Node.js %s', { timeout: 15 * 60_000 }, (version, pre
     ['paddock.cjs', '--version'],
     ['paddock.cjs', 'plan'],
     ['paddock-inventory.cjs', '--help'],
+    ['git-remote-paddock.cjs', '--help'],
     ['worker.cjs', ''],
     ['remote-worker.cjs', ''],
   ])('%s %s prints one sentence', (name, argument) => {

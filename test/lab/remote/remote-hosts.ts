@@ -46,7 +46,8 @@ export async function openRemoteHosts({ packaged = false } = {}) {
   fs.mkdirSync(bin);
   fs.writeFileSync(node, '');
   const executable = packaged ? installPackage(folder) : installCheckout(folder);
-  for (const name of ['paddock', 'paddock-inventory']) fs.symlinkSync(executable(name), join(bin, name));
+  for (const name of ['paddock', 'paddock-inventory', 'git-remote-paddock'])
+    fs.symlinkSync(executable(name), join(bin, name));
   writeAccounts(folder, homes);
   writeHomes({ homes, hostKey });
   if (!packaged) fs.symlinkSync(node, join(homes.server, '.local/bin/node'));

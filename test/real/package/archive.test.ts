@@ -21,7 +21,7 @@ beforeAll(() => {
   unpacked = unpackPackage(join(directory, 'my programs'));
   mkdirSync(links);
   symlinkSync(join(prepareCondaPackage('nodejs', '18'), 'node'), join(links, 'node'));
-  for (const name of ['paddock', 'paddock-inventory'])
+  for (const name of ['paddock', 'paddock-inventory', 'git-remote-paddock'])
     symlinkSync(join(unpacked.prefix, 'bin', name), join(links, name));
 }, 30 * 60_000);
 

@@ -25,7 +25,7 @@ test.for(formats)('the checksum of the .%s matches', async (format) => {
 
 test('the archive holds the npm package and this Node.js with its license, readable by everyone', async () => {
   const { prefix, root, runtime } = unpacked;
-  expect(readdirSync(join(prefix, 'bin'))).toEqual(['paddock', 'paddock-inventory']);
+  expect(readdirSync(join(prefix, 'bin'))).toEqual(['git-remote-paddock', 'paddock', 'paddock-inventory']);
   await execa('cmp', [process.execPath, runtime]);
   expect(readFileSync(join(root, 'runtime', 'LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/u);
   for (const part of ['qemu', 'ansible', 'vagrant', 'schemas', 'docs']) {
@@ -36,7 +36,7 @@ test('the archive holds the npm package and this Node.js with its license, reada
 
 test('man shows every command and option, without a warning', async () => {
   const env = { MANPATH: join(unpacked.prefix, 'share', 'man'), MANWIDTH: '200', LC_ALL: 'C.UTF-8' };
-  for (const page of ['paddock', 'paddock-inventory']) {
+  for (const page of ['git-remote-paddock', 'paddock', 'paddock-inventory']) {
     const { stdout, stderr } = await execa('man', ['--warnings', page], { env });
     expect(stderr).toBe('');
     const texts = commands.flatMap(({ name, options, examples }) => [
