@@ -23,40 +23,50 @@ import { variables } from '../core/manifest/variables.ts';
 import { describeOldGit, imageWithNewGit, suggestNewGit } from '../core/shares/git-formats.ts';
 import type { Invocation } from './command.ts';
 import { type NewManifest, projectImage, readSettings } from './init-settings.ts';
+import { flag } from './options.ts';
 
 /** Leaves room below the limit of a share for the user's own entries. */
 const maxGuestDirs = 32;
 
-const unsharedNote =
-  'note: the node shares no directory. That needs a local lab, and a Git checkout that does not hold your home directory';
+const checkoutRule = 'a Git checkout that does not hold your home directory';
+const noCheckoutNote = `note: the node shares no directory. That needs ${checkoutRule}`;
+const serverNote =
+  'note: the node shares no directory, because it runs on a server. For a copy of this checkout, delete the manifest and run init dev again with --private';
 
 export async function manifestOfProject(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
   if (invocation.options['from'] !== undefined)
     return usageError('the preset dev writes its own manifest, so it takes no --from');
-  const shared = await devCheckout(invocation);
+  const isPrivate = flag(invocation, 'private');
+  const checkout = await devCheckout(invocation);
+  if (isPrivate && checkout === null) return usageError(`--private copies a checkout, so run it in ${checkoutRule}`);
+  const shared = isPrivate || isForServer(invocation) ? null : checkout;
+  const source = isPrivate ? checkout : shared;
   const extensions = shared === null ? [] : (await inspectShare(shared, [])).gitExtensions;
   const needsNewGit = describeOldGit(imageWithNewGit, extensions) ? null : describeOldGit(downloadedImage, extensions);
   const chooseImage = () => projectImage(invocation, needsNewGit === null ? downloadedImage : imageWithNewGit);
   // A team commits the manifest, so nothing in it depends on this host or its user.
   const settings = await readSettings(invocation, chooseImage, { memoryBytes: variables.vm_mem.default });
   if (!settings.ok) return settings;
-  const sharedDirectory = shared === null ? null : relative(directories.realPath(dirname(path)), shared) || '.';
+  const sharedDirectory = source === null ? null : relative(directories.realPath(dirname(path)), source) || '.';
   const names = [...toolDirectories.flatMap(({ files }) => files), ...toolchainFiles];
-  const projectFiles = shared === null ? [] : findProjectFiles(shared, names);
-  const found = shared === null ? [] : await findDependencyDirectories(shared, projectFiles);
+  const projectFiles = source === null ? [] : findProjectFiles(source, names);
+  const found = source === null ? [] : await findDependencyDirectories(source, projectFiles);
   const usable = shared === null ? [] : usableGuestDirs(shared, found);
   const guestDirs = usable.slice(0, maxGuestDirs).sort(compareText);
   const { image } = settings.value;
   const { packages, notes } =
     image === miniImage ? { packages: [], notes: [] } : choosePackages(imageFamily(image), projectFiles);
-  const steps = [...new Set(found.flatMap(({ step }) => step ?? []))];
+  const steps = [...new Set(found.flatMap(({ step }) => step ?? []))].filter(
+    (step) => !(isPrivate && step.isForMountPoint),
+  );
   if (packages.includes('docker.io')) steps.push(dockerStep);
-  if (shared === null) notes.push(unsharedNote);
+  if (source === null) notes.push(checkout === null ? noCheckoutNote : serverNote);
   for (const entry of guestDirs.filter((each) => basename(each) === databaseDirectory))
     if (listDirectory(join(shared ?? '', entry)).some(({ name }) => name.includes('.sqlite')))
       notes.push(`note: the node gets its own, empty ${oneLine(entry)}. Create its database with bin/rails db:prepare`);
-  if (shared !== null && shared !== findCheckout(invocation))
-    notes.push(`note: this is a submodule, so the node shares its superproject ${oneLine(shared)}, which Git needs`);
+  const verb = isPrivate ? 'copies' : 'shares';
+  if (source !== null && source !== findCheckout(invocation))
+    notes.push(`note: this is a submodule, so the node ${verb} its superproject ${oneLine(source)}, which Git needs`);
   if (usable.length > guestDirs.length)
     notes.push(
       `note: guest_dirs lists ${guestDirs.length} of ${usable.length} dependency directories. Add the others that you use`,
@@ -66,7 +76,7 @@ export async function manifestOfProject(invocation: Invocation, path: string): P
   else if (needsNewGit !== null && image === imageWithNewGit)
     notes.push(`note: the image is ${imageWithNewGit}, because ${needsNewGit}`);
   return ok({
-    text: projectManifest({ ...settings.value, sharedDirectory, guestDirs, packages, steps }),
+    text: projectManifest({ ...settings.value, sharedDirectory, isPrivate, guestDirs, packages, steps }),
     origin: 'one node',
     exit: 0,
     json: { template: 'dev' },
@@ -89,10 +99,9 @@ function usableGuestDirs(checkout: string, found: readonly FoundDirectory[]): re
   return untracked.filter((path) => !untracked.some((outer) => isBelow(path, outer)));
 }
 
-/** The directory that `init dev` shares. The Git directory of a submodule is in its outermost superproject. */
+/** The directory that `init dev` shares or copies. The Git directory of a submodule is in its outermost superproject. */
 export async function devCheckout(invocation: Invocation): Promise<string | null> {
-  // A server cannot mount a directory of this machine.
-  let checkout = isForServer(invocation) ? null : findCheckout(invocation);
+  let checkout = findCheckout(invocation);
   while (checkout !== null) {
     const { git } = await inspectShare(checkout, []);
     const outer = git?.kind === 'submodule' ? findCheckout({ env: invocation.env, cwd: git.superproject }) : null;
@@ -102,8 +111,8 @@ export async function devCheckout(invocation: Invocation): Promise<string | null
   return checkout;
 }
 
-/** The selected lab does not decide this, because it may be that of another project. */
-function isForServer({ global, env }: Invocation): boolean {
+/** A server cannot mount a directory of this machine. The selected lab does not decide, because it may be another project's. */
+export function isForServer({ global, env }: Invocation): boolean {
   const server = requestedServer(global.remote ?? null, env);
   return server.ok && (server.value ?? noServer) !== noServer;
 }

@@ -11,7 +11,7 @@ import { commandArguments, formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
 import { projectFile } from './commands/setup.ts';
 import { projectImage } from './init-settings.ts';
-import { devCheckout } from './init-dev.ts';
+import { devCheckout, isForServer } from './init-dev.ts';
 
 export interface Offer {
   /** The name of the suggested command. */
@@ -84,7 +84,7 @@ async function offerManifest(next: NextCommand, invocation: Invocation): Promise
   if (next.includes('--from') || invocation.arguments.length > 0 || cwd === null || !image.ok) return null;
   // A project in the home directory would contain every other project.
   if (holdsHome(cwd, env)) return null;
-  const [file, shared] = [projectFile(invocation), await devCheckout(invocation)];
+  const [file, shared] = [projectFile(invocation), isForServer(invocation) ? null : await devCheckout(invocation)];
   const system = findCatalogImage(image.value)?.family.title ?? image.value;
   const access = shared === null ? '' : ` that can edit ${shared === cwd ? 'this directory' : oneLine(shared)}`;
   const server = global.remote === undefined ? [] : ['--remote', global.remote];

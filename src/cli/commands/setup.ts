@@ -69,6 +69,7 @@ export const initCommand: Command = {
       description:
         'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, which a preset avoids if the host routes it, or 192.168.56.0/24 for a Vagrantfile). An inventory keeps its own if it can',
     },
+    { flags: '--private', description: 'With dev, give the node its own copy of the checkout instead of sharing it' },
     {
       flags: '--from <path>',
       description:
@@ -110,6 +111,7 @@ export const initCommand: Command = {
   examples: [
     'paddock init',
     'paddock init dev',
+    'paddock init dev --private',
     'paddock init web',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
@@ -214,6 +216,8 @@ export function projectFile(invocation: Invocation): string {
 
 async function buildManifest(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
   if (isDevPreset(invocation)) return (await import('../init-dev.ts')).manifestOfProject(invocation, path);
+  if (flag(invocation, 'private'))
+    return usageError('--private needs the preset dev, and takes no --from. Run paddock init dev --private');
   const from = textOption(invocation, 'from');
   if (from === null) return (await import('../init-settings.ts')).manifestOfPreset(invocation);
   return (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path });

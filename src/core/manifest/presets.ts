@@ -42,14 +42,17 @@ export function settingsFor(image: string, imageBytes = 0): PresetSettings {
 export interface ProjectSettings extends PresetSettings {
   /** Relative to the manifest. Null to share nothing. */
   readonly sharedDirectory: string | null;
+  /** The node gets a copy of `sharedDirectory`, and mounts nothing. */
+  readonly isPrivate: boolean;
   readonly guestDirs: readonly string[];
   readonly packages: readonly string[];
   readonly steps: readonly ToolStep[];
 }
 
 /** The manifest of `init dev`. `all.vars` has only what a node cannot have, and the image, which `--image` replaces there. */
-export function projectManifest({ sharedDirectory, guestDirs, packages, steps, ...settings }: ProjectSettings): string {
-  const isShared = sharedDirectory !== null;
+export function projectManifest(settings: ProjectSettings): string {
+  const { sharedDirectory, isPrivate, packages, steps } = settings;
+  const isShared = sharedDirectory !== null && !isPrivate;
   const labVars = [
     imageVar(settings),
     ...(isShared ? [commented('node_admin_uid: host', 'the login user has your uid, and so owns your files')] : []),
@@ -58,7 +61,7 @@ export function projectManifest({ sharedDirectory, guestDirs, packages, steps, .
   const nodeVars = [
     commented(`vm_packages: [${packages.join(', ')}]`, 'installed with apt or dnf'),
     ...sizeVars(settings),
-    ...(isShared ? devShareVars(sharedDirectory, guestDirs) : []),
+    ...(sharedDirectory === null ? [] : devShareVars(sharedDirectory, settings)),
     commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'),
     commented('vm_auto_ports: true', 'a server that you start with exec or ssh answers on localhost'),
     commented('# vm_host_ports: [5432]', 'the node reaches these ports of your computer at host.paddock.internal'),
@@ -84,7 +87,7 @@ function yamlPath(path: string): string {
   return /^[a-z._][\w./-]*$/iu.test(path) ? path : JSON.stringify(path);
 }
 
-function devShareVars(directory: string, guestDirs: readonly string[]): readonly string[] {
+function devShareVars(directory: string, { isPrivate, guestDirs }: ProjectSettings): readonly string[] {
   const purpose = "kept on the node's disk, apart from the host's copy";
   const entries = guestDirs.map(yamlPath);
   const isShort = entries.join(', ').length <= 40;
@@ -100,11 +103,12 @@ function devShareVars(directory: string, guestDirs: readonly string[]): readonly
     'vm_shares:',
     `  - host: ${/^\.[./]*$/u.test(directory) ? directory : JSON.stringify(directory)}`,
     '    guest: /src',
-    '    readonly: false',
+    isPrivate
+      ? commented('    private: true', 'the node has its own copy; get its work with git fetch')
+      : '    readonly: false',
     commented('    workdir: true', 'ssh and exec start in your current directory'),
-    commented('    same_path: true', 'also at its host path, so paths and Git worktrees work'),
-    commented('    watch: true', 'servers in the node reload after your edits'),
-    ...list,
+    commented('    same_path: true', `also at its host path, so paths ${isPrivate ? '' : 'and Git worktrees '}work`),
+    ...(isPrivate ? [] : [commented('    watch: true', 'servers in the node reload after your edits'), ...list]),
   ];
 }
 

@@ -18,6 +18,8 @@ export interface ToolStep {
   readonly name: string;
   readonly purpose: string;
   readonly lines: readonly string[];
+  /** The step is needed only where the tool's directory is a mount point. */
+  readonly isForMountPoint?: true;
 }
 
 export const dockerStep: ToolStep = {
@@ -36,12 +38,14 @@ const bundlerStep: ToolStep = {
 /** The `clean` of Maven and Gradle deletes the directory itself, which is impossible for a mount point. */
 const mavenStep: ToolStep = {
   name: 'maven',
+  isForMountPoint: true,
   purpose: 'mvn clean empties target, and only warns that it stays',
   lines: ['echo \'MAVEN_OPTS="$MAVEN_OPTS -Dmaven.clean.failOnError=false"\' >>~/.mavenrc'],
 };
 
 const gradleStep: ToolStep = {
   name: 'gradle',
+  isForMountPoint: true,
   purpose: 'gradle clean empties build, and leaves the directory',
   lines: [
     "mkdir -p ~/.gradle/init.d && cat >~/.gradle/init.d/paddock.gradle <<'END'",
