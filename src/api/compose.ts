@@ -144,9 +144,10 @@ export async function composeSshAgent() {
 export async function askUser(
   { streams, signal }: Pick<Environment, 'streams' | 'signal'>,
   question: string,
-): Promise<boolean | null> {
+  third?: string,
+): Promise<boolean | 'third' | null> {
   const { askYesOrNo } = await import('../host/system/prompt.ts');
-  return askYesOrNo({ input: streams.stdin, output: streams.stderr, signal }, question);
+  return askYesOrNo({ input: streams.stdin, output: streams.stderr, signal }, question, third);
 }
 
 export { createNewFiles };

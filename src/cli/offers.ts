@@ -20,6 +20,8 @@ export interface Offer {
   readonly question?: string;
   /** The complete arguments of the command to run first. */
   readonly remedy?: readonly string[];
+  /** A flag of `remedy`, without its dashes, which the user can choose as a third answer. */
+  readonly variant?: string;
   /** Printed instead of the error if the user declines. */
   readonly alternative?: string;
   /** The manifest for the repeated command. */
@@ -65,7 +67,7 @@ export async function offerCopy(invocation: Invocation): Promise<Result<string |
   const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Instead of building new nodes, copy its disks, including any secrets on them?`;
   const answer = await askUser(invocation.environment, question);
   if (answer === null) return fail(failure('declined', { command: 'up', typed: null, expected: 'y' }));
-  return ok(answer ? lab.name : undefined);
+  return ok(answer === true ? lab.name : undefined);
 }
 
 /** A session with a command may be part of a script that runs in a terminal. */
@@ -84,14 +86,18 @@ async function offerManifest(next: NextCommand, invocation: Invocation): Promise
   if (next.includes('--from') || invocation.arguments.length > 0 || cwd === null || !image.ok) return null;
   // A project in the home directory would contain every other project.
   if (holdsHome(cwd, env)) return null;
-  const [file, shared] = [projectFile(invocation), isForServer(invocation) ? null : await devCheckout(invocation)];
+  const [file, checkout] = [projectFile(invocation), await devCheckout(invocation)];
   const system = findCatalogImage(image.value)?.family.title ?? image.value;
-  const access = shared === null ? '' : ` that can edit ${shared === cwd ? 'this directory' : oneLine(shared)}`;
+  const place = checkout === cwd ? 'this directory' : oneLine(checkout ?? '');
+  const kinds = isForServer(invocation)
+    ? ` that has none of your files (y) or a private copy of ${place} (p)`
+    : ` that can edit ${place} (y) or has a private copy of it (p)`;
   const server = global.remote === undefined ? [] : ['--remote', global.remote];
   return {
-    question: `There is no manifest here. Write ${file} with one ${system} node${access}, and start it?`,
+    question: `There is no manifest here. Write ${file} with one ${system} node${checkout === null ? '' : kinds}, and start it?`,
     remedy: commandArguments(['init', 'dev', '--image', image.value, ...server], commandOptions),
     alternative: `Nothing was written. To write that manifest later, run: ${formatCommand(['init', 'dev'], commandOptions)}`,
+    ...(checkout !== null && { variant: 'private' }),
     ...(file.includes('/') && { file }),
   };
 }

@@ -119,7 +119,7 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
 
 /** Asks, runs the remedy, and repeats the command line. A refusal leaves the error that the question has replaced. */
 async function followOffer(
-  { advice, question, remedy, file, alternative }: Offer,
+  { advice, question, remedy, variant, file, alternative }: Offer,
   {
     argv,
     name,
@@ -127,18 +127,20 @@ async function followOffer(
   }: { readonly argv: readonly string[]; readonly name: CallName; readonly outcome: CommandOutcome },
   { host, presentation, attempt }: Omit<Context, 'choice'>,
 ): Promise<number> {
-  const answer = question === undefined || (await askUser({ streams: host.process, signal: host.signal }, question));
+  const terminal = { streams: host.process, signal: host.signal };
+  const answer = question === undefined || (await askUser(terminal, question, variant));
   if (answer === null) {
     const failures = [failure('declined', { command: name, typed: null, expected: 'y' })];
     return present({ kind: 'failed', failures, report: null }, presentation);
   }
-  if (!answer) {
+  if (answer === false) {
     if (alternative === undefined) return present(outcome, presentation);
     await writeAll(host.process.stderr, `${oneLine(alternative)}\n`);
     return exitCodes.usage;
   }
   if (remedy !== undefined) {
-    const exit = await runCli(remedy, host, { isRemedy: true });
+    const flags = answer === 'third' && variant !== undefined ? [`--${variant}`] : [];
+    const exit = await runCli([...remedy, ...flags], host, { isRemedy: true });
     if (exit !== 0) return presentation.failureExit ?? exit;
   }
   const offered = [...(attempt.offered ?? []), advice];

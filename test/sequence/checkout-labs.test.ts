@@ -1,5 +1,5 @@
 // Labs whose nodes work in a checkout, and the offers and suggestions that create them.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
@@ -76,6 +76,26 @@ test('declining the first manifest gives one suggestion and no error', async () 
   expect(stderr).not.toContain('looked for');
 });
 
+test.for([
+  ['', 'readonly: false'],
+  ['y', 'readonly: false'],
+  ['p', 'private: true'],
+  ['Private', 'private: true'],
+])('the answer "%s" to the first up writes a share with %s', async ([answer, field]) => {
+  await repository('shop');
+  const { stderr } = await onTerminal('shop', 'up', answer);
+  expect(stderr.match(/\[Y\/n.*?\]/gu)).toEqual(['[Y/n/p]']);
+  const text = readFileSync(projects.at('shop/paddock.yml'), 'utf8');
+  expect(text.match(/(?:readonly|private): \w+/gu)).toEqual([field]);
+});
+
+test('outside a checkout, the first up offers no private copy', async () => {
+  await projects.write('plain/notes.txt', '');
+  const { exit, stderr } = await onTerminal('plain', 'up', 'p');
+  expect([exit, stderr]).toEqual([130, expect.stringContaining('node, and start it? [Y/n] ')]);
+  expect(existsSync(projects.at('plain/paddock.yml'))).toBe(false);
+});
+
 test('init dev names the lab after the checkout', async () => {
   await repository('shop');
   expect(await check('shop/src', 'init dev --image local-base')).toMatchObject({ lab: 'shop', template: 'dev' });
@@ -95,7 +115,7 @@ test("a cache hit has the provision log of the other project's build", async () 
 
 test('up makes no offer in the home directory', async () => {
   const { exit, stderr } = await onTerminal(home, 'up', 'y');
-  expect([exit, stderr]).toEqual([2, expect.not.stringContaining('[Y/n]')]);
+  expect([exit, stderr]).toEqual([2, expect.not.stringContaining('[Y/n')]);
 });
 
 releaseTest('a second conversion names the lab in its suggestions, as the first does', async () => {

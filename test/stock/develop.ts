@@ -57,7 +57,7 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
     cwd,
     env: { ...env, TERM: 'xterm' },
   });
-  await terminal.shows(/\[Y\/n\]/u);
+  await terminal.shows(/\[Y\/n(?:\/p)?\]/u);
   expect(terminal.screen()).toContain(codeBlocks(page, ['shell'])[0].text.split('\n')[1]);
   terminal.type('\n');
   // The guest has no package repository yet, so only the installation fails.

@@ -27,14 +27,22 @@ export function createTerminalApprover({ input, output, signal }: Terminal): App
   };
 }
 
-/** Asks a question whose default is yes. Returns null for any other answer, the end of input or an interrupt. */
-export async function askYesOrNo({ input, output, signal }: Terminal, question: string): Promise<boolean | null> {
-  output.write(fitToTerminal(`${question} [Y/n] `, output));
+/**
+ * Asks a question whose default is yes. `third` is a further answer, for which its first letter is enough.
+ * Returns null for any other answer, the end of input or an interrupt.
+ */
+export async function askYesOrNo(
+  { input, output, signal }: Terminal,
+  question: string,
+  third?: string,
+): Promise<boolean | 'third' | null> {
+  output.write(fitToTerminal(`${question} [Y/n${third === undefined ? '' : `/${third.charAt(0)}`}] `, output));
   const typed = await readLine(input, signal);
   if (typed === null) {
     output.write('\n');
     return null;
   }
+  if (third !== undefined && [third, third.charAt(0)].includes(typed.toLowerCase())) return 'third';
   if (/^no?$/iu.test(typed)) return false;
   return /^(?:y|yes)?$/iu.test(typed) ? true : null;
 }

@@ -2,6 +2,9 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import type { Invocation } from '../../../src/cli/command.ts';
+import { findOffer } from '../../../src/cli/offers.ts';
+import { failure } from '../../../src/core/errors/result.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { runInProcess } from '../../unit/cli/run-in-process.ts';
 import { createRepository, git } from '../core/manifest/checkouts.ts';
@@ -18,7 +21,7 @@ function project(files?: Record<string, string>) {
     const { vars, hosts } = parse(readFileSync(file, 'utf8')).all;
     return { ...result, vars: { ...vars, ...Object.values<object>(hosts)[0] } };
   };
-  return { shop, run };
+  return { home, shop, run };
 }
 
 test('a private node gets the same tools, and nothing that only a mount needs', async () => {
@@ -62,4 +65,18 @@ test.each(['init', 'init web', 'init --from hosts', 'init dev --from hosts'])('%
 test('--private needs a checkout', async () => {
   const { stdout, vars } = await project().run('init dev --private --json', temporaryDirectory('paddock-plain-'));
   expect([JSON.parse(stdout).reason, vars]).toEqual(['usage_error', null]);
+});
+
+test.each([
+  [undefined, 'can edit this directory (y) or has a private copy of it (p)'],
+  ['server.invalid', 'has none of your files (y) or a private copy of this directory (p)'],
+])('with the server %s, the first up offers a node that %s', async (remote, kinds) => {
+  const { home, shop } = project();
+  const commandOptions = { file: null, home: null };
+  const invocation = { cwd: shop, env: { HOME: home }, global: { remote }, arguments: [], commandOptions };
+  const missing = failure('manifest_not_found', { searchedPaths: [], isExplicit: false });
+  expect(await findOffer('up', [missing], invocation as unknown as Invocation)).toMatchObject({
+    question: `There is no manifest here. Write paddock.yml with one Ubuntu 24.04 node that ${kinds}, and start it?`,
+    variant: 'private',
+  });
 });

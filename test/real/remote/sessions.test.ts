@@ -60,7 +60,7 @@ test('up --remote in a new checkout writes a manifest without a share', async ()
   const terminal = inTerminal(
     'mkdir -p ../second/.git && cd ../second && paddock up --remote server --image local-mini',
   );
-  await terminal.shows(/\[Y\/n\]/u);
+  await terminal.shows(/\[Y\/n(?:\/p)?\]/u);
   terminal.type('y\n');
   expect(await terminal.ended, terminal.screen()).toBe(0);
   expect((await shell('cd ../second && paddock exec -- hostname')).stdout).toBe('dev\n');

@@ -62,7 +62,7 @@ function openTerminal(screen: Writable, answer: NonNullable<InProcessOptions['an
   const [stdin, stderr] = [0, 1].map(() => Object.assign(new PassThrough(), { isTTY: true, columns: 1000 }));
   stderr.on('data', async (chunk) => {
     screen.write(chunk);
-    if (/\[Y\/n\]| to confirm: $/u.test(String(chunk))) stdin.write(`${await answer()}\n`);
+    if (/\[Y\/n(?:\/p)?\]| to confirm: $/u.test(String(chunk))) stdin.write(`${await answer()}\n`);
   });
   return { stdin, stderr };
 }

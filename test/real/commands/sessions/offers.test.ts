@@ -13,7 +13,7 @@ const files = () => readdirSync(lab.folder, { recursive: true });
 
 async function answer(line, keys, enter = []) {
   const terminal = inTerminal(lab, line, enter);
-  await terminal.shows(/\[Y\/n\]/u);
+  await terminal.shows(/\[Y\/n(?:\/p)?\]/u);
   terminal.type(keys);
   return terminal;
 }
@@ -45,7 +45,7 @@ withRealQemu(() => {
 
   test.each(['up --yes', 'up --json', 'up </dev/null', 'up dev'])('%s asks nothing', async (command) => {
     const terminal = inTerminal(lab, `cd shop && paddock ${command}`);
-    expect([await terminal.ended, terminal.screen()]).toEqual([2, expect.not.stringContaining('[Y/n]')]);
+    expect([await terminal.ended, terminal.screen()]).toEqual([2, expect.not.stringContaining('[Y/n')]);
   });
 
   test('one answer in a subdirectory gives a node that edits the checkout', async () => {
