@@ -11,6 +11,7 @@ import { createShareServers } from '../backends/shares/servers.ts';
 import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
+import { createCheckouts } from '../host/checkouts/checkouts.ts';
 import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
 import { createFrozenFiles } from '../host/images/frozen-files.ts';
@@ -101,6 +102,7 @@ export function createAdapters(
       terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true, stderr: stderr.isTTY === true },
     }),
     stepHost: createStepHost(programs, env, layout, join(packageRoot(), 'ansible')),
+    checkouts: createCheckouts({ programs, env, signal }, layout, processes),
     packages: createHostPackages({
       ...host,
       programs,

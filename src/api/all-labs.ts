@@ -125,9 +125,11 @@ async function reviewMissingLabs({ env, cwd }: OperationContext, open: LabOpener
     if (await isRemote(lab)) return keep(skipped(lab, 'remote'));
     const doubt = existsSync(lab.project ?? '') ? 'replaced' : labRegistry.doubtRemoval(env, lab);
     if (doubt !== null) return keep(skipped(lab, doubt));
-    const preview = await previewDestruction({ command: 'purge' }, open(lab));
+    const preview = await previewDestruction({ command: 'purge', yes: true }, open(lab));
     if (!preview.ok) {
-      const isProtected = preview.failures.some(({ reason }) => reason === 'node_protected');
+      const isProtected = preview.failures.some(
+        ({ reason }) => reason === 'node_protected' || reason === 'work_not_fetched',
+      );
       return keep(isProtected ? skipped(lab, 'protected') : failed(lab, preview));
     }
     const { destruction, planHash } = preview.value;
@@ -146,7 +148,7 @@ const skipCauses: Record<Doubt | 'replaced' | 'remote' | 'protected' | 'persiste
   moved: 'its worktree still exists at another path',
   replaced: 'another directory is at the path of its project',
   remote: 'it is on a server',
-  protected: 'it has a protected node',
+  protected: 'it has a protected node, or work that was not fetched',
   persistent_disk: 'it has a persistent or retained disk',
   not_missing: 'it no longer belongs to a missing project',
 };

@@ -1,6 +1,7 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { basename, isAbsolute, resolve } from 'node:path';
 import { isBelow } from '../core/base/paths.ts';
+import { type Checkout, knownCheckouts, withClonedCheckouts } from '../core/checkouts/model.ts';
 import { fail, failure, type Failure, ok, type Result, type Failed, usageError } from '../core/errors/result.ts';
 import { describeDefaultUserSettings } from '../core/guest/cloud-config.ts';
 import { type UserData, userDataKind } from '../core/guest/cloud-init.ts';
@@ -15,6 +16,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
+import { hasWritableShare } from '../core/shares/access.ts';
 import { type SharedDirectory, withSharePaths } from '../core/shares/paths.ts';
 import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
@@ -94,8 +96,8 @@ async function readManifest(
   );
   const userData = await manifests.readUserData(userDataFiles, folder);
   if (!userData.ok) return userData;
-  const absolute = await withAbsoluteShares(resolved.value, (path, refuse) =>
-    server === undefined ? expandOnHost(manifests, path, folder) : expandOnServer(server, path, refuse),
+  const absolute = await withAbsoluteShares(manifests, resolved.value, (path, refuse, isPrivate) =>
+    server === undefined || isPrivate ? expandOnHost(manifests, path, folder) : expandOnServer(server, path, refuse),
   );
   if (!absolute.ok) return absolute;
   const source: PlanSource = path === null ? { kind: 'stdin', sha256 } : { kind: 'file', path, sha256 };
@@ -137,7 +139,7 @@ export async function loadManifestOrApplied(
   ports: ManifestPorts,
   { ignoresProtection, ...location }: ManifestLocation & ProtectionRequest,
 ): Promise<Result<LoadedManifest | AppliedSpecs>> {
-  const desired = await loadManifest(ports, location);
+  const desired = await forLab(ports, await loadManifest(ports, location));
   if (desired.ok && ignoresProtection === true) return ok(withoutProtection(desired.value));
   if (desired.ok || location.file !== null) return desired;
   if (!desired.failures.every(isAbsentManifest)) return desired;
@@ -151,6 +153,13 @@ export async function loadManifestOrApplied(
   }
   const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
   return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });
+}
+
+/** A clone keeps its private checkouts. Only a manifest with a writable share needs the state for that. */
+async function forLab({ store }: ManifestPorts, loaded: Result<LoadedManifest>): Promise<Result<LoadedManifest>> {
+  if (!loaded.ok || !loaded.value.desired.nodes.some(({ spec }) => hasWritableShare(spec))) return loaded;
+  const state = await store.read();
+  return state.ok ? ok({ ...loaded.value, desired: withClonedCheckouts(loaded.value.desired, state.value) }) : loaded;
 }
 
 /** Only the client of a remote lab knows the override, and the server decides whether the applied specs can serve. */
@@ -285,10 +294,11 @@ function withAbsoluteUserData(desired: ResolvedLab, folder: string | null): Reso
 
 type ShareProblem = (rule: string) => Failed;
 
-/** Makes the host path of every share absolute. */
+/** Makes the host path of every share absolute. A private checkout is always on the manifest's machine. */
 async function withAbsoluteShares(
+  manifests: ManifestFiles,
   desired: ResolvedLab,
-  expand: (path: string, refuse: ShareProblem) => Result<string> | Promise<Result<string>>,
+  expand: (path: string, refuse: ShareProblem, isPrivate: boolean) => Result<string> | Promise<Result<string>>,
 ): Promise<Result<ResolvedLab>> {
   const nodes: ResolvedNode[] = [];
   for (const node of desired.nodes) {
@@ -296,18 +306,22 @@ async function withAbsoluteShares(
       const about = { at: node.at, subject: node.spec.name, variable: 'vm_shares', shown: JSON.stringify(path) };
       return fail(failure('bad_path', { ...about, rule }));
     };
-    const shares: ShareSpec[] = [];
-    for (const share of node.spec.shares) {
+    const [shares, checkouts]: [ShareSpec[], Checkout[]] = [[], []];
+    for (const share of [...node.spec.shares, ...knownCheckouts(node.spec)]) {
+      const isShare = 'readonly' in share;
       const host = isAbsolute(share.host)
         ? ok(resolve(share.host))
-        : await expand(share.host, (rule) => refuse(share.host, rule));
+        : await expand(share.host, (rule) => refuse(share.host, rule), !isShare);
       if (!host.ok) return host;
       // Recovery reads the path back from the saved inputs, so it must be valid in a manifest.
       if (!isFilePath(host.value))
         return refuse(host.value, 'the path contains a control character or template markup; rename the directory');
-      shares.push({ ...share, host: host.value, ...(share.samePath !== undefined && { samePath: host.value }) });
+      const path = isShare ? host.value : (await manifests.inspectShare(host.value, [])).realPath;
+      const placed = { host: path, ...(share.samePath !== undefined && { samePath: path }) };
+      if (isShare) shares.push({ ...share, ...placed });
+      else checkouts.push({ ...share, ...placed });
     }
-    nodes.push({ ...node, spec: { ...node.spec, shares } });
+    nodes.push({ ...node, spec: { ...node.spec, shares, ...(checkouts.length > 0 && { checkouts }) } });
   }
   return ok({ ...desired, nodes });
 }
@@ -321,6 +335,6 @@ async function expandOnHost(manifests: ManifestFiles, path: string, folder: stri
 function expandOnServer({ name, home }: ShareServer, path: string, refuse: ShareProblem): Result<string> {
   if (path === '~' || path.startsWith('~/')) return ok(home === null ? path : resolve(home, `.${path.slice(1)}`));
   return refuse(
-    `a share of this lab is a directory on ${name}, so its path must be absolute or start with ~/. To send files from this machine, use a copy step`,
+    `a share of this lab is a directory on ${name}, so its path must be absolute or start with ~/. To send a checkout from this machine, add private: true. For other files, use a copy step`,
   );
 }

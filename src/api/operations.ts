@@ -10,6 +10,7 @@ import { attachConsole } from './operations/console.ts';
 import * as ansible from './operations/ansible.ts';
 import * as apply from './operations/apply.ts';
 import * as archive from './operations/archive.ts';
+import { serveGit } from './operations/git.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import { clone, removeIfEmpty } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
@@ -100,6 +101,7 @@ const table = {
   session: access.runSession,
   console: attachConsole,
   cp: access.copy,
+  git: serveGit,
   provision,
   'provision --script': access.provision,
   'run ansible': ansible.runLocally,

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { NodeName } from '../core/base/primitives.ts';
+import { knownCheckouts } from '../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findWorkdirShare, type WorkdirShare } from '../core/guest/workdir.ts';
 import { isWorkdir } from '../core/spec/sessions.ts';
@@ -19,7 +20,7 @@ type Share = Pick<WorkdirShare, 'host' | 'guest'>;
 interface Session {
   readonly node: NodeName;
   /** The `workdir` shares that the node has. */
-  readonly workdirs: readonly Share[];
+  readonly workdirs: readonly WorkdirShare[];
   /** The caller's working directory. */
   readonly directory: string;
 }
@@ -55,7 +56,8 @@ export async function checkStartAtHome(session: Session, context: OperationConte
   // A suggestion names the last applied manifest by default, which may be that of the other directory.
   const suggested = await lastManifestPath(ports.value, context.cwd, project);
   const file = manifest === null || suggested === null ? [] : ['-f', manifest];
-  const next = [['reload', '--shares', ...file, node]];
+  const isPrivate = workdirs.some(({ guest, tag }) => guest === stale.guest && tag === null);
+  const next = [[...(isPrivate ? ['up'] : ['reload', '--shares']), ...file, node]];
   return fail({ ...failure('share_not_mounted', { node, ...stale, next }), left: 'nothing' });
 }
 
@@ -94,7 +96,7 @@ async function wantedShares(
   const loaded = file === null ? null : await loadManifest(ports, { file, cwd: directory });
   const desired = loaded?.ok === true ? loaded.value.desired.nodes.find(({ spec }) => spec.name === node) : undefined;
   if (desired === undefined) return [];
-  return desired.spec.shares
+  return [...desired.spec.shares, ...knownCheckouts(desired.spec)]
     .filter(({ guest }) => isWorkdir(desired, guest))
     .map(({ host, guest }) => ({ host: directories.realPath(host), guest }));
 }

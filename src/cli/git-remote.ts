@@ -1,11 +1,83 @@
 // The `git-remote-paddock` executable, which Git runs for a URL that starts with `paddock::`.
+import { readSync } from 'node:fs';
+import { openContext } from '../api/open-context.ts';
+import { operations } from '../api/operations.ts';
+import { withLabAdvice } from '../api/selection/advice.ts';
+import { chooseLab } from '../api/selection/lab-choice.ts';
+import { attempt } from '../core/base/primitives.ts';
+import { oneLine } from '../core/base/text.ts';
+import { usageError } from '../core/errors/result.ts';
+import type { Event } from '../core/events.ts';
+import { commandFailureJson, failureLines } from '../ui/errors.ts';
+import { eventLine } from '../ui/progress.ts';
+import { toDisplayEvent } from '../ui/warnings.ts';
 import { writeAll } from './output.ts';
 
-const usage = 'Usage: git fetch|pull|push|ls-remote paddock::[NODE.]LAB\n';
+const usage = `Usage: git fetch|pull|push|ls-remote paddock::[NODE.]LAB[+work][:PATH]
 
-/** Returns the exit status. */
-export async function runGitRemoteHelper(argv: readonly string[], process: NodeJS.Process, _signal: AbortSignal) {
-  const isHelp = argv.length === 1 && argv[0] === '--help';
-  await writeAll(isHelp ? process.stdout : process.stderr, usage);
-  return isHelp ? 0 : 2;
+Git runs this program to reach a private checkout. +work adds the stashes, the worktrees and the reference uncommitted.
+PATH selects another repository of the node, such as a submodule.`;
+
+const urlPattern = /^(?:([\w-]+)\.)?([\w-]*)(\+work)?(?::(.+))?$/u;
+
+export async function runGitRemoteHelper(
+  argv: readonly string[],
+  process: NodeJS.Process,
+  signal: AbortSignal,
+): Promise<number> {
+  const [match, node = null, name = '', work, path = '.'] = urlPattern.exec(argv[1] ?? '?') ?? [];
+  if (match === undefined) {
+    const isHelp = argv[0] === '--help';
+    await writeAll(isHelp ? process.stdout : process.stderr, `${usage}\n`);
+    return isHelp ? 0 : 2;
+  }
+  if (readLine() === 'capabilities') await writeAll(process.stdout, 'connect\n\n');
+  const service = /^connect git-(upload-pack|receive-pack)$/u.exec(readLine())?.[1];
+  const caller = { env: process.env, cwd: attempt(() => process.cwd()), signal, streams: process, home: null };
+  const choice = await chooseLab({
+    ...caller,
+    lab: name || null,
+    file: null,
+    remote: null,
+    command: 'git',
+    needsManifest: false,
+  });
+  const options = { file: null, home: process.env['PADDOCK_HOME'] ?? null, lab: name || null };
+  const emit = (event: Event): void => {
+    const line = eventLine(toDisplayEvent(event, options), false);
+    if (line !== null) process.stderr.write(`${oneLine(line)}\n`);
+  };
+  const selected = choice.ok && { selected: choice.value.lab };
+  const context = openContext(choice, { ...caller, ...selected, openEvents: () => Promise.resolve({ emit }) });
+  // An empty line tells Git that the connection stands.
+  let greeting = Buffer.from('\n');
+  const onCapture = async (bytes: Uint8Array): Promise<boolean> => {
+    const answer = Buffer.concat([greeting, bytes]);
+    greeting = Buffer.alloc(0);
+    return new Promise((resolve) =>
+      process.stdout.write(answer, (error) => {
+        resolve(!error);
+      }),
+    );
+  };
+  const isFetch = service === 'upload-pack';
+  const result =
+    isFetch || (service === 'receive-pack' && work === undefined)
+      ? await operations.git(
+          { node, path, service: isFetch ? (work ? 'work' : service) : 'receive-pack' },
+          { ...context, onCapture },
+        )
+      : usageError('paddock:: serves fetch and push, and +work only fetch');
+  if (result.ok) return result.value;
+  const described = commandFailureJson(await withLabAdvice(result.failures, 'exec', context), options);
+  await writeAll(process.stderr, `${failureLines(described.failures, described.next).join('\n')}\n`);
+  return 1;
+}
+
+/** Reads no further than the line, because ssh inherits the rest of the input. */
+function readLine(): string {
+  const byte = Buffer.alloc(1);
+  let line = '';
+  while (readSync(0, byte) === 1 && byte.toString() !== '\n') line += byte.toString();
+  return line;
 }

@@ -148,6 +148,7 @@ export const traits = {
   'exec nodes': { ...session, runsOn: 'server', reportedAs: 'exec' },
   session,
   cp: session,
+  git: session,
   proxy: session,
   console: query,
   port: query,

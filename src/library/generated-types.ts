@@ -74,7 +74,7 @@ export interface ManifestVariables {
     /** identifies the disk, which is /dev/disk/by-id/virtio-NAME */
     readonly name: string;
   }>;
-  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), workdir (ssh and exec start in the matching directory of the guest), same_path (mounts the share at its host path, links guest to it, and adds the Git directory of a linked worktree), watch (raises file events in the guest for edits on the host), guest_dirs (the directories in it that the guest keeps on its root disk), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache). Default: none. */
+  /** Up to 8 shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), private (gives the node its own copy of a Git checkout instead of a mount), workdir (ssh and exec start in the matching directory of the guest), same_path (mounts the share at its host path, links guest to it, and adds the Git directory of a linked worktree), watch (raises file events in the guest for edits on the host), guest_dirs (the directories in it that the guest keeps on its root disk), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache). Default: none. */
   readonly vm_shares?: OneOrMany<{
     /** host directory: absolute, relative to the manifest, or ~/... */
     readonly host: string;
@@ -86,6 +86,8 @@ export interface ManifestVariables {
     readonly transport?: string;
     /** lets the guest cache a virtiofs share for one second; default false */
     readonly cache?: boolean | string;
+    /** gives the node its own copy of a Git checkout, and mounts nothing; default false */
+    readonly private?: boolean | string;
     /** ssh and exec start in the matching guest directory; default false */
     readonly workdir?: boolean | string;
     /** also shows the share at its host path; default false */
@@ -317,6 +319,8 @@ export type ReasonCode =
   | 'bridge_taken'
   | 'bridge_unsupported'
   | 'change_unfinished'
+  | 'checkout_not_copied'
+  | 'checkout_unusable'
   | 'checksum_mismatch'
   | 'clone_on_bridge'
   | 'clone_shares_writable'
@@ -613,6 +617,7 @@ export type ReasonCode =
   | 'vm_unreachable'
   | 'whole_only'
   | 'whole_recreate_required'
+  | 'work_not_fetched'
   | 'working_directory_gone'
   | 'wrong_type'
   | 'yaml_syntax';

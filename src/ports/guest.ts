@@ -151,6 +151,8 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
     readonly autoPorts?: AutoPorts['declared'];
     readonly workdirs: readonly WorkdirShare[];
   };
+  /** The guest path of the node's first private checkout. */
+  readonly checkout?: string | undefined;
   readonly unprotected?: Unprotected | undefined;
   /** Puts `vm_login_shell` into effect. */
   readonly login?: SessionDefaults | undefined;
@@ -199,6 +201,10 @@ export interface CaptureRequest {
   readonly isJob?: true;
   /** Gives the command no input or these bytes, instead of this process's stdin. */
   readonly stdin?: 'none' | Uint8Array;
+  /** For an internal command: its whole input, which ends with the item `end`. */
+  readonly stdinStream?: AsyncIterable<Uint8Array | 'end'>;
+  /** For an internal command: receives stdout, which `onOutput` then does not. */
+  readonly onBytes?: (bytes: Uint8Array) => Promise<void>;
   /** For an internal command: follows `stdin` once it resolves. */
   readonly finalInput?: Promise<string>;
   readonly command: readonly string[];

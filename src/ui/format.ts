@@ -1,7 +1,7 @@
 // Text layout, color and escaping for terminal output.
 import { escapeCharacter } from '../core/base/text.ts';
 import { displayWidth } from '../core/base/wrap.ts';
-import type { ShareSpec } from '../core/spec/spec.ts';
+import type { CheckoutSpec, ShareSpec } from '../core/spec/spec.ts';
 
 type Row = readonly string[];
 
@@ -130,4 +130,8 @@ export function jsonText(value: unknown): string {
 /** Escapes control characters in JSON or YAML source. They must occur only inside double-quoted strings. */
 export function escapeQuoted(text: string): string {
   return text.replace(controlCharacters, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+export function describeCheckout({ host, guest }: CheckoutSpec): string {
+  return `has a private copy of ${host ?? 'a checkout'} at ${guest}`;
 }

@@ -24,7 +24,7 @@ import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
 import { type InvocationOptions, failureJson, failureLines, formatCommand, formatSuggestions } from './errors.ts';
-import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
+import { collapsePortRanges, colorize, describeCheckout, describeShare, type Style } from './format.ts';
 import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
 import { closedNodeLines, describeAccess } from './network.ts';
 import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from './steps.ts';
@@ -228,6 +228,7 @@ function accessLines({ action, desired, changes }: PlanNode): readonly string[] 
   return [
     ...(action === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
     ...shares.map((share) => describeShare(share)),
+    ...(desired.spec.checkouts ?? []).map(describeCheckout),
   ];
 }
 
@@ -389,6 +390,7 @@ export function validateText(manifest: ValidateDocument): string {
         ...node.disks.map(describeDataDisk),
         ...forwardLines(node.ports),
         ...node.shares.map((share) => describeShare(share)),
+        ...(node.checkouts ?? []).map(describeCheckout),
       ].map((detail) => row({ name: '', address: '' }, detail)),
     ]),
     ...skipped.map((node) => row(node, 'skipped')),
@@ -418,20 +420,31 @@ interface DestructionView {
   readonly planHash: string;
   readonly destruction: Destruction;
   readonly lastWritten: LastWritten;
+  readonly work?: readonly string[];
 }
 
 /** Renders a dry run of `destroy` or `purge`, with the command line that applies it. */
-export function destructionText({ destruction, lastWritten }: DestructionView, exactCommand: string): string {
+export function destructionText(
+  { destruction, lastWritten, work = [] }: DestructionView,
+  exactCommand: string,
+): string {
   const { nodes, retained, home } = destruction;
   const isEmpty = nodes.length === 0 && retained.every(({ end }) => end === 'kept') && home === 'kept';
   return [
     ...(isEmpty ? ['nothing to destroy'] : []),
     ...destructionLines(destruction, lastWritten),
+    ...work,
     `nothing was changed; to apply exactly this plan, run: ${exactCommand}`,
   ].join('\n');
 }
 
-export function destructionJson({ command, planHash, destruction, lastWritten }: DestructionView): DestructionDocument {
+export function destructionJson({
+  command,
+  planHash,
+  destruction,
+  lastWritten,
+  work = [],
+}: DestructionView): DestructionDocument {
   const withTime = (disk: AffectedDisk) => ({ ...disk, lastWritten: lastWritten[disk.file] ?? null });
   const { nodes, retained, ...rest } = destruction;
   return {
@@ -439,6 +452,7 @@ export function destructionJson({ command, planHash, destruction, lastWritten }:
     command,
     nodes: nodes.map((node) => ({ ...node, disks: node.disks.map(withTime) })),
     retained: retained.map(withTime),
+    ...(work.length > 0 && { hasUnfetchedWork: true }),
     ...rest,
   };
 }

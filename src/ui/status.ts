@@ -1,6 +1,7 @@
 // Text and JSON output of `status`, and the results of commands that change nodes.
+import { describeWork, isUnfetched } from '../core/checkouts/work.ts';
 import { shortImageName } from '../core/image/selector.ts';
-import { displaySize } from '../core/base/text.ts';
+import { displaySize, oneLine } from '../core/base/text.ts';
 import { isClockOff } from '../core/guest/results.ts';
 import type { ActionKind } from '../core/plan/actions.ts';
 import { stepKinds } from '../core/plan/step-kinds.ts';
@@ -82,6 +83,12 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
   if (node.sessionPorts) lines.push(detail(`sessions forward ${collapsePortRanges(node.sessionPorts).join(', ')}`));
   for (const share of shares)
     lines.push(detail(describeShare(share, node.polledShares?.includes(share.guest) ? 'polled' : 'watched')));
+  for (const work of node.checkouts ?? []) {
+    const branch = work.branch === null ? '' : ` on branch ${work.branch}`;
+    const lacking = isUnfetched(work) ? describeWork(work).join('; ') : 'nothing';
+    lines.push(detail(oneLine(`private checkout ${work.path}${branch}; the host lacks ${lacking}`)));
+    if (isUnfetched(work) && observed === 'running') lines.push(`  next: ${oneLine(work.fetchCommand)}`);
+  }
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
   const showLog = formatCommand(['logs', '--source', 'provision', name], options);
   for (const step of node.failedSteps ?? []) lines.push(detail(`step ${step} failed; for its output, run ${showLog}`));

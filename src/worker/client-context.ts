@@ -9,10 +9,12 @@ import { openContext } from '../api/open-context.ts';
 import { type Channel, receivePayload, withTransferDirectory } from '../api/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
 import { isBelow } from '../core/base/paths.ts';
+import type { Checkout } from '../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';
 import type { FileTree } from '../core/provision/trees.ts';
+import type { Checkouts } from '../ports/checkouts.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { StepHost } from '../ports/provision.ts';
 
@@ -56,6 +58,7 @@ export function openClientContext(call: ServerCall, home: string, session: Clien
       ...ports.value,
       client: project,
       stepHost: { ...ports.value.stepHost, ...clientStepHost(call, home, session) },
+      checkouts: clientCheckouts(client, ports.value.checkouts),
       scripts: { read: () => ask(client.call('readScript')) },
     });
   };
@@ -96,6 +99,30 @@ function clientProject(
       return ask(client.call('loadProvisioning', Object.fromEntries(proxies)));
     },
     readPlaybookInputs: () => ask(client.call('readPlaybookInputs')),
+  };
+}
+
+/** A checkout that was a share is a directory of the server. Its work still returns to the client. */
+function clientCheckouts(client: Client, own: Checkouts): Checkouts {
+  async function* fetchArchive(checkout: Checkout): AsyncGenerator<Result<Uint8Array>> {
+    const id = await ask(client.call('openCheckout', checkout));
+    const read = (): Promise<Result<Uint8Array | null>> =>
+      id.ok ? ask(client.call('readCheckout', id.value)) : Promise.resolve(id);
+    let chunk = await read();
+    for (; chunk.ok && chunk.value !== null; chunk = await read()) yield ok(chunk.value);
+    if (!chunk.ok) yield chunk;
+  }
+  return {
+    ...own,
+    check: (checkout) => (checkout.fromShare ? own.check(checkout) : ask(client.call('openCheckout', checkout))),
+    pack: (checkout) => (checkout.fromShare ? own.pack(checkout) : fetchArchive(checkout)),
+    readSettings: async (checkout) =>
+      checkout.fromShare
+        ? own.readSettings(checkout)
+        : ((await client.call('readCheckoutSettings', checkout))?.answer ?? []),
+    findUnfetched: async (surveyed) =>
+      (await client.call('findUnfetched', surveyed))?.answer ??
+      own.findUnfetched({ ...surveyed, checkout: { ...surveyed.checkout, host: null } }),
   };
 }
 

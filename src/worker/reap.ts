@@ -16,7 +16,10 @@ export async function reapLab(requestJson: string, signal: AbortSignal): Promise
     if (signal.aborted || !existsSync(location.home)) return;
     await sleep(pollMs);
   }
-  const call = { operation: 'purge', request: { yes: true, force: true, ignoreManifest: true } } as const;
+  const call = {
+    operation: 'purge',
+    request: { yes: true, force: true, ignoreManifest: true, ignoresProtection: true },
+  } as const;
   for (const delayMs of attemptDelaysMs) {
     await sleep(delayMs);
     if (signal.aborted || !existsSync(location.home)) return;

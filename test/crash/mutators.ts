@@ -106,6 +106,7 @@ const changes = {
     inspect: false,
     stop: true,
   },
+  checkouts: { check: false, pack: false, readSettings: false, findUnfetched: false, sendOnce: false },
   labSwitch: {
     usesMulticast: false,
     inspect: false,

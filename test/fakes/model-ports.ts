@@ -97,6 +97,13 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       }),
       stop: async () => undefined,
     },
+    checkouts: {
+      check: async () => ok(null),
+      async *pack() {},
+      readSettings: async () => [],
+      findUnfetched: async () => [],
+      sendOnce: async () => undefined,
+    },
     routing: { addresses: () => [], routes: () => [] },
     hostNetwork: {
       inspect: async () =>

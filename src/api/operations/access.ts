@@ -257,7 +257,7 @@ export async function serveProxy(
   return served.ok ? ok(null) : served;
 }
 
-function withGuest<T>(
+export function withGuest<T>(
   query: GuestQuery,
   context: OperationContext,
   run: (access: GuestAccess, guest: GuestTarget) => Promise<Result<T>>,

@@ -285,6 +285,7 @@ async function plannedRequest(
     provision: request.provision ?? true,
     rollback: request.rollback ?? false,
     yes: request.yes === true,
+    discardsWork: request.ignoresProtection,
     wait: request.wait === false ? 'running' : 'ready',
     restart: request.restart === true,
     shares: request.shares === true,

@@ -1,4 +1,5 @@
 // Operations that read a lab: its status, history, logs, snapshots and disks.
+import { isUnfetched } from '../../core/checkouts/work.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ManifestLocation, ManifestOptions } from '../../core/manifest/loaded.ts';
 import type { NetworkStatus } from '../../core/network/bridge.ts';
@@ -26,6 +27,8 @@ export interface Summary {
   readonly nodes: readonly { readonly name: string; readonly state: string }[];
   readonly diskBytes: number;
   readonly note: string | null;
+  /** Present if a private checkout has work that the host lacks. */
+  readonly hasUnfetchedWork?: true;
 }
 
 interface EventLog {
@@ -73,7 +76,10 @@ export function summarize(_request: EmptyRequest, context: OperationContext): Pr
     const nodes = observed.map((node) => ({ name: node.record.name, state: engine.observedNodeState(node) }));
     const first = nodes[0]?.state ?? (unregistered.length > 0 ? 'unknown' : 'empty');
     const state = nodes.every((node) => node.state === first) ? first : 'mixed';
-    return ok({ diskBytes: await labRegistry.diskUsageBytes(ports.layout.home), state, nodes, note });
+    const { findWork } = await import('../../engine/checkouts/work.ts');
+    const work = await Promise.all(observed.map(({ record }) => findWork({ ports, record })));
+    const mark = work.flat().some(isUnfetched) && ({ hasUnfetchedWork: true } as const);
+    return ok({ diskBytes: await labRegistry.diskUsageBytes(ports.layout.home), state, nodes, note, ...mark });
   });
 }
 

@@ -305,7 +305,7 @@ async function destroyRequest(
   context: OperationContext,
 ): Promise<Result<StateRequest>> {
   const { command, ignoreManifest = false, ignoresProtection = false } = request;
-  const change = { ...stateRequest(request, scope, context), ignoreManifest };
+  const change = { ...stateRequest(request, scope, context), ignoreManifest, discardsWork: ignoresProtection };
   if (ignoreManifest) return ok(change);
   const { readPendingProtection } = await import('../pending-protection.ts');
   const pending = await readPendingProtection(ports, { scope, context });

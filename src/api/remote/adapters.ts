@@ -4,6 +4,7 @@ import { ensureSocketDirectory } from '../../backends/qemu/files.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
 import { isLabName, labDirectories, labPaths } from '../../core/state/paths.ts';
+import { createCheckouts } from '../../host/checkouts/checkouts.ts';
 import { ensureDirectory } from '../../host/files/atomic-write.ts';
 import { readPrivateFile } from '../../host/files/fs.ts';
 import { withScratchDirectory } from '../../host/files/scratch-directory.ts';
@@ -68,8 +69,9 @@ export function prepareSockets({ socket }: ServerAccess): Result<void> {
 export function createClientPorts(
   { env, signal, approver, streams: { stdin, stderr } }: Environment,
   layout: Layout,
-): Pick<LabPorts, 'approver' | 'scripts' | 'stepHost'> {
+): Pick<LabPorts, 'approver' | 'scripts' | 'stepHost' | 'checkouts'> {
   return {
+    checkouts: createCheckouts({ programs: createPrograms(), env, signal }, layout, system.createProcesses()),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     scripts: createScriptFiles(stdin),
     stepHost: createStepHost(createPrograms(), env, layout, join(packageRoot(), 'ansible')),

@@ -35,18 +35,19 @@ export async function withRemoteGuests<T>(
       // A session needs no worker, and sshd allows only a few on one connection.
       connection.close();
       if (!inheritedKey.ok) return inheritedKey;
-      const { name, instanceId, internet, sessions, unprotected } = guest.value;
+      const { name, instanceId, internet, sessions, unprotected, checkout } = guest.value;
       const forwardAgent =
         sessions?.forwardAgent === true && (await nodesWithAgent(lab.record.server, context)).includes(name);
       return ok({
         name,
         unprotected,
+        checkout,
         ...throughServer(lab, guest.value),
         // The shares and the forwards of `vm_ports` are those of the server.
         sessions: {
           forwardAgent,
           loginShell: sessions?.loginShell === true,
-          workdirs: [],
+          workdirs: sessions?.workdirs.filter(({ tag }) => tag === null) ?? [],
           ...(sessions?.autoPorts && { autoPorts: [] }),
         },
         ...(instanceId !== undefined && { instanceId }),

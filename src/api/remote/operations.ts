@@ -28,6 +28,7 @@ const clientOperations: { readonly [Name in OperationName]?: ClientOperation<Nam
   exec: inSession('exec'),
   session: inSession('session'),
   cp: inSession('cp'),
+  git: inSession('git'),
   proxy: inSession('proxy'),
   tunnel: serveTunnel,
   inventory: readInventory,
@@ -97,7 +98,7 @@ async function requireOwnLab(lab: RemoteLab, name: OperationName): Promise<Resul
   return labId;
 }
 
-function inSession<Name extends 'exec' | 'session' | 'cp' | 'proxy'>(name: Name): ClientOperation<Name> {
+function inSession<Name extends 'exec' | 'session' | 'cp' | 'git' | 'proxy'>(name: Name): ClientOperation<Name> {
   return (lab, request, context) => withRemoteGuests(lab, context, (routed) => localOperations[name](request, routed));
 }
 

@@ -17,6 +17,7 @@ import { loadManifest, locateManifest } from '../manifest.ts';
 import type { OperationName } from '../operations.ts';
 import { readPlaybookInputs, readProvisioning } from '../provisioning.ts';
 import { createManifestFiles } from './adapters.ts';
+import { serveCheckouts } from './checkouts.ts';
 import type { Worker } from './connection.ts';
 import { fetchKeys, type RemoteLab, routeHosts } from './lab.ts';
 import type { ProjectFunctions } from './protocol.ts';
@@ -25,7 +26,7 @@ interface ProjectCall {
   readonly lab: RemoteLab;
   readonly worker: Worker;
   readonly ports: Pick<ReadOnlyPorts, 'manifests' | 'identifiers'> &
-    Pick<LabPorts, 'scripts' | 'stepHost'> & { readonly layout: Layout };
+    Pick<LabPorts, 'scripts' | 'stepHost' | 'checkouts'> & { readonly layout: Layout };
   readonly operation: OperationName;
   readonly request: object;
 }
@@ -59,7 +60,16 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
   const templatePasswords = (): PasswordStore =>
     provisioning === undefined || traits[operation].changes === 'nothing' ? refuse('the passwords') : ports.stepHost;
 
+  const archives: AsyncIterator<Result<Uint8Array>>[] = [];
+  const manifestOfCheckouts = async (mayRead: boolean): Promise<LoadedManifest | undefined> => {
+    if (applied !== undefined || !mayRead) return applied;
+    const location = { file: null, cwd: lab.selected.project ?? cwd };
+    const loaded = await loadManifest(ports, location, { name: lab.record.server, home: null });
+    return loaded.ok ? loaded.value : undefined;
+  };
+
   const functions: ProjectFunctions = {
+    ...serveCheckouts(ports.checkouts, manifestOfCheckouts, archives),
     exportPasswords: () => (operation === 'export' ? ports.stepHost.exportPasswords() : refuse('the passwords')),
     importPasswords: (files) =>
       operation === 'import' ? ports.stepHost.importPasswords(files) : refuse('the passwords'),
@@ -183,6 +193,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
   const finish = async (): Promise<void> => {
     await Promise.allSettled([...playbooks.values()].map(({ end }) => end));
     for (const upload of uploads.values()) await upload.close();
+    for (const archive of archives) await archive.return?.();
   };
   return { functions, finish };
 }

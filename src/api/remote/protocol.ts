@@ -1,6 +1,7 @@
 // The functions that a client and its worker on a server offer each other. Both run the same build, so the protocol has
 // no version. One operation runs at a time.
 import type { Uuid } from '../../core/base/primitives.ts';
+import type { Checkout } from '../../core/checkouts/model.ts';
 import type { Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
@@ -8,6 +9,7 @@ import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import type { NodeOutput } from '../../engine/commands/guests/exec.ts';
+import type { Checkouts } from '../../ports/checkouts.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';
 import type { PasswordStore, PlaybookRequest, Secret } from '../../ports/provision.ts';
@@ -79,6 +81,7 @@ export interface ManifestQuery {
 /** The client sends only the files and secrets that its own manifest and request name. */
 export interface ProjectFunctions
   extends PasswordStore,
+    CheckoutFunctions,
     Pick<ClientProject, 'loadProvisioning' | 'readPlaybookInputs'> {
   loadManifest(query: ManifestQuery): Promise<Result<LoadedManifest>>;
   locateManifest(file: string | null): Promise<string | null>;
@@ -95,6 +98,15 @@ export interface ProjectFunctions
   cancelPlaybook(id: number): void;
   /** Reads the script of `provision --script`. */
   readScript(): Promise<Result<Uint8Array>>;
+}
+
+export interface CheckoutFunctions {
+  /** Checks the checkout, and returns the number of an archive that starts with its first read. */
+  openCheckout(checkout: Checkout): Promise<Result<number>>;
+  /** Returns the next chunk, or null at the end. */
+  readCheckout(id: number): Promise<Result<Uint8Array | null>>;
+  readCheckoutSettings: Checkouts['readSettings'];
+  findUnfetched: Checkouts['findUnfetched'];
 }
 
 export interface UserFunctions {

@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { knownCheckouts } from '../../core/checkouts/model.ts';
 import { isWorkdir, type WithSessions } from '../../core/spec/sessions.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { createManifestFiles, directories, userHome } from '../compose-state.ts';
@@ -100,5 +101,7 @@ export async function readWorkdirs(manifest: string | null): Promise<readonly st
   const hasVarsFiles = ['group_vars', 'host_vars'].some((name) => existsSync(join(dirname(manifest), name)));
   if (!isMentioned && !hasVarsFiles) return [];
   const loaded = await (await import('../manifest.ts')).loadManifest({ manifests }, { file: manifest, cwd: null });
-  return loaded.ok ? workdirsOf(loaded.value.desired.nodes) : [];
+  const nodes = loaded.ok ? loaded.value.desired.nodes : [];
+  const checkouts = nodes.flatMap((node) => knownCheckouts(node.spec).filter(({ guest }) => isWorkdir(node, guest)));
+  return [...workdirsOf(nodes), ...checkouts.map(({ host }) => host)];
 }

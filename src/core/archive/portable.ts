@@ -1,5 +1,6 @@
 // Separates a frozen lab from the host that exported it, and fits it to the host that imports it.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
+import { withoutCheckoutHosts } from '../checkouts/model.ts';
 import type { FrozenLab, FrozenNode } from '../copy/model.ts';
 import { withoutAccess } from '../spec/nics.ts';
 import { hashSpec, type PortForward, type SharedPolicy } from '../spec/spec.ts';
@@ -25,7 +26,7 @@ function nodeWithoutHost({ bootTimeoutSeconds: _, ...node }: FrozenNode): Frozen
   const { machine, disks } = node;
   // An archive must not gain access to the SSH agent or the private services of the user who imports it.
   const { sessions: _sessions, ...applied } = node.applied;
-  const { loopbackPorts: _ports, defaultRoute, ...spec } = applied.spec;
+  const { loopbackPorts: _ports, defaultRoute, ...spec } = withoutCheckoutHosts(applied.spec);
   const route = defaultRoute === 'inventory' && { defaultRoute };
   return {
     ...node,
@@ -83,7 +84,7 @@ export function fitToHost(
     const report: Report = (change) => changes.push({ node: spec.name, warning: change });
     // Only a manifest can remove the protection, and the user may have none.
     if (protect) report(warning('protection_not_imported', {}));
-    const fitted = host.internet ? spec : withoutAccess(spec);
+    const fitted = withoutCheckoutHosts(host.internet ? spec : withoutAccess(spec));
     return { ...node, applied: { ...node.applied, spec: fitted, protect: false, ports: localForwards(ports, report) } };
   });
   return { lab: withPolicy({ ...lab, nodes }, policy, host.sha256), changes };

@@ -39,7 +39,7 @@ export function planCopy(
     if (desired === null || committed?.phase !== 'committed') continue;
     nodes.push(desired);
     for (const { kind, path, ...values } of own) {
-      if (changeRules[kind].action === 'recreate' || kind === 'internet_opened')
+      if (changeRules[kind].action === 'recreate' || kind === 'internet_opened' || kind === 'checkout_moved')
         changes.push({ path: `${name}: ${path}`, from: values.from, to: values.to });
     }
   }

@@ -79,6 +79,8 @@ export function findCacheObstacle(state: LabState | null, { desired, scope, wait
   const specs = desired.nodes.map(({ spec }) => spec);
   if (specs.length === 0 || specs.some(({ name }) => scope?.includes(name) === false))
     return { reason: 'node_selection', message: 'a template needs all nodes of the manifest' };
+  if (specs.some(({ checkouts }) => checkouts !== undefined))
+    return { reason: 'shares', message: 'a template would have an outdated copy of a private checkout' };
   if (wait === 'running') return { reason: 'no_wait', message: '--no-wait leaves the guests unfinished' };
   if (desired.runtime.network === 'bridge')
     return { reason: 'bridge', message: "the guests of a bridge lab depend on the host's network" };

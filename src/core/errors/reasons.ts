@@ -2,6 +2,7 @@
 import { archiveTexts } from './archive.ts';
 import { qemuTexts } from './backend.ts';
 import { bridgeTexts } from './bridge.ts';
+import { checkoutTexts } from './checkout.ts';
 import { cliTexts } from './cli.ts';
 import { cloneTexts } from './clone.ts';
 import { diskTexts, resizeTexts } from './disk.ts';
@@ -29,6 +30,7 @@ export const failureTexts = {
   ...hostTexts,
   ...qemuTexts,
   ...shareTexts,
+  ...checkoutTexts,
   ...imageTexts,
   ...guestTexts,
   ...provisionTexts,

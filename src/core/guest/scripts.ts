@@ -33,6 +33,8 @@ export const guestScripts = {
   'signal-command': ['signal-command'],
   // Only functions, which core/shares/upkeep.ts calls.
   'share-upkeep': ['share-upkeep', 'guest-dirs'],
+  checkout: ['share-upkeep', 'guest-dirs', 'checkout'],
+  'checkout-work': ['checkout-work'],
   'find-lockout': ['find-lockout'],
   'find-writer': ['find-writer'],
   'settle-shares': ['settle-shares'],

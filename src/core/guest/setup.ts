@@ -211,6 +211,7 @@ export function guestSpecHash(
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
   const {
+    checkouts: _checkouts,
     domain: _domain,
     sshPort: _sshPort,
     rootLogin: _rootLogin,

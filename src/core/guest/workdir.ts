@@ -1,6 +1,7 @@
 // Starts a user's session in the guest directory that matches the host's working directory.
 import { posix } from 'node:path';
 import { isAtOrBelow } from '../base/paths.ts';
+import { guestFiles } from '../checkouts/model.ts';
 import { escapeMountPath } from '../shares/model.ts';
 import { remoteCommand } from './ssh.ts';
 
@@ -10,7 +11,8 @@ export interface WorkdirShare {
   readonly guest: string;
   /** Where `guest` leads, if it is a link or lies behind one. */
   readonly samePath?: string;
-  readonly tag: string;
+  /** Null for a private checkout. */
+  readonly tag: string | null;
   /** Why the guest's mount does not lead to the host directory until the node restarts. */
   readonly problem?: string;
 }
@@ -34,17 +36,22 @@ export function findWorkdirShare<Share extends Pick<WorkdirShare, 'host'>>(
 export function enterWorkdir({ host, guest, samePath, tag }: WorkdirShare, directory: string): string {
   const quote = (text: string): string => remoteCommand([text]);
   const message = quote(
-    `paddock: the share ${guest} is not mounted. Run up in this lab. If that cannot mount it, doctor checks the host`,
+    tag === null
+      ? `paddock: the node has not received its checkout ${guest} yet. Run up in this lab`
+      : `paddock: the share ${guest} is not mounted. Run up in this lab. If that cannot mount it, doctor checks the host`,
   );
   // The last mount at a path hides the others.
   const isAt = (path: string): string =>
-    `case \${_mounts% ${quote(escapeMountPath(path))} *} in *${tag}) ;; *) false ;; esac`;
+    `case \${_mounts% ${quote(escapeMountPath(path))} *} in *${tag ?? ''}) ;; *) false ;; esac`;
   const isMounted = samePath === undefined ? isAt(guest) : `${isAt(samePath)} || ${isAt(guest)}`;
   const enter = (root: string): string =>
     `cd ${quote(posix.resolve(root, posix.relative(host, directory)))} || exit ${failureStatus}; `;
+  const isPresent =
+    tag === null
+      ? `test -e ${quote(guestFiles(guest).marker)}`
+      : `[ -n "$BASH_VERSION" ] && _mounts=$(</proc/self/mounts) || _mounts=$(cat /proc/self/mounts); ${isMounted}`;
   return [
-    '[ -n "$BASH_VERSION" ] && _mounts=$(</proc/self/mounts) || _mounts=$(cat /proc/self/mounts); ',
-    `${isMounted} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
+    `${isPresent} || ! printf '%s\\n' ${message} >&2 || exit ${failureStatus}; `,
     enter(guest),
     // Guest setup has warned if it could not show the share there.
     samePath === undefined ? '' : `! test ${quote(samePath)} -ef ${quote(guest)} || ${enter(samePath)}`,

@@ -209,8 +209,12 @@ function checksum(text: string): string {
 
 const shareExample = '{host: /home/me/src, guest: /src}';
 
-/** `inputs` are relative to the shared directory. Neither key is part of the spec. */
-type DeclaredShare = ShareSpec & { readonly inputs?: readonly string[]; readonly workdir?: true };
+/** `inputs` are relative to the shared directory. None of these keys is part of a share's spec. */
+type DeclaredShare = ShareSpec & {
+  readonly inputs?: readonly string[];
+  readonly workdir?: true;
+  readonly private?: true;
+};
 
 /** The shared directories of one node, sorted by guest path. */
 export function readShares(node: YamlNode, context: ReadContext): readonly DeclaredShare[] | undefined {
@@ -257,6 +261,7 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
       'same_path',
       'watch',
       'guest_dirs',
+      'private',
     ],
     required: ['host', 'guest'],
     example: shareExample,
@@ -282,7 +287,15 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
   const watch = fields.watch !== undefined && readBoolean(fields.watch, childContext(context, '.watch'));
   const guestDirs =
     fields.guest_dirs === undefined ? [] : readGuestDirs(fields.guest_dirs, childContext(context, '.guest_dirs'));
-  if (samePath === undefined || watch === undefined || guestDirs === undefined) return undefined;
+  const isPrivate = fields.private !== undefined && readBoolean(fields.private, childContext(context, '.private'));
+  if (samePath === undefined || watch === undefined || guestDirs === undefined || isPrivate === undefined)
+    return undefined;
+  if (isPrivate && readonly && fields.readonly !== undefined) {
+    const rule = 'the node can always write to its private copy. Remove readonly';
+    context.report(
+      failure('bad_setting', { ...locateValue(fields.readonly, childContext(context, '.readonly')), rule }),
+    );
+  }
   return {
     host,
     guest,
@@ -294,6 +307,7 @@ function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefi
     ...(watch && { watch }),
     ...(guestDirs.length > 0 && { guestDirs }),
     ...(workdir && { workdir }),
+    ...(isPrivate && { private: isPrivate }),
     ...(inputs !== null && { inputs }),
   };
 }

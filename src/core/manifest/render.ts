@@ -73,7 +73,7 @@ type Vars = Partial<Record<VariableName, unknown>>;
 function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
   const { spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage, bootTimeoutSeconds } = node;
   // hostLine writes the address, and admin_ip selects the control node.
-  const derived: Record<Exclude<DerivedField, 'address' | 'control' | 'destinations'>, Vars> = {
+  const derived: Record<Exclude<DerivedField, 'address' | 'control' | 'destinations' | 'checkouts'>, Vars> = {
     name: { nodename: spec.name },
     image: ownImage ? writeImage(spec.image, imageUrls) : {},
     userDataSha256: userDataFile === null ? {} : { vm_user_data: userDataFile },
@@ -87,7 +87,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     .map((variable) => [variable.name, writeValue(variable, spec[variable.field])] as const);
   return {
     ...Object.fromEntries([...Object.values(derived).flatMap((vars) => Object.entries(vars)), ...direct]),
-    vm_shares: writeShares(spec.shares).map((share) => {
+    vm_shares: writeShares(spec).map((share) => {
       const inputs = node.shareInputs?.[share.guest];
       return { ...share, ...(inputs && { inputs }), ...(isWorkdir(node, share.guest) && { workdir: true }) };
     }),

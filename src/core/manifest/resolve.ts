@@ -1,5 +1,6 @@
 // Turns a parsed inventory into the desired lab: applies defaults, builds node specs and checks lab-wide settings.
 import type { NodeName } from '../base/primitives.ts';
+import { asCheckout } from '../checkouts/model.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { collectImageUrls, type ImageSelector, normalizeImage } from '../image/selector.ts';
 import { withoutPrefix } from '../spec/addresses.ts';
@@ -129,6 +130,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   const packages = vars.get('vm_packages')?.value ?? [];
   const shares = vars.get('vm_shares')?.value ?? [];
   const shareInputs = shares.flatMap(({ guest, inputs }) => (inputs === undefined ? [] : [[guest, inputs] as const]));
+  const checkouts = shares.filter((share) => share.private).map(asCheckout);
   return {
     spec: {
       name: named.name,
@@ -136,7 +138,8 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       ...fields,
       ...resolveInternet(named.name, vars, report),
       ...resolveServerAddresses(named.name, address, vars, report),
-      shares: shares.map(({ inputs: _inputs, workdir: _workdir, ...share }) => share),
+      shares: shares.filter((share) => !share.private).map(({ inputs: _inputs, workdir: _workdir, ...share }) => share),
+      ...(checkouts.length > 0 && { checkouts }),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
       userDataSha256: null,

@@ -1,8 +1,9 @@
 // Reads the `guest_dirs` of a share, and writes shares as a manifest declares them.
 import { isBelow } from '../base/paths.ts';
 import { compareText } from '../base/text.ts';
+import { knownCheckouts } from '../checkouts/model.ts';
 import { failure } from '../errors/result.ts';
-import type { ShareSpec } from '../spec/spec.ts';
+import type { NodeSpec, ShareSpec } from '../spec/spec.ts';
 import { readPath } from './step-readers.ts';
 import { locateValue, type ReadContext, readList } from './value-readers.ts';
 import type { YamlNode } from './yaml-tree.ts';
@@ -51,12 +52,19 @@ function findListProblem(path: string, earlier: readonly string[]): string | nul
 }
 
 type WrittenShare = Omit<ShareSpec, 'samePath' | 'guestDirs' | 'gitDirectoryOf'> & {
+  readonly private?: true;
   readonly same_path?: true;
   readonly guest_dirs?: readonly string[];
 };
 
 /** Omits the Git directories, which loading the manifest derives again. */
-export function writeShares(shares: readonly ShareSpec[]): readonly WrittenShare[] {
+export function writeShares(spec: Pick<NodeSpec, 'shares' | 'checkouts'>): readonly WrittenShare[] {
+  const checkouts = knownCheckouts(spec).map(({ fromShare: _, ...each }) => ({
+    ...each,
+    readonly: false,
+    private: true as const,
+  }));
+  const shares: readonly ShareSpec[] = [...spec.shares, ...checkouts];
   const written: WrittenShare[] = [];
   for (const { samePath, guestDirs, gitDirectoryOf, ...share } of shares) {
     if (gitDirectoryOf !== undefined) continue;

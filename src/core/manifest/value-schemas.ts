@@ -47,6 +47,9 @@ const share = z.strictObject({
   readonly: boolean.describe('default true').optional(),
   transport: choice(shareTransports).describe('for all shares of the node; default virtiofs, or else 9p').optional(),
   cache: boolean.describe('lets the guest cache a virtiofs share for one second; default false').optional(),
+  private: boolean
+    .describe('gives the node its own copy of a Git checkout, and mounts nothing; default false')
+    .optional(),
   workdir: boolean.describe('ssh and exec start in the matching guest directory; default false').optional(),
   same_path: boolean.describe('also shows the share at its host path; default false').optional(),
   watch: boolean.describe('raises file events in the guest for edits on the host; default false').optional(),

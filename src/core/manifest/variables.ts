@@ -241,12 +241,12 @@ export const variables = {
     field: 'disks',
   }),
   vm_shares: variable(shares, {
-    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), workdir (ssh and exec start in the matching directory of the guest), same_path (mounts the share at its host path, links guest to it, and adds the Git directory of a linked worktree), watch (raises file events in the guest for edits on the host), guest_dirs (the directories in it that the guest keeps on its root disk), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache).`,
+    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default), private (gives the node its own copy of a Git checkout instead of a mount), workdir (ssh and exec start in the matching directory of the guest), same_path (mounts the share at its host path, links guest to it, and adds the Git directory of a linked worktree), watch (raises file events in the guest for edits on the host), guest_dirs (the directories in it that the guest keeps on its root disk), transport (virtiofs or 9p), cache (lets the guest cache virtiofs for one second) and inputs (the paths in it that steps read, for the cache).`,
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',
     changeHelp:
-      'reload --shares restarts the node and keeps its disks; recreate NODE erases the root disk; up applies workdir',
+      'reload --shares restarts the node and keeps its disks; recreate NODE erases the root disk; up applies workdir; private needs recreate',
     field: 'shares',
   }),
   vm_user_data: variable(filePath, {

@@ -1,15 +1,15 @@
 // The formats of node.json, of an archive's description and of template.json. A migration never rewrites these files.
 import { editAt, type StoredFormat } from './migrate.ts';
 
-/** 2 to 5 add keys. 6 is the node of state format 11. */
+/** 2 to 5 add keys. 6 is the node of state format 11. 7 adds private checkouts. */
 export const nodeFileFormat = {
   key: 'format',
-  current: 6,
+  current: 7,
   steps: { 6: (file) => withoutCacheMode(file, ['origin', 'memory', 'saved']) },
 } as const satisfies StoredFormat;
 
-/** 2 has other digests for `copy` steps, and `legacyDigest` still matches those of 1. 3 to 7 add keys. */
-export const archiveFormat = { key: 'version', current: 7, steps: {} } as const satisfies StoredFormat;
+/** 2 has other digests for `copy` steps, and `legacyDigest` still matches those of 1. 3 to 8 add keys. */
+export const archiveFormat = { key: 'version', current: 8, steps: {} } as const satisfies StoredFormat;
 
 /** 2 to 8 add keys. 9 has the saved memory of state format 11. An old template is only listed, and never used. */
 export const templateFormat = {

@@ -5,11 +5,11 @@ import { editAt, type Fields, type StoredFormat } from './migrate.ts';
 
 /**
  * 3 and 5 to 10 add keys. From 4 on, the saved memory of a BIOS guest has a display device. From 11 on, saved memory
- * can include a second server for each share.
+ * can include a second server for each share. 12 adds private checkouts.
  */
 export const stateFormat = {
   key: 'schema',
-  current: 11,
+  current: 12,
   steps: { 2: toFormat2, 11: toFormat11 },
 } as const satisfies StoredFormat;
 

@@ -26,6 +26,8 @@ export const changeRules = {
   control_role: { action: 'update', affectsData: false },
   protection_removed: { action: 'update', affectsData: true },
   disk_setting: { action: 'update', affectsData: true },
+  /** The node keeps its private copy. */
+  checkout_moved: { action: 'update', affectsData: false },
   vm_resized: { action: 'resize', affectsData: false },
   disk_resized: { action: 'resize', affectsData: true },
   nic: { action: 'reload', affectsData: false },

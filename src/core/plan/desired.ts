@@ -15,6 +15,7 @@ import { plannedLoopbackPorts } from '../state/loopback-ports.ts';
 import type { AppliedNode, LabRecord, NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
+import { withoutOutputs } from '../state/resources.ts';
 import { compareEnvelope } from './diff.ts';
 import type { DesiredNode, Plan, LabPlan } from './model.ts';
 
@@ -135,7 +136,12 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
     if (record === undefined) continue;
     const disks = withMountOptions(record.spec.disks, desired.spec.disks);
     const { hostPorts: _, ...rest } = record;
-    nodes[name] = markDisksPersistent({ ...rest, spec: { ...record.spec, disks } }, desired.spec.disks);
+    const { checkouts } = desired.spec;
+    const spec = { ...record.spec, disks, ...(checkouts && record.spec.checkouts && { checkouts }) };
+    nodes[name] = markDisksPersistent(
+      { ...rest, spec, vm: withoutOutputs(record.vm, 'workUnprotected') },
+      desired.spec.disks,
+    );
   }
   const { serverAddresses: _, ...kept } = withPlannedGroups(state.lab, state, plan);
   const lab: LabRecord = {
@@ -189,6 +195,7 @@ export function appliedDiffers(state: LabState, plan: Plan): boolean {
   return plan.nodes.some((node) => {
     const applied = lab.applied[node.name];
     if (node.desired === null || node.action === 'create') return false;
+    if (state.nodes[node.name]?.vm.outputs.workUnprotected === true) return true;
     return (
       applied === undefined || stringify(applied) !== stringify(inheritHostPorts(state, appliedNode(node.desired)))
     );

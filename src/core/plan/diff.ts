@@ -119,7 +119,7 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
   const derived: Record<
     Exclude<
       DerivedField | keyof ComparedNode | keyof SessionOptions,
-      'name' | 'spec' | 'destinations' | 'sessions' | 'workdirs'
+      'name' | 'spec' | 'destinations' | 'sessions' | 'workdirs' | 'checkouts'
     >,
     ReturnType<typeof value>
   > = {
@@ -140,11 +140,26 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
   const byName = new Map(Object.values(derived));
   for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b, retainedPaths));
   const changes = ['address', ...variableNames, 'control'].flatMap((name) => byName.get(name) ?? []);
-  return [...changes, ...compareWorkdirs(from, to)];
+  return [...changes, ...compareCheckouts(a, b), ...compareWorkdirs(from, to)];
+}
+
+/** A copy is made once. Its directory on the host can move, and then only says where the work returns to. */
+function compareCheckouts({ checkouts: from = [] }: NodeSpec, { checkouts: to = [] }: NodeSpec): readonly NodeChange[] {
+  return [...new Set([...from, ...to].map(({ guest }) => guest))].flatMap((guest) => {
+    const [a, b] = [from, to].map((all) => all.find((each) => each.guest === guest));
+    const path = `vm_shares[${guest}]`;
+    if (a === undefined || b === undefined)
+      return compareValue('fixed_property', `${path}.private`, a !== undefined, b !== undefined);
+    return [
+      ...compareValue('fixed_property', `${path}.same_path`, a.samePath !== undefined, b.samePath !== undefined),
+      ...compareValue('checkout_moved', `${path}.host`, a.host, b.host),
+      ...compareValue('setting', `${path}.guest_dirs`, a.guestDirs ?? [], b.guestDirs ?? []),
+    ];
+  });
 }
 
 function compareWorkdirs(from: ComparedNode, to: ComparedNode): readonly NodeChange[] {
-  return to.spec.shares.flatMap(({ guest }) =>
+  return [...to.spec.shares, ...(to.spec.checkouts ?? [])].flatMap(({ guest }) =>
     compareValue('setting', `vm_shares[${guest}].workdir`, isWorkdir(from, guest), isWorkdir(to, guest)),
   );
 }

@@ -21,6 +21,13 @@ export function discardedByGrants(state: LabState | null, grants: readonly Grant
   return discarded;
 }
 
+/** The nodes whose root disks the grants delete. */
+export function erasedNodes(state: LabState | null, grants: readonly Grant[]): readonly NodeRecord[] {
+  return grants.flatMap(({ kind, node }) =>
+    kind === 'destroy' || kind === 'recreate' ? (state?.nodes[node] ?? []) : [],
+  );
+}
+
 /** The discarded data, the instances whose disks change or lose protection, and the retained disks of new nodes. */
 export function affectedByPlan({
   state,

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { isAtOrBelow } from '../base/paths.ts';
 import type { Infer } from '../base/schema.ts';
 import { oneLine } from '../base/text.ts';
+import { knownCheckouts } from '../checkouts/model.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { gatewayAddress } from '../network/gateway.ts';
 import { loopbackPortsByNode } from '../network/loopback-ports.ts';
@@ -75,6 +76,9 @@ function nodeAccess(lab: ResolvedLab, node: ResolvedNode, env: HostEnvironment, 
   const add = (kind: HostAccess['kind'], value: string | number = ''): number =>
     access.push({ kind, value: String(value) });
   for (const path of [userDataFile ?? [], settings.caCerts ?? []].flat()) add('file', path);
+  // The label keeps a checkout from standing for its ignored files.
+  for (const { host, fromShare } of knownCheckouts(spec))
+    if (fromShare !== true) access.push({ kind: 'file', value: host, exclude: ['what Git ignores'] });
   if (settings.proxy === 'host') add('variable', 'http_proxy');
   const nodes = [{ ...spec, proxyVariables: proxyVariables(lab, node, env), nameServers: settings.dns ?? [] }];
   for (const port of Object.values(loopbackPortsByNode({ nodes }, own) ?? {}).flat()) add('port', port);

@@ -348,7 +348,7 @@ function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode):
   }));
   const expected = { ...withNicLayout(requested, spec), disks: wanted, image: spec.image, userDataSha256, control };
   // A saved manifest has neither real paths nor Git directories, so shares are compared as they are declared.
-  const declared = (each: NodeSpec): string => canonicalJson({ ...each, shares: writeShares(each.shares) });
+  const declared = (each: NodeSpec): string => canonicalJson({ ...each, shares: writeShares(each), checkouts: null });
   return declared(updated) === declared(expected) ? updated : spec;
 }
 

@@ -1,5 +1,6 @@
 // The results that commands return. Field names are public JSON keys.
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
+import type { CheckoutWork } from '../checkouts/work.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 import type { FailedUnit, FailedUnitOnNode } from '../guest/failed-units.ts';
@@ -106,6 +107,8 @@ export interface NodeStatus {
   /** The forwards of `vm_auto_ports`, in the same format. Absent if there are none. */
   readonly sessionPorts?: readonly string[];
   readonly shares: readonly ShareSpec[];
+  /** Present for a node with a private checkout, once that has been copied. */
+  readonly checkouts?: readonly CheckoutWork[];
   /** The mount points of the shares whose `watch` cannot raise events. Absent if there are none. */
   readonly polledShares?: readonly string[];
   /** Present if the node is closed, and so is its VM if it has one. */

@@ -226,6 +226,7 @@ export const destructionDocumentSchema = z.strictObject({
     .array(z.string())
     .optional()
     .describe('Snapshots that can no longer restore these nodes, if any'),
+  hasUnfetchedWork: z.literal(true).optional().describe('Present if a private checkout has work that the host lacks'),
   home: z.enum(['erased', 'kept']).describe('What happens to the keys, history and state in the lab directory'),
 });
 

@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { isAtOrBelow } from '../base/paths.ts';
 import { compareText, shellQuote } from '../base/text.ts';
+import { asCheckout, knownCheckouts } from '../checkouts/model.ts';
 import { sharesLimit } from '../spec/devices.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
@@ -59,7 +60,12 @@ export function withSharePaths(lab: ResolvedLab, inspect: Inspect): ResolvedLab 
     };
     const mounts = node.spec.shares.map((share) => ({ ...share, host: inspect(share).realPath }));
     const layout = { user: lab.envelope.user, disks: node.spec.disks.map(({ path }) => path), mounts, warn };
-    return { ...node, spec: { ...node.spec, shares: placeShares(node, inspect, layout) } };
+    const shares = placeShares(node, inspect, layout);
+    // The machine that has a checkout has resolved its path.
+    const checkouts = knownCheckouts(node.spec).map((each) =>
+      asCheckout(placeAtHostPath({ ...each, readonly: false }, { realPath: each.samePath ?? each.host }, layout)),
+    );
+    return { ...node, spec: { ...node.spec, shares, ...(checkouts.length > 0 && { checkouts }) } };
   });
   return { ...lab, nodes, notices: [...lab.notices, ...notices.values()] };
 }
@@ -112,7 +118,11 @@ function warnAboutBorrowedObjects(share: ShareSpec, { realPath, borrowed }: Shar
   }
 }
 
-function placeAtHostPath({ samePath, ...share }: ShareSpec, { realPath }: SharedDirectory, layout: Layout): ShareSpec {
+function placeAtHostPath(
+  { samePath, ...share }: ShareSpec,
+  { realPath }: Pick<SharedDirectory, 'realPath'>,
+  layout: Layout,
+): ShareSpec {
   if (samePath === undefined || realPath === share.guest) return share;
   const conflict = findConflict(realPath, layout);
   if (conflict !== null) {

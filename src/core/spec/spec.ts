@@ -43,6 +43,15 @@ export const shareSpecSchema = z.strictObject({
   gitDirectoryOf: text.exactOptional(),
 });
 
+/** A Git checkout of the host, of which the guest has its own copy. */
+export type CheckoutSpec = Infer<typeof checkoutSpecSchema>;
+const checkoutSpecSchema = shareSpecSchema.pick({ guest: true, samePath: true, guestDirs: true }).extend({
+  /** Null in an imported lab. */
+  host: text.nullable(),
+  /** `clone` has made the checkout from a writable share, so `host` is on the lab's machine. */
+  fromShare: z.literal(true).exactOptional(),
+});
+
 /**
  * A node after inheritance, defaults and normalization. Every field is stored and hashed, so a new field must be
  * `exactOptional()` and absent by default. Otherwise existing labs would fail to load or would show drift.
@@ -60,6 +69,8 @@ export const nodeSpecSchema = z.strictObject({
   disks: z.array(diskSpecSchema),
   /** Sorted by guest path. */
   shares: z.array(shareSpecSchema),
+  /** The shares with `private: true`, sorted by guest path. Never empty. */
+  checkouts: z.array(checkoutSpecSchema).exactOptional(),
   /** Sorted. Written to the hosts file of every peer. */
   aliases: z.array(text),
   /** A normalized selector such as `u24:stable`. Not a digest, so that a catalog update changes no hash. */

@@ -98,6 +98,10 @@ const vmOutputs = {
   // Targets of an unfinished resize.
   askedCpus: number,
   askedMemoryBytes: number,
+  /** The guest's report of its private checkouts, from just before it stopped. Cleared before its disks can change. */
+  work: text,
+  /** `unprotect` has given up that work, until the next start or `up`. */
+  workUnprotected: flag,
   /** The VM must run again when the resize ends. */
   startDue: flag,
 };
@@ -143,6 +147,8 @@ const guestOutputs = {
   devicesDue: flag,
   /** The `guest_dirs` that a copy has from another checkout and has not examined yet, one path on each line. */
   movedDirs: text,
+  /** The node is new, and the copy of its private checkouts has not begun. */
+  checkoutsDue: flag,
   /** The 9p shares may be unmounted, because the guest's memory was saved or loaded. */
   remountDue: flag,
   /** The user asked Paddock not to set the guest's clock. */

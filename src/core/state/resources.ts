@@ -94,3 +94,9 @@ export function mapResources<Node extends NodeResources>(node: Node, change: (re
     guestSetup: apply(node.guestSetup),
   };
 }
+
+/** Clears those of these outputs that are set. */
+export function withoutOutputs<R extends Resource>(resource: R, ...names: readonly (keyof R['outputs'] & string)[]): R {
+  const set = names.filter((name) => name in resource.outputs);
+  return set.length === 0 ? resource : withOutputs(resource, Object.fromEntries(set.map((name) => [name, null])));
+}

@@ -8,7 +8,7 @@ import { diskMarks, type NodeRecord, type LabState, type RetainedDisk } from './
 import { commitDevices, updateInstance, updateNode, withNics } from './nodes.ts';
 import { withProvisioning } from './provisioning.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
-import { isDiskResource, type Resource, allDisks, mapResources } from './resources.ts';
+import { isDiskResource, type Resource, allDisks, mapResources, withOutputs, withoutOutputs } from './resources.ts';
 import { type LabSnapshot, type SavedDisk, type SavedMemory, type SavedNode, snapshotTag } from './saved-vm.ts';
 import { withSuspension } from './suspension.ts';
 
@@ -202,7 +202,7 @@ const clearedDiskOutputs = {
 };
 
 function revertResource(resource: Resource, disks: readonly SavedDisk[]): Resource {
-  if (resource.kind === 'vm') return { ...resource, outputs: { ...resource.outputs, guestMemoryBytes: null } };
+  if (resource.kind === 'vm') return withoutOutputs(withOutputs(resource, { guestMemoryBytes: null }), 'work');
   const saved = isDiskResource(resource) ? disks.find(({ disk }) => disk === resource.disk) : undefined;
   if (saved === undefined) return resource;
   // Reverting does not change which snapshots the disk holds.

@@ -14,6 +14,7 @@ import type { NodeRecord, LabState, ReplacementInstance, LabRecord } from '../..
 import { newNodeRecord } from '../../core/state/nodes.ts';
 import type { Additions } from '../../core/state/operations.ts';
 import { reservedPorts } from '../../core/state/queries.ts';
+import { withOutputs } from '../../core/state/resources.ts';
 import { withEarlierHostLink } from '../inspect/network.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -64,7 +65,7 @@ export async function allocateInstances(
       continue;
     }
     const retained = disksToKeep(state, spec, givenUpDisks(grant));
-    const record = newNodeRecord({
+    const fresh = newNodeRecord({
       ...own,
       spec,
       uuid: ports.identifiers.uuid(),
@@ -75,6 +76,9 @@ export async function allocateInstances(
       retained,
       owner: keptOwner(retained, current),
     });
+    const record = spec.checkouts
+      ? { ...fresh, guestSetup: withOutputs(fresh.guestSetup, { checkoutsDue: true }) }
+      : fresh;
     const macSeed = (current ?? existing[0])?.macSeed;
     instances.set(spec.name, macSeed === undefined ? record : { ...record, macSeed });
   }

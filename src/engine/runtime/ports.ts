@@ -8,6 +8,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
+import type { Checkouts } from '../../ports/checkouts.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { RootConsole } from '../../ports/root-shell.ts';
@@ -44,6 +45,7 @@ export interface EnginePorts {
   readonly guest: Guest;
   readonly rootShell: RootConsole;
   readonly stepHost: StepHost;
+  readonly checkouts: Checkouts;
   readonly images: ImageStore;
   readonly templates: TemplateStore;
   readonly logs: LogFiles;
@@ -102,6 +104,8 @@ export interface PlannedRequest extends RunOptions {
   readonly provision?: boolean;
   /** Called with the report of the operation, before the steps. */
   readonly betweenSteps?: ((report: OperationReport) => Promise<BetweenSteps | undefined>) | undefined;
+  /** `recreate` only: the work in private checkouts protects no node. */
+  readonly discardsWork?: boolean | undefined;
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
 }
@@ -117,6 +121,8 @@ export interface StateRequest extends RunOptions {
   readonly manifestNodes?: readonly NodeDisks[];
   /** The nodes that the manifest protects, even before `up` records that. */
   readonly protectedNodes?: readonly string[];
+  /** The work in private checkouts protects no node, because the lab is temporary or was never used. */
+  readonly discardsWork?: boolean | undefined;
   /** The manifest was not read. A suggested command must repeat the option. */
   readonly ignoreManifest?: boolean;
   /** `resume` only. With `running`, the command does not log in to the guests. */

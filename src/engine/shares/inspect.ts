@@ -1,5 +1,6 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { knownCheckouts } from '../../core/checkouts/model.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { WorkdirShare } from '../../core/guest/workdir.ts';
 import { findCatalogImage, lacksShareTransport } from '../../core/image/catalog.ts';
@@ -262,5 +263,6 @@ export async function findWorkdirShares(
       ...(problem !== undefined && { problem }),
     };
   });
-  return shares.filter(({ guest }) => isWorkdir(applied, guest));
+  const checkouts = knownCheckouts(record.spec).map((each) => ({ ...each, tag: null }));
+  return [...shares, ...checkouts].filter(({ guest }) => isWorkdir(applied, guest));
 }

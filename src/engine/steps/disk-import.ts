@@ -7,6 +7,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
+import { withoutOutputs } from '../../core/state/resources.ts';
 import { type Effect, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import { orDiskFull } from './disk-full.ts';
 import { clearDiskWarnings } from './disks.ts';
@@ -18,7 +19,9 @@ const timeoutMs = 24 * 60 * 60_000;
 // harmless for the previous contents.
 
 const importRootDisk: Effect<'import_root_disk'> = async (context, permit, record) => {
-  const recorded = await record({ change: updateNode(context.name, forgetBuiltInSteps) });
+  const recorded = await record({
+    change: updateNode(context.name, (node) => forgetBuiltInSteps({ ...node, vm: withoutOutputs(node.vm, 'work') })),
+  });
   if (!recorded.ok) return recorded;
   const replaced = await replaceContents(context, permit, labPaths.rootDisk(getNodeRecord(context).folder));
   return replaced.ok ? ok({}) : replaced;

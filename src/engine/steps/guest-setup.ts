@@ -39,6 +39,7 @@ import {
 import { updateNode } from '../../core/state/nodes.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
+import { copyCheckouts } from '../checkouts/copy.ts';
 import { checkOrAwaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { prepareShares } from '../shares/upkeep.ts';
@@ -105,6 +106,8 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
   if (!rekeyed.ok) return rekeyed;
   if (isReseedDue(record)) await wakeShares(context.ports, record);
+  const copied = await copyCheckouts(context, recordUpdate);
+  if (!copied.ok) return copied;
   await prepareShares(context.ports, record, { occasion: 'setup', signal: context.signal });
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;

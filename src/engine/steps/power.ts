@@ -16,8 +16,10 @@ import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import { formatForwards } from '../../core/state/queries.ts';
 import { withOutputs } from '../../core/state/resources.ts';
+import { withoutOutputs } from '../../core/state/resources.ts';
 import type { VmConfig, VmTarget, WantedForwards } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
+import { workOutputs } from '../checkouts/work.ts';
 import { isBootStuck } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { forwardCondition, forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
@@ -81,7 +83,11 @@ const startVm: Effect<'start_vm'> = async (context, permit, record) => {
       power: 'launched',
       pid: identity.pid,
     },
-    change: updateInstance(permit, (instance) => ({ ...instance, process: identity })),
+    change: updateInstance(permit, (instance) => ({
+      ...instance,
+      process: identity,
+      vm: withoutOutputs(instance.vm, 'work', 'workUnprotected'),
+    })),
   });
   if (!recorded.ok) {
     const lostLock = recorded.failures.some(({ reason }) => reason === 'fenced');
@@ -295,6 +301,7 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     const healed = await healForShutdown(context, permit, record);
     if (!healed.ok && !deletesNodes(state)) return healed;
   }
+  const work = skipsShutdown || permit.force || state.operation?.command !== 'stop' ? {} : await workOutputs(context);
   const options = { skipsShutdown, avoidsPowerButton: skipsUnmount, shutDown, onWait, onTimeout };
   const stopped = await context.ports.hypervisor.stop(permit, target, options);
   if (!stopped.ok) {
@@ -311,7 +318,14 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   const { operation } = context.session.state;
   const cancelRestart = operation?.command === 'resize' ? {} : { startDue: false };
   return ok({
-    outputs: { power: 'stopped', stoppedBy: stopped.value.how, isShuttingDown: null, isParked: null, ...cancelRestart },
+    outputs: {
+      power: 'stopped',
+      stoppedBy: stopped.value.how,
+      isShuttingDown: null,
+      isParked: null,
+      ...cancelRestart,
+      ...work,
+    },
   });
 };
 

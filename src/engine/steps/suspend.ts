@@ -7,6 +7,7 @@ import type { Running } from '../../core/state/permits.ts';
 import { suspendTag } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { workOutputs } from '../checkouts/work.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget, awaitOtherNodes } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
@@ -18,11 +19,12 @@ import { flushGuest, isMemoryCurrent, savedFiles, saveNode } from './saved-vm.ts
 /** QEMU ends only after the saved memory is committed. Until then, a start simply continues the paused VM. */
 const suspendVm: Effect<'suspend_vm'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
+  const work = await workOutputs(context);
   const saved = (await isMemoryCurrent(context)) ? ok(undefined) : await saveAndCommit(context, permit, record);
   if (!saved.ok) return saved;
   const ended = await hypervisor.terminate(permit, vmTarget(layout, getNodeRecord(context)));
   const released = ended.ok ? await releaseHostResources(context, permit) : ended;
-  return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, isShuttingDown: null } }) : released;
+  return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, isShuttingDown: null, ...work } }) : released;
 };
 
 /** If the save fails, the guest runs again with its shares. */

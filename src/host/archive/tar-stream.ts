@@ -31,7 +31,7 @@ export function packTar(entries: Iterable<TarEntry>): AsyncIterable<Buffer> {
 }
 
 /** The uncompressed archive. The library's `Pack` is no substitute: it can deadlock on files with hard links. */
-export async function* tarBlocks(entries: Iterable<TarEntry>): AsyncGenerator<Buffer> {
+export async function* tarBlocks(entries: Iterable<TarEntry>, { isLast = true } = {}): AsyncGenerator<Buffer> {
   const [{ Header }, { Pax }] = await Promise.all([import('tar/header'), import('tar/pax')]);
   const defaults = { type: 'File', mode: 0o600, uid: 0, gid: 0, mtime: new Date() } as const;
   for (const { name: path, sizeBytes, chunks, ...attributes } of entries) {
@@ -44,7 +44,7 @@ export async function* tarBlocks(entries: Iterable<TarEntry>): AsyncGenerator<Bu
     yield* chunks;
     yield Buffer.alloc((blockBytes - (sizeBytes % blockBytes)) % blockBytes);
   }
-  yield Buffer.alloc(2 * blockBytes);
+  if (isLast) yield Buffer.alloc(2 * blockBytes);
 }
 
 /** A `start` is followed by the data of that entry and an `end`. The reader must stop at `invalid` or `foreign`. */

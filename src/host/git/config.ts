@@ -23,10 +23,16 @@ export interface Reading {
   readonly shares: readonly ShareSpec[];
   readonly sources: Set<string>;
   readonly files: Map<string, string | Buffer>;
+  /** Where the guest keeps the files, if not with those of its shares. */
+  readonly directory?: string;
   hasFailed: boolean;
 }
 
-export function listSettings(gitDirectory: string, checkout: string, reading: Reading): Settings {
+export function listSettings(
+  gitDirectory: string,
+  checkout: string,
+  reading: Omit<Reading, 'shares' | 'files'>,
+): Settings {
   const { env, sources } = reading;
   // Git takes its working directory for the working tree, unless the repository is bare or names another.
   const location = ['-C', existsSync(`${checkout}/`) ? checkout : '/', `--git-dir=${gitDirectory}`];

@@ -5,16 +5,19 @@ export type Env = { readonly [name: string]: string | undefined };
 
 const maxOutputBytes = 256 * 1024 * 1024;
 
+/** Git before 2.36 would take `false` for the name of a program. */
+export const safeOptions = ['--no-pager', '-c', 'core.fsmonitor='];
+/** A partial clone would fetch a missing object with a command from its configuration. */
+export const safeVariables = { GIT_ALLOW_PROTOCOL: '', GIT_NO_LAZY_FETCH: '1' };
+
 /**
  * Returns the output, which is empty on a host without Git, or null if Git fails. The command may only read names and
  * settings: one that compares or writes the contents of files, such as `status`, would run the repository's filters.
  */
 export function runGit(args: readonly string[], env: Env, timeoutMs = 5000): string | null {
-  // Git before 2.36 would take `false` for the name of a program.
-  const { status, stdout, error } = spawnSync('git', ['--no-pager', '-c', 'core.fsmonitor=', ...args], {
+  const { status, stdout, error } = spawnSync('git', [...safeOptions, ...args], {
     cwd: '/',
-    // A partial clone would fetch a missing object with a command from its configuration.
-    env: { ...env, GIT_ALLOW_PROTOCOL: '', PATH: process.env['PATH'] },
+    env: { ...env, ...safeVariables, PATH: process.env['PATH'] },
     encoding: 'utf8',
     timeout: timeoutMs,
     maxBuffer: maxOutputBytes,

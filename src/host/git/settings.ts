@@ -1,6 +1,8 @@
 // Builds the files that give Git in a node the settings of the host, for each shared repository and worktree.
 import { createHash } from 'node:crypto';
 import { dirname, join, relative, resolve } from 'node:path';
+import { type Checkout, guestFiles } from '../../core/checkouts/model.ts';
+import { escapeBytes, type GuestFile } from '../../core/shares/upkeep.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import { configText, isInclude, listSettings, type Reading, readSource, type Settings } from './config.ts';
 import { readWorktreeRecords } from './directories.ts';
@@ -68,6 +70,20 @@ export function readGitFiles(
   reading.files.set('config', config);
   const value = [...reading.files].map(([name, contents]) => ({ name, contents: Buffer.from(contents) }));
   return { value, sources: [...reading.sources], hasFailed: reading.hasFailed };
+}
+
+/** The copy lacks the repository's own configuration, so its values count as included. It has no hooks or filters. */
+export function readCheckoutSettings(checkout: Checkout, gitDirectory: string, env: Env): readonly GuestFile[] {
+  const [shares, files] = [[{ ...checkout, readonly: false }], new Map<string, string | Buffer>()];
+  const { settings: directory } = guestFiles(checkout.guest);
+  const reading: Reading = { env: gitEnvironment(env), shares, sources: new Set(), files, directory, hasFailed: false };
+  const settings = listSettings(gitDirectory, checkout.host, reading)
+    ?.filter(({ key }) => !/^(?:hook\.|filter\.|core\.(?:hookspath|ignorecase)$)/u.test(key))
+    .map((each) => (each.scope === 'local' ? { ...each, scope: 'included' as const } : each));
+  // Git may have failed only because the host was busy.
+  if (settings === undefined) return [];
+  files.set('settings', configText(translate('host', settings, reading, guestDirRules(checkout.host, shares))));
+  return [...files].map(([name, text]) => ({ name, contents: escapeBytes(Buffer.from(text).toString('latin1')) }));
 }
 
 /** Git in a node must ignore its `guest_dirs`. It cannot remove a mount point, and the host lacks the files that it would add. */

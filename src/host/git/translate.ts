@@ -47,7 +47,7 @@ export function translate(name: string, settings: Settings, reading: Reading, ig
   if (settings === null) return refuse('Git on the host cannot read its configuration. Run git config --list there');
   const addFile: Translation['addFile'] = (suffix, contents) => {
     reading.files.set(`${name}.${suffix}`, contents);
-    return `${settingsDirectory}/${name}.${suffix}`;
+    return `${reading.directory ?? settingsDirectory}/${name}.${suffix}`;
   };
   const last = new Map(settings.map((setting) => [setting.key, setting]));
   const translation = { settings, last, reading, result: new Map<string, string>(), addFile };

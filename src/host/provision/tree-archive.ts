@@ -87,7 +87,7 @@ function* tarEntries({ tree, root, entries }: Listing): Generator<TarEntry> {
 }
 
 /** Yields the last chunk only after `source` has ended, so that a stream that fails is always incomplete. */
-async function* inEqualChunks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* inEqualChunks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let chunk = Buffer.allocUnsafe(payloadChunkBytes);
   let filled = 0;
   for await (const piece of source) {

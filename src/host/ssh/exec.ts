@@ -91,6 +91,8 @@ export function captureInGuest(
     ...(deps.terminal.stdin || run.stdin !== undefined ? {} : { inheritsStdin: true }),
     ...(typeof run.stdin === 'object' && { stdin: run.stdin }),
     ...(run.finalInput && { keepsStdinOpen: true, finalInput: run.finalInput }),
+    ...(run.stdinStream && { keepsStdinOpen: true, stdinStream: run.stdinStream }),
+    ...(run.onBytes && { onStdoutBytes: run.onBytes }),
     signal,
     onOutput,
   };
@@ -322,8 +324,14 @@ export async function runSsh(deps: GuestDependencies, request: ProgramRequest): 
 /** Like `runSsh`, but streams the output. */
 export function relaySsh(deps: GuestDependencies, request: RelayRequest): Promise<Result<number>> {
   const filter = dropUntil(startupMarkerLine);
+  const { onStdoutBytes: onBytes } = request;
+  const onStdoutBytes = async (chunk: Uint8Array): Promise<void> => {
+    const bytes = filter.push(chunk);
+    if (bytes.length > 0) await onBytes?.(bytes);
+  };
   return deps.programs.relay({
     ...request,
+    ...(onBytes && { onStdoutBytes }),
     async onOutput({ from, text: chunk }) {
       const text = from === 'stdout' ? filter.push(Buffer.from(chunk)).toString() : chunk;
       if (text !== '') await request.onOutput({ from, text });

@@ -18,7 +18,7 @@ export const rehearsalMarker = labFile(labPaths.rehearsalMarker);
 
 export const acceptedAccess = labFile(labPaths.acceptedAccess);
 
-function labFile(name: string): LabFile {
+export function labFile(name: string): LabFile {
   return {
     async read(home) {
       const path = join(home, name);

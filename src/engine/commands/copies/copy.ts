@@ -120,7 +120,7 @@ async function destroyUnused(
 ): Promise<Result<unknown>> {
   const precondition = (state: LabState): Result<unknown> =>
     isUnfinishedCopy(state) ? ok(undefined) : authorizeCopy(state, labName(ports));
-  const request = { ...stateRequest(null, options), deletePersistent: command === 'destroy' };
+  const request = { ...stateRequest(null, options), deletePersistent: command === 'destroy', discardsWork: true };
   const change = { command, request, confirm: null, precondition };
   const events = { emit: () => undefined };
   return requireComplete(command, await runLifecycleCommand({ ...ports, events }, change));

@@ -10,6 +10,7 @@ import type { OperationReport } from '../../../core/report/reports.ts';
 import { formatSize } from '../../../core/spec/units.ts';
 import { isPersistentDisk, type LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
+import { WorkGuard } from '../../checkouts/work.ts';
 import { isDiskTruncated, readModificationTimes } from '../../inspect/disks.ts';
 import type { Preview } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -43,6 +44,7 @@ export function previewDiskImport(ports: EnginePorts, request: DiskImportRequest
 
 function importChange(ports: EnginePorts, request: DiskImportRequest): DiskChange {
   const { node, path, file, yes, signal } = request;
+  const guard = new WorkGuard(ports, { command: 'disk import', yes, signal });
   return {
     command: 'disk import',
     node,
@@ -50,7 +52,7 @@ function importChange(ports: EnginePorts, request: DiskImportRequest): DiskChang
     yes,
     signal,
     reportedAction: 'disk_imported',
-    review: (state) => reviewImport(ports, state, request),
+    review: (state) => reviewImport(ports, state, request, guard),
     // The file may have changed since an interrupted run, and repeating an import is harmless.
     isSameChange: () => false,
     alreadyDoneReason: null,
@@ -82,6 +84,7 @@ async function reviewImport(
   ports: EnginePorts,
   state: LabState,
   request: DiskImportRequest,
+  guard: WorkGuard,
 ): Promise<Result<ReviewedChange>> {
   const { path, file } = request;
   const authorized = authorizeImport(state, request);
@@ -90,7 +93,8 @@ async function reviewImport(
   const { record, diskUuid } = target;
   const disk = { record, spec: { path }, diskUuid };
   const idle = await requireDiskIdle(ports, state, { ...disk, doing: 'replace its contents' });
-  if (!idle.ok) return idle;
+  const guarded = idle.ok ? await guard.check(diskUuid === null ? [record] : []) : idle;
+  if (!guarded.ok) return guarded;
   // The import carries the snapshots over, which would hide that they are incomplete.
   const diskFile = ports.layout.absolute(target.file);
   if (await isDiskTruncated(ports, diskFile, record)) {
@@ -118,6 +122,7 @@ async function reviewImport(
       `  deletes  its current contents, ${written}`,
       `  writes   ${file}, ${format}, ${displaySize(sizeBytes)}`,
       `  keeps    ${snapshots.length === 0 ? '' : `its snapshots (${snapshots.join(', ')}) and `}every other disk`,
+      ...guard.lines,
     ];
   };
   return ok({ node: record.name, actions: [action], details: action, describe });

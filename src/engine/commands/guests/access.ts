@@ -16,6 +16,7 @@ import type { VmTarget } from '../../../ports/backend.ts';
 import type { GuestTarget } from '../../../ports/guest.ts';
 import type { SshConfigFiles } from '../../../ports/host.ts';
 import type { Layout, StateStore } from '../../../ports/state.ts';
+import { sendGitSettings } from '../../checkouts/copy.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../../inspect/state.ts';
 import { observeNodes, observePatiently, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
 import { sshEndpoint, vmTarget } from '../../runtime/context.ts';
@@ -104,7 +105,10 @@ async function sessionEndpoint(
 ): Promise<Result<GuestTarget>> {
   const target = sshEndpoint(record);
   const applied = lab.applied[record.name];
-  if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0)) return target;
+  const checkout = record.spec.checkouts?.[0]?.guest;
+  if (!target.ok || (applied?.sessions === undefined && record.spec.shares.length === 0 && checkout === undefined))
+    return target;
+  await sendGitSettings({ ports, record, signal });
   const { findWorkdirShares } = await import('../../shares/inspect.ts');
   const { prepareShares } = await import('../../shares/upkeep.ts');
   const unprotected = await prepareShares(ports, record, { occasion: 'command', signal });
@@ -114,7 +118,12 @@ async function sessionEndpoint(
     ...(hasAutoPorts(applied) && { autoPorts: activeForwards(record).map(parseForward) }),
     workdirs: await findWorkdirShares(ports, record, applied),
   };
-  return ok({ ...target.value, ...(unprotected && { unprotected }), ...(sessions && { sessions }) });
+  return ok({
+    ...target.value,
+    ...(checkout !== undefined && { checkout }),
+    ...(unprotected && { unprotected }),
+    ...(sessions && { sessions }),
+  });
 }
 
 /**

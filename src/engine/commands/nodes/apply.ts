@@ -14,7 +14,7 @@ import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../co
 import { hasChange } from '../../../core/plan/changes.ts';
 import { unusedDiskWarnings } from '../../../core/plan/effects.ts';
 import { mustResume } from '../../../core/plan/refusals.ts';
-import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
+import { affectedByPlan, erasedNodes } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import { droppedOverrideNotices, recordImageOverride } from '../../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
@@ -36,6 +36,8 @@ import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from 
 import type { Assessment } from '../../assess/host.ts';
 import { type Review, type Probing, type NodeNeed, recordWithPendingResize } from '../../assess/needs.ts';
 import { assessedReport } from '../../assess/outcome.ts';
+import { requireCopyable } from '../../checkouts/copy.ts';
+import { WorkGuard } from '../../checkouts/work.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbes } from '../../inspect/guests.ts';
 import { findDiskFailures } from '../../inspect/mounts.ts';
@@ -111,19 +113,29 @@ function planMutation(
   probes: GuestProbes,
 ): Mutation<ReviewedPlan, PreparedPlan, LabState | null> {
   const { command, signal } = request;
+  const guard = new WorkGuard(ports, request);
   return {
     command,
     lock: { command, signal },
-    review(labState, confirmedHash) {
+    async review(labState, confirmedHash) {
       const reviewed = reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState);
+      if (!reviewed.ok) return reviewed;
+      const guarded = await guard.check(erasedNodes(labState, reviewed.value.grants));
+      if (!guarded.ok) return guarded;
       const { mayAffect } = request;
-      if (!reviewed.ok || mayAffect === undefined) return reviewed;
+      if (mayAffect === undefined) return reviewed;
       const isAllowed = affectedByPlan(reviewed.value).every((uuid) => mayAffect.includes(uuid));
       return isAllowed ? reviewed : fail(failure('state_stale', { version: labState?.version ?? 0 }));
     },
     prepare: async (reviewed, lock) => {
       const steps = await checkPlannedSteps(ports, request, reviewed);
       if (!steps.ok) return steps;
+      const created = reviewed.plan.nodes.filter(({ action }) => action === 'create' || command === 'recreate');
+      const copyable = await requireCopyable(
+        ports,
+        created.flatMap(({ desired }) => desired?.spec ?? []),
+      );
+      if (!copyable.ok) return copyable;
       return lock.isHeld ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal });
     },
     finishIfNoop: async (prepared, current) => {
@@ -137,7 +149,7 @@ function planMutation(
         ? {
             question: async (reviewed) =>
               command === 'recreate'
-                ? await recreateQuestion(ports, request, reviewed)
+                ? guard.addTo(await recreateQuestion(ports, request, reviewed))
                 : resetQuestion(request, reviewed),
             fingerprint: ({ plan }) => planFingerprint(plan),
           }
@@ -305,6 +317,11 @@ async function execute(
   for (const node of prepared.plan.nodes) {
     if (request.command !== 'resize' && hasChange(node, 'internet_opened'))
       ports.events.emit({ kind: 'warning', node: node.name, warning: warning('node_opened', {}) });
+    if (request.command !== 'recreate' && hasChange(node, 'checkout_moved'))
+      ports.events.emit({
+        kind: 'note',
+        text: `${node.name}: keeps the files of its private checkout. Only recreate makes a new copy`,
+      });
   }
   for (const unused of request.deletePersistent ? [] : unusedDiskWarnings(before, prepared.plan.nodes))
     ports.events.emit({ kind: 'warning', node: null, warning: unused });

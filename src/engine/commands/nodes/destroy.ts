@@ -3,10 +3,12 @@ import { confirmedCommandLine } from '../../../core/command-line.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { destructionLines, type LastWritten } from '../../../core/plan/describe.ts';
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
+import { erasedNodes } from '../../../core/plan/discarded-data.ts';
 import { destructionHash } from '../../../core/plan/hash.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { withPersistenceOf } from '../../../core/state/disks.ts';
 import type { Confirmation } from '../../../ports/host.ts';
+import { WorkGuard } from '../../checkouts/work.ts';
 import { readModificationTimes } from '../../inspect/disks.ts';
 import { preferOrphanFailure, requireCurrentState } from '../../inspect/orphans.ts';
 import { expectedAnswer } from '../../runtime/confirmation.ts';
@@ -43,6 +45,8 @@ export interface DestructionPreview {
   readonly planHash: string;
   readonly destruction: Destruction;
   readonly lastWritten: LastWritten;
+  /** Describes the work that exists only in private checkouts. */
+  readonly work: readonly string[];
 }
 
 /** Implements `--dry-run`: runs the command's checks and lists what it would delete. Takes no lock. */
@@ -59,9 +63,17 @@ export async function previewDestruction(
   if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
   const assessed = await previewNeeds(ports, change, { state: labState, grants: grants.value });
   if (!assessed.ok) return assessed;
+  const guard = new WorkGuard(ports, { ...change.request, command: change.command });
+  const guarded = await guard.check(erasedNodes(labState, grants.value));
+  if (!guarded.ok) return guarded;
   const destruction = planDestruction(labState, grants.value);
   const planHash = destructionHash(destruction, ports.identifiers.sha256);
-  return ok({ planHash, destruction, lastWritten: await readModificationTimes(ports, diskFiles(destruction)) });
+  return ok({
+    planHash,
+    destruction,
+    lastWritten: await readModificationTimes(ports, diskFiles(destruction)),
+    work: guard.lines,
+  });
 }
 
 function promptBuilder(ports: EnginePorts, command: DestroyCommand, request: StateRequest) {

@@ -8,6 +8,7 @@ import { withKeptClock } from '../../../core/guest/wake.ts';
 import type { Authorized, Grant } from '../../../core/plan/actions.ts';
 import { authorizeState, type StateCommand } from '../../../core/plan/authorize-state.ts';
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
+import { erasedNodes } from '../../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../../core/plan/hash.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
@@ -19,6 +20,7 @@ import { reportIfNoop, assess, executeAssessment } from '../../assess/assessment
 import type { Assessment } from '../../assess/host.ts';
 import { decideNeeds, type Review, type NodeNeed, type Need } from '../../assess/needs.ts';
 import { assessedReport } from '../../assess/outcome.ts';
+import { WorkGuard } from '../../checkouts/work.ts';
 import { checkLabContents } from '../../inspect/lab-contents.ts';
 import { requireMountedDisks } from '../../inspect/mounts.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
@@ -63,17 +65,19 @@ export async function runLifecycleCommand(
   if (!state.ok) return state;
   if (state.value === null) return runWithoutState(ports, change);
   const initial = state.value;
+  const guard = new WorkGuard(ports, { ...request, command });
   const mutation: Mutation<ReviewedLifecycleChange, PreparedLifecycleChange> = {
     command,
     lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
-    review: (stored, confirmedHash) => {
+    review: async (stored, confirmedHash) => {
       const allowed = change.precondition?.(stored);
       if (allowed?.ok === false) return allowed;
       const labState = withPersistenceOf(stored, request.manifestNodes);
       const grants = reviewLifecycleCommand(ports, change, labState);
-      return grants.ok
-        ? ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan })
-        : grants;
+      if (!grants.ok) return grants;
+      const guarded = await guard.check(erasedNodes(labState, grants.value));
+      if (!guarded.ok) return guarded;
+      return ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan });
     },
     prepare: (reviewed) => prepare(ports, change, reviewed),
     finishIfNoop: (prepared, current) => reportIfNoop(ports, prepared, current),
@@ -81,7 +85,7 @@ export async function runLifecycleCommand(
       confirm === null || request.yes
         ? null
         : {
-            question: confirm,
+            question: async (reviewed) => guard.addTo(await confirm(reviewed)),
             fingerprint: ({ state: labState, grants }) =>
               destructionFingerprint(ports, change, planDestruction(labState, grants)),
           },

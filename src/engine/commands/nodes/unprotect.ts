@@ -7,7 +7,7 @@ import { fail, failure, ok, type Result, usageError } from '../../../core/errors
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { hashSpec, type NodeSpec } from '../../../core/spec/spec.ts';
 import { persistentDisks } from '../../../core/state/disks.ts';
-import { type LabState, recordEvent, type RetainedDisk } from '../../../core/state/model.ts';
+import { type LabState, type NodeRecord, recordEvent, type RetainedDisk } from '../../../core/state/model.ts';
 import { updateNode } from '../../../core/state/nodes.ts';
 import { withOutputs } from '../../../core/state/resources.ts';
 import { requireConfirmation } from '../../runtime/confirmation.ts';
@@ -29,7 +29,10 @@ export async function unprotect(
   return withLock(ports, { command, signal }, async (session) => {
     const { nodes, lab } = session.state;
     const names = selected.value ?? Object.values(nodes).map(({ name }) => name);
-    const unprotected = names.filter((name) => lab?.applied[name]?.protect === true || protectedNodes.includes(name));
+    const unprotected = names.filter(
+      (name) =>
+        lab?.applied[name]?.protect === true || protectedNodes.includes(name) || lab?.applied[name]?.spec.checkouts,
+    );
     const at = ports.clock.now();
     const committed = await session.commit((current) =>
       unprotected.reduce((next, node) => removeProtection(next, node, at), current),
@@ -46,7 +49,16 @@ function removeProtection(state: LabState, node: NodeName, at: Instant): LabStat
   // The event also tells `destroy` and `purge` to disregard the manifest's `vm_protect`.
   const kind = 'node.unprotected';
   const key = `${state.version}/${node}/${kind}`;
-  return recordEvent(changed, { key, at, kind, node, operationId: null, text: 'protection removed' });
+  const giveUpWork = (record: NodeRecord): NodeRecord =>
+    record.spec.checkouts ? { ...record, vm: withOutputs(record.vm, { workUnprotected: true }) } : record;
+  return recordEvent(updateNode(node, giveUpWork)(changed), {
+    key,
+    at,
+    kind,
+    node,
+    operationId: null,
+    text: 'protection removed',
+  });
 }
 
 /** Returns the node if its disk was persistent. */

@@ -26,6 +26,7 @@ import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
+import { WorkGuard } from '../../checkouts/work.ts';
 import { asMemoryFailure, findShareLoadProblem } from '../../shares/saved-memory.ts';
 import { requireVms } from '../../inspect/vms.ts';
 import { requireMountedDisks } from '../../inspect/mounts.ts';
@@ -80,9 +81,27 @@ function restoreMutation(
       return fail(...authorized.failures.map((each) => withRestoreOfIntact(each, request)));
     },
     prepare: (reviewed) => prepare(ports, reviewed),
-    prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
+    prompt: snapshotPrompt(ports, command, request, {
+      describe: (reviewed) => restoreLines(reviewed.state, reviewed),
+      notes: ({ grants }) => checkoutLines(ports, grants, signal),
+    }),
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
+}
+
+/** A restore is how a user undoes a task, so its work is only listed. A share keeps what the task has written. */
+async function checkoutLines(
+  ports: EnginePorts,
+  grants: readonly RestoreGrant[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const records = grants.map(({ record }) => record);
+  const guard = new WorkGuard(ports, { command, yes: false, signal });
+  await guard.check(records);
+  const shares = records.flatMap(({ name, spec }) =>
+    spec.shares.filter(({ readonly }) => !readonly).map(({ host }) => `${name}: the share ${host} is not rewound`),
+  );
+  return [...guard.lines, ...shares];
 }
 
 function withRestoreOfIntact(refusal: Failure, request: RestoreSnapshotRequest): Failure {
@@ -98,6 +117,8 @@ async function execute(
 ): Promise<Result<OperationReport>> {
   const stored = await storeBaseImages(ports, findings);
   if (!stored.ok) return markNothingChanged(stored);
+  for (const text of request.yes ? await checkoutLines(ports, grants, request.signal) : [])
+    ports.events.emit({ kind: 'note', text });
   for (const { record } of grants.filter((grant) => rewoundShares(grant) !== null))
     ports.events.emit({
       kind: 'warning',

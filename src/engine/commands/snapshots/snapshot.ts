@@ -85,7 +85,7 @@ function deletionMutation(
       if (truncated.length > 0) return fail(...truncated);
       return ok({ snapshot, grants, paused: snapshot.complete ? [] : findPaused(grants, evidence.value) });
     },
-    prompt: snapshotPrompt(ports, command, request, ({ snapshot }) => deletionLines(snapshot)),
+    prompt: snapshotPrompt(ports, command, request, { describe: ({ snapshot }) => deletionLines(snapshot) }),
     execute: ({ snapshot, grants, paused }, session) =>
       executeSnapshotWork(
         ports,
@@ -120,17 +120,19 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
   ports: EnginePorts,
   command: 'snapshot restore' | 'snapshot delete',
   request: RestoreSnapshotRequest,
-  describe: (reviewed: Reviewed) => readonly string[],
+  {
+    describe,
+    notes,
+  }: { describe: (each: Reviewed) => readonly string[]; notes?: (each: Reviewed) => Promise<string[]> },
 ): Mutation<Reviewed, unknown>['prompt'] {
   if (request.yes) return null;
   return {
-    question: (reviewed) =>
-      Promise.resolve({
-        command,
-        lines: describe(reviewed),
-        expected: request.name,
-        nonInteractiveCommand: confirmedCommandLine(command, request),
-      }),
+    question: async (reviewed) => ({
+      command,
+      lines: [...describe(reviewed), ...((await notes?.(reviewed)) ?? [])],
+      expected: request.name,
+      nonInteractiveCommand: confirmedCommandLine(command, request),
+    }),
     fingerprint: (reviewed) => {
       const { createdAt, nodes } = reviewed.snapshot;
       const details = { createdAt, lines: describe(reviewed) };

@@ -29,6 +29,7 @@ import { activeForwards, formatForward, nonCurrentInstances, recordedState } fro
 import { resizeProgress } from '../../../core/state/resize.ts';
 import type { Warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
+import { findWork } from '../../checkouts/work.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import type { GuestProbeOptions } from '../../inspect/guests.ts';
 import { forwardCondition, forwardWarnings, sessionForwards } from '../../inspect/forwards.ts';
@@ -216,6 +217,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
   const discrepancy = isPausedByFault ? null : describeDiscrepancy(record, evidence, details);
   const ofSessions = evidence.kind === 'running' ? await sessionForwards(ports, state?.lab, record.name) : [];
   const polled = polledShares(record, ports.resources);
+  const checkouts = await findWork({ ports, record });
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -235,6 +237,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
       sessionPorts: ofSessions.map(({ guestAddress: _, ...each }) => formatForward(each)),
     }),
     shares: spec.shares,
+    ...(checkouts.length > 0 && { checkouts }),
     ...(polled.length > 0 && { polledShares: polled }),
     ...(isClosed && { ...accessOf(spec), internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,

@@ -1,0 +1,74 @@
+# shellcheck shell=dash
+# Puts the copy of a private checkout in its place. src/engine/checkouts/copy.ts calls these functions as root.
+# Their common arguments are MARKER INSTANCE USER PATH PLACE SETTINGS. The copy lies at PLACE, to which PATH leads.
+# MARKER holds the ID of the instance once the copy is complete. MARKER.placing exists from just before the rename.
+# Global GIT_SETTINGS: the directory that write_git_settings fills.
+
+locked() { { umask 022 && flock 8 && "$@"; } 8>/run/paddock-checkout.lock; }
+
+# prepare_checkout COMMON... GUEST_DIR...: prints `stage DIRECTORY` if the guest needs a copy, which goes there.
+prepare_checkout() {
+  local marker="$1" instance="$2" user="$3" place="$5" stage owner
+  # A root disk from an image has the marker of another instance.
+  if [ -s "$marker" ] && read -r owner <"$marker" && [ "$owner" = "$instance" ]; then return 0; fi
+  rm -f "$marker"
+  if [ -s "$marker.placing" ] && read -r owner stage <"$marker.placing" && [ "$owner" = "$instance" ] && [ ! -e "$stage" ]; then
+    finish_checkout "$@"
+    return
+  fi
+  rm -f "$marker.placing" && rm -rf "$place".paddock-partial-* && make_directory "${place%/*}" "$user" /dev/null || return
+  is_local "${place%/*}/" || { echo "${place%/*}/ is not on a disk of the node" >&2 && return 1; }
+  stage=$(mktemp -d "$place.paddock-partial-XXXXXX") && chown "$user:" "$stage" && chmod 755 "$stage" && printf 'stage %s\n' "$stage"
+}
+
+# place_checkout COMMON... STAGE GUEST_DIR...
+place_checkout() {
+  local marker="$1" instance="$2" user="$3" path="$4" place="$5" settings="$6" stage="$7"
+  shift 7
+  mkdir -p "${marker%/*}" && set_aside "$place" && printf '%s %s\n' "$instance" "$stage" >"$marker.placing" || return
+  sync -f "$stage" "$marker.placing" && mv "$stage" "$place" || return
+  finish_checkout "$marker" "$instance" "$user" "$path" "$place" "$settings" "$@"
+}
+
+# finish_checkout COMMON... GUEST_DIR...: safe to repeat.
+finish_checkout() {
+  local marker="$1" instance="$2" user="$3" path="$4" place="$5" settings="$6" name pattern
+  shift 6
+  if [ "$path" != "$place" ] && [ "$(readlink "$path")" != "$place" ]; then
+    mkdir -p "${path%/*}/" && set_aside "$path" && ln -s "$place" "$path" || return
+  fi
+  for name; do take_guest_dir "$user" "$GUEST_DIRS$path/$name" "$place/$name" || return; done
+  # In a clone, the parent was closed to keep a worktree from looking shared.
+  case ${place%/*} in /*/*) if [ "$(ls -A "${place%/*}")" = "${place##*/}" ] && [ ! -k "${place%/*}" ]; then chown "$user:" "${place%/*}"; fi ;; esac
+  # The settings of a share that this checkout replaces may stand in for hooks. The upkeep writes those of other shares again.
+  rm -f "$GIT_SETTINGS/config" "$GIT_SETTINGS"/.[0-9a-f]*
+  pattern=$(readlink -f "$place" | sed 's/[*?[\\]/\\&/g; s/["\\]/\\&/g')
+  printf '\n[includeIf "gitdir:%s/"]\n\tpath = %s/settings\n' "$pattern" "$settings" >>/etc/gitconfig || return
+  printf '%s\n' "$instance" >"$marker" && sync -f "$marker" && rm "$marker.placing"
+}
+
+# take_guest_dir USER STORE TARGET: moves a directory of `guest_dirs` from its store into the copy.
+take_guest_dir() {
+  local user="$1" store="$2" target="$3"
+  if [ ! -d "$store" ] || [ -e "$store$RELEASED_SUFFIX" ] || [ -L "$target" ] || [ -f "$target" ]; then return 0; fi
+  if [ -d "$target" ]; then cp -a "$target/." "$store/" && rm -r "$target" || return; fi
+  make_directory "${target%/*}" "$user" /dev/null && mv "$store" "$target"
+}
+
+# set_aside PATH: frees a path, and prints `moved PATH` if that had files.
+set_aside() {
+  local aside
+  [ -e "$1" ] || [ -L "$1" ] || return 0
+  aside=$(mktemp -u "$1.paddock-XXXXXX") && mv "$1" "$aside" || return
+  # These are the placeholders of worktrees.
+  find "$aside" -xdev -type f -name .git -size 0 -exec rm {} + 2>/dev/null
+  find "$aside" -xdev -depth -type d -exec rmdir {} + 2>/dev/null
+  [ ! -e "$aside" ] || printf 'moved %s\n' "$aside"
+}
+
+# write_settings DIRECTORY DIGEST [NAME CONTENTS]...
+write_settings() {
+  GIT_SETTINGS=$1
+  shift
+  write_git_settings "$@"
+}

@@ -1,0 +1,29 @@
+// Errors about private checkouts.
+import type { NodeName } from '../base/primitives.ts';
+import { type CheckoutWork, describeWork } from '../checkouts/work.ts';
+import { defineError } from './classes.ts';
+
+export const checkoutTexts = {
+  /** `problem` follows the path. */
+  checkout_unusable: defineError<{ path: string; problem: string }>({
+    class: 'conflict',
+    message: (f) => `a node cannot get a private copy of the checkout, because ${f.path} ${f.problem}`,
+    explanation:
+      'A private checkout needs the top directory of a Git checkout, without an unfinished merge or rebase, and without filtered files such as those of Git LFS.',
+  }),
+  checkout_not_copied: defineError<{ node: NodeName; problem: string }>({
+    class: 'runtime',
+    left: 'known',
+    message: (f) => `node ${f.node}: its private checkout was not copied: ${f.problem}`,
+    next: (f) => [['up', f.node]],
+    explanation: 'The guest did not receive its checkout. Fix the cause, and up makes the copy again.',
+  }),
+  work_not_fetched: defineError<{ node: NodeName; command: string; work: CheckoutWork }>({
+    class: 'conflict',
+    message: ({ node, command, work }, run) =>
+      `${node}: ${command} would delete work that exists only in its checkout ${work.path}: ${describeWork(work).join('; ')}. To keep it, run ${work.isStopped ? `${run(['start', node])} && ` : ''}${work.fetchCommand}. To give it up, run ${run(['unprotect', node])}`,
+    explanation:
+      'The node has commits, stashes or changed files that no reference or file of the host has, or Paddock cannot tell. Fetch them, confirm on a terminal without --yes, or run unprotect.',
+    commands: ['status', 'unprotect'],
+  }),
+};

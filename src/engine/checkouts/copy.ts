@@ -1,0 +1,118 @@
+// Gives a guest its private checkouts and their Git settings. The guest's own marker shows whether it has a checkout.
+import { type Checkout, findOverlap, guestFiles, knownCheckouts } from '../../core/checkouts/model.ts';
+import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { compactScript } from '../../core/guest/scripts.ts';
+import { remoteCommand } from '../../core/guest/ssh.ts';
+import type { NodeSpec } from '../../core/spec/spec.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { instanceIdOf } from '../../core/state/origin.ts';
+import type { CaptureRequest } from '../../ports/guest.ts';
+import { getNodeRecord, guestTarget, type NodeContext } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+import type { RecordUpdate } from '../runtime/step-runner.ts';
+
+const [defaultTimeoutMs, copyTimeoutMs] = [30_000, 3_600_000];
+const maxOutputLength = 4 * 2 ** 20;
+
+export interface GuestSession {
+  readonly ports: EnginePorts;
+  readonly record: NodeRecord;
+  readonly signal?: AbortSignal;
+  /** The default is short, because `status` and sessions must not hang on a stuck guest. */
+  readonly timeoutMs?: number;
+}
+
+/** Fails if a new node with one of these specs could not get its checkouts. */
+export async function requireCopyable(ports: EnginePorts, specs: readonly NodeSpec[]): Promise<Result<unknown>> {
+  const checks = specs.flatMap((spec) =>
+    knownCheckouts(spec).map(async (checkout) => {
+      const other = findOverlap(spec, checkout);
+      if (other === undefined) return ports.checkouts.check(checkout);
+      const problem = `would overlap ${other} in the node ${spec.name}. Give one of them another guest path`;
+      return fail(failure('checkout_unusable', { path: checkout.host, problem }));
+    }),
+  );
+  return all(await Promise.all(checks));
+}
+
+/** Copies the checkouts that the guest lacks. A copy appears at its path only when it is whole. */
+export async function copyCheckouts(context: NodeContext, recordUpdate: RecordUpdate): Promise<Result<unknown>> {
+  const session = { ...context, record: getNodeRecord(context), timeoutMs: copyTimeoutMs };
+  const { ports, record, timeoutMs } = session;
+  const { name: node, labSettings } = record;
+  for (const checkout of knownCheckouts(record.spec)) {
+    const { guest, samePath = guest, guestDirs = [] } = checkout;
+    const { marker, settings } = guestFiles(guest);
+    const words = [marker, instanceIdOf(record), labSettings.envelope.user, guest, samePath, settings];
+    const prepared = await runAsRoot(session, ['prepare_checkout', ...words, ...guestDirs]);
+    if (!prepared.ok) return prepared;
+    const stage = /^stage (.*)$/mu.exec(prepared.value)?.[1];
+    if (stage === undefined) continue;
+    const begun = await recordUpdate({ outputs: { checkoutsDue: null } });
+    ports.events.emit({ kind: 'waiting', node, what: `the copy of ${checkout.host}`, timeoutMs });
+    const sent = begun.ok ? await unpack(session, checkout, stage) : begun;
+    const placed = sent.ok ? await runAsRoot(session, ['place_checkout', ...words, stage, ...guestDirs]) : sent;
+    if (!placed.ok) return placed;
+    for (const [, path = ''] of placed.value.matchAll(/^moved (.*)$/gmu))
+      ports.events.emit({ kind: 'note', text: `${node}: moved earlier files to ${sanitizeGuestMessage(path)}` });
+  }
+  await sendGitSettings(session);
+  return ok(null);
+}
+
+async function unpack(session: GuestSession, checkout: Checkout, stage: string): Promise<Result<unknown>> {
+  const unsent: Failure[] = [];
+  async function* input(): AsyncGenerator<Uint8Array | 'end'> {
+    for await (const chunk of session.ports.checkouts.pack(checkout)) {
+      if (chunk.ok) yield chunk.value;
+      else unsent.push(...chunk.failures.map((each) => ({ ...each, left: 'known' as const })));
+    }
+    yield 'end';
+  }
+  const command = ['sh', '-c', 'tar -xf - -C "$0" && cat >/dev/null', stage];
+  const unpacked = await askGuest(session, { command, stdinStream: input() });
+  // tar takes an input that ends between two files for a whole archive.
+  return unsent.length > 0 && session.signal?.aborted !== true ? fail(...unsent) : unpacked;
+}
+
+/** Does nothing if the guest has these settings. A failure is left to the next command. */
+export async function sendGitSettings(session: GuestSession): Promise<void> {
+  const { ports, record } = session;
+  for (const checkout of knownCheckouts(record.spec)) {
+    const files = (await ports.checkouts.readSettings(checkout)).flatMap(({ name, contents }) => [name, contents]);
+    const digest = ports.identifiers.sha256(JSON.stringify(files));
+    const { id, settings } = guestFiles(checkout.guest);
+    const send = (): Promise<Result<string>> => runAsRoot(session, ['write_settings', settings, digest, ...files]);
+    // A restore starts another process, and may return the guest to older settings.
+    const stamp = [record.process?.pid, digest].join();
+    if (files.length > 0) await ports.checkouts.sendOnce(`${record.name}.${id}`, stamp, send);
+  }
+}
+
+async function runAsRoot(session: GuestSession, call: readonly string[]): Promise<Result<string>> {
+  const functions = compactScript(await session.ports.guest.readScript('checkout'));
+  const stdin = Buffer.from(`${functions}locked ${remoteCommand(call)} </dev/null\n`);
+  return askGuest(session, { command: ['sudo', '-n', 'sh'], stdin });
+}
+
+/** Runs an internal command, and returns its output if it succeeds. */
+export async function askGuest(
+  { ports, record, signal: caller, timeoutMs = defaultTimeoutMs }: GuestSession,
+  request: Pick<CaptureRequest, 'command' | 'stdin' | 'stdinStream'>,
+): Promise<Result<string>> {
+  const target = guestTarget(record, 'login');
+  if (!target.ok) return target;
+  const output = { stdout: '', stderr: '' };
+  const onOutput: CaptureRequest['onOutput'] = ({ from, text }) => {
+    if (output[from].length <= maxOutputLength) output[from] += text;
+    return Promise.resolve();
+  };
+  const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(caller ? [caller] : [])]);
+  const run = { stdin: 'none', ...request, isInternal: true, signal, onOutput } as const;
+  const status = await ports.guest.capture(target.value, run);
+  if (status.ok && status.value === 0 && output.stdout.length <= maxOutputLength) return ok(output.stdout);
+  if (caller?.aborted === true) return fail(failure('interrupted', { command: 'ssh' }));
+  const problem = sanitizeGuestMessage(output.stderr.split('\n', 1).join()) || 'the guest did not answer';
+  return fail(failure('checkout_not_copied', { node: record.name, problem }));
+}

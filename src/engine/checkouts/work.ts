@@ -1,0 +1,98 @@
+// Finds the work that exists only in the private checkouts of nodes, and keeps a command from deleting it by accident.
+import { guestFiles } from '../../core/checkouts/model.ts';
+import { type CheckoutWork, describeWork, isUnfetched, parseSurvey } from '../../core/checkouts/work.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { compactScript } from '../../core/guest/scripts.ts';
+import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import type { Evidence } from '../../core/recovery/evidence.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import type { Confirmation } from '../../ports/host.ts';
+import { getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
+import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
+import { askGuest, type GuestSession } from './copy.ts';
+
+/** A deletion can wait for a busy guest, because the alternative is a refusal. */
+const deletionTimeoutMs = 300_000;
+
+/** Returns the output of checkout-work.sh, or null if the guest does not answer. */
+async function survey(session: GuestSession, evidence: Evidence): Promise<string | null> {
+  const { ports, record } = session;
+  if (vmRefusals({ record, evidence }, 'login').length > 0) return null;
+  const script = compactScript(await ports.guest.readScript('checkout-work'));
+  const paths = (record.spec.checkouts ?? []).flatMap(({ guest }) => [guest, guestFiles(guest).marker]);
+  const output = await askGuest(session, { command: ['sh', '-c', script, 'paddock', 'survey', ...paths] });
+  return output.ok ? output.value : null;
+}
+
+/** Records the work of a guest that is about to stop. Without an answer, the work stays unknown. */
+export async function workOutputs(context: NodeContext): Promise<{ readonly work?: string }> {
+  const { ports, signal } = context;
+  const record = getNodeRecord(context);
+  if (record.spec.checkouts === undefined) return {};
+  const evidence = await ports.hypervisor.observe(vmTarget(ports.layout, record));
+  const work = await survey({ ports, record, signal }, evidence);
+  return work === null ? {} : { work };
+}
+
+/** Asks a running guest. For a stopped guest, uses the record of its last `stop` or `suspend`. */
+export async function findWork(session: GuestSession): Promise<readonly CheckoutWork[]> {
+  const { ports, record } = session;
+  const { name: node, uuid, spec, vm, guestSetup, phase } = record;
+  if (spec.checkouts === undefined || phase !== 'committed' || guestSetup.outputs.checkoutsDue === true) return [];
+  const evidence = await ports.hypervisor.observe(vmTarget(ports.layout, record));
+  const isStopped = evidence.kind === 'not_running';
+  const outputs = (isStopped ? vm.outputs.work : await survey(session, evidence))?.split(/^checkout\n/mu) ?? [];
+  const unknown = isStopped ? 'the node has not reported it since it last ran' : 'the guest does not answer';
+  const work = spec.checkouts.map((checkout, index) => {
+    const repositories = parseSurvey(outputs[index + 1] ?? `repository .\nunknown ${unknown}`);
+    return ports.checkouts.findUnfetched({ node, uuid, checkout, isDefault: index === 0, isStopped, repositories });
+  });
+  return (await Promise.all(work)).flat();
+}
+
+type Deletion = Pick<StateRequest, 'yes' | 'signal' | 'discardsWork'> & { readonly command: string };
+
+/** Lets a command delete only the work that its question has listed, or that `unprotect` has given up. */
+export class WorkGuard {
+  readonly #ports: EnginePorts;
+  readonly #deletion: Deletion;
+  #listed: string[] | null = null;
+
+  constructor(ports: EnginePorts, deletion: Deletion) {
+    this.#ports = ports;
+    this.#deletion = deletion;
+  }
+
+  /** Describes the work that the first `check` has found. */
+  get lines(): readonly string[] {
+    return this.#listed ?? [];
+  }
+
+  addTo(question: Confirmation | null): Confirmation | null {
+    return question && { ...question, lines: [...question.lines, ...this.lines] };
+  }
+
+  /** Call it before the question, and again under the lock. A task may have done more work in between. */
+  async check(records: readonly NodeRecord[]): Promise<Result<void>> {
+    const { command, yes, signal, discardsWork = false } = this.#deletion;
+    const guarded = records.filter(({ vm }) => !discardsWork && !(yes && vm.outputs.workUnprotected === true));
+    const surveys = guarded.map(async (record) => {
+      const found = await findWork({ ports: this.#ports, record, signal, timeoutMs: deletionTimeoutMs });
+      return found.filter(isUnfetched).map((work) => ({ node: record.name, work }));
+    });
+    const found = (await Promise.all(surveys)).flat();
+    if (signal.aborted && found.length > 0) return fail(failure('interrupted', { command }));
+    this.#listed ??= yes ? [] : found.flatMap(workLines);
+    const refused = found.filter((each) => !workLines(each).every((line) => this.lines.includes(line)));
+    const failures = refused.map((each) => failure('work_not_fetched', { ...each, command }));
+    return failures.length === 0 ? ok(undefined) : fail(...failures);
+  }
+}
+
+function workLines({ node, work }: { readonly node: string; readonly work: CheckoutWork }): readonly string[] {
+  return [
+    `${work.path} of ${node} has work that exists only there`,
+    ...describeWork(work).map((phrase) => `  deletes ${phrase}`),
+    `  to keep it, ${work.isStopped ? 'start the node and ' : ''}run: ${work.fetchCommand}`,
+  ];
+}

@@ -1,0 +1,54 @@
+// Implements the Checkouts port.
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { describePathError } from '../../core/spec/host-tools.ts';
+import { labDirectories } from '../../core/state/paths.ts';
+import type { Checkouts } from '../../ports/checkouts.ts';
+import type { Processes } from '../../ports/host.ts';
+import type { Layout } from '../../ports/state.ts';
+import { errorCode } from '../files/fs.ts';
+import { newScratchPath, removeLeftovers } from '../files/scratch-directory.ts';
+import { readCheckoutSettings } from '../git/settings.ts';
+import { inEqualChunks } from '../provision/tree-archive.ts';
+import { labFile } from '../state/lab-file.ts';
+import { archiveCheckout } from './archive.ts';
+import { findRepositories, type GitHost, hasGit, locate, UnusableCheckout } from './repository.ts';
+import { findUnfetched } from './unfetched.ts';
+
+export function createCheckouts(caller: Omit<GitHost, 'excluded'>, layout: Layout, processes: Processes): Checkouts {
+  const host = { ...caller, excluded: [layout.home, layout.cache] };
+  return {
+    check: (checkout) => findRepositories(host, checkout).then(() => ok(null), toFailure),
+    async *pack(checkout) {
+      const location = { parent: join(layout.cache, 'checkouts'), prefix: '', processes };
+      const scratch = newScratchPath(location);
+      try {
+        await mkdir(scratch, { recursive: true, mode: 0o700 });
+        await removeLeftovers(location);
+        const repositories = await findRepositories(host, checkout);
+        for await (const chunk of inEqualChunks(archiveCheckout(host, repositories, scratch))) yield ok(chunk);
+      } catch (error) {
+        yield toFailure(error);
+      } finally {
+        await rm(scratch, { recursive: true, force: true });
+      }
+    },
+    readSettings(checkout) {
+      const { gitDirectory } = locate(checkout.host);
+      return Promise.resolve(hasGit(checkout.host) ? readCheckoutSettings(checkout, gitDirectory, host.env) : []);
+    },
+    findUnfetched: (surveyed) => findUnfetched(host, layout, surveyed),
+    async sendOnce(name, stamp, send) {
+      const file = labFile(`${labDirectories.access}/${name}.git-settings`);
+      const sent = await file.read(layout.home);
+      if (!sent.ok || sent.value !== stamp) await file.write(layout.home, (await send()).ok ? stamp : '');
+    },
+  };
+}
+
+function toFailure(error: unknown): Result<never> {
+  if (!(error instanceof Error && ('path' in error || 'code' in error))) throw error;
+  const problem = error instanceof UnusableCheckout ? error.message : describePathError(errorCode(error));
+  return fail(failure('checkout_unusable', { path: 'path' in error ? String(error.path) : 'a file', problem }));
+}

@@ -1,0 +1,153 @@
+// Finds the repositories of a checkout and the files of its copy. It runs only Git commands that read names and settings.
+import { existsSync, lstatSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { isAtOrBelow } from '../../core/base/paths.ts';
+import { lastLine } from '../../core/base/text.ts';
+import type { Checkout } from '../../core/checkouts/model.ts';
+import type { ProgramRequest, Programs } from '../../ports/host.ts';
+import { realPath } from '../files/fs.ts';
+import { readGitLink } from '../git/checkout.ts';
+import { listSettings, type Setting } from '../git/config.ts';
+import { listDirectory } from '../git/directories.ts';
+import { readPointer } from '../git/files.ts';
+import { type Env, safeOptions, safeVariables } from '../git/run.ts';
+import { gitEnvironment } from '../git/settings.ts';
+
+export interface GitHost {
+  readonly programs: Programs;
+  readonly env: Env;
+  /** Paddock's own directories, which hold keys and disks. */
+  readonly excluded: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+export interface Repository {
+  readonly tree: string;
+  readonly gitDirectory: string;
+  readonly commonDirectory: string;
+  readonly settings: readonly Setting[];
+  /** Absolute. A tracked file may be missing, and a submodule is a directory. */
+  readonly files: readonly string[];
+  readonly submodules: ReadonlySet<string>;
+  /** Lines of an object ID and a name, and for a symbolic reference also its target. */
+  readonly refs: readonly string[];
+  readonly head: { readonly branch: string; readonly commit: string };
+}
+
+/** The message follows the path in an error. */
+export class UnusableCheckout extends Error {
+  readonly path: string;
+
+  constructor(path: string, problem: string) {
+    super(problem);
+    this.path = path;
+  }
+}
+
+const unfinishedWork = ['MERGE_HEAD', 'CHERRY_PICK_HEAD', 'REVERT_HEAD', 'rebase-merge', 'rebase-apply', 'sequencer'];
+/** Omits the stash, and the references of other programs. */
+const copiedRefs = ['refs/heads', 'refs/tags', 'refs/remotes', 'refs/notes', 'refs/replace'];
+
+/** Runs Git in a directory. Throws UnusableCheckout. */
+export async function git(
+  { programs, env, signal }: GitHost,
+  directory: string,
+  args: readonly string[],
+  options: Pick<ProgramRequest, 'stdin' | 'accept' | 'env'> = {},
+): Promise<string> {
+  const result = await programs.run({
+    executable: 'git',
+    arguments: [...safeOptions, '-C', directory, ...args],
+    ...options,
+    env: { ...safeVariables, ...(options.env ?? gitEnvironment(env)) },
+    timeoutMs: 3_600_000,
+    maxStdoutBytes: 256 * 2 ** 20,
+    killOnParentExit: true,
+    signal,
+  });
+  if (result.ok) return result.value.stdout;
+  const [problem] = result.failures;
+  const detail = problem?.reason === 'command_failed' ? `: ${lastLine(problem.command.stderr)}` : '. Is Git installed?';
+  throw new UnusableCheckout(directory, `cannot be read with Git${detail}`);
+}
+
+/** The checkout comes first, and then its submodules and the clones in it. Throws UnusableCheckout. */
+export async function findRepositories(host: GitHost, checkout: Checkout): Promise<readonly Repository[]> {
+  const root = realPath(checkout.host);
+  const link = await readGitLink(root);
+  const own = [root, ...(link?.kind === 'worktree' ? [link.commonDirectory] : [])];
+  const excluded = [...host.excluded.map(realPath), ...(checkout.guestDirs ?? []).map((path) => join(root, path))];
+  const [repositories, trees] = [[] as Repository[], [root]];
+  for (const tree of trees) {
+    const location = locate(tree);
+    if (!hasGit(tree)) throw new UnusableCheckout(tree, 'is not the top directory of a Git checkout');
+    if (checkout.fromShare === true) requireInside(own, location);
+    const repository = await readRepository({ ...host, excluded }, location);
+    repositories.push(repository);
+    // A worktree inside the checkout has a file for .git, and is a checkout of its own.
+    const isClone = (path: string): boolean => path.endsWith('/') && lstatSync(`${path}.git`).isDirectory();
+    const inner = repository.files.filter((path) => isClone(path) || repository.submodules.has(path));
+    trees.push(...inner.map((path) => resolve(path)).filter((path) => realPath(path) === path && hasGit(path)));
+  }
+  return repositories;
+}
+
+export function hasGit(directory: string): boolean {
+  return existsSync(join(directory, '.git'));
+}
+
+type Location = Pick<Repository, 'tree' | 'gitDirectory' | 'commonDirectory'>;
+
+export function locate(tree: string): Location {
+  const gitDirectory = resolve(tree, readPointer(join(tree, '.git'), 'gitdir: ') ?? '.git');
+  const commonDirectory = resolve(gitDirectory, readPointer(join(gitDirectory, 'commondir')) ?? '.');
+  return { tree, gitDirectory, commonDirectory };
+}
+
+/** A guest that has had the share may have pointed the repository at other files of the host. */
+function requireInside(own: readonly string[], { tree, gitDirectory, commonDirectory }: Location): void {
+  const parts = ['.', 'info', 'objects', 'objects/pack'];
+  const directories = parts.flatMap((part) => [join(gitDirectory, part), join(commonDirectory, part)]);
+  const entries = directories.flatMap((each) => listDirectory(each).map(({ name }) => join(each, name)));
+  const read = [gitDirectory, commonDirectory, ...entries.filter((path) => !path.endsWith('/hooks'))];
+  const outside = read.find((path) => !own.some((each) => isAtOrBelow(realPath(path), each)));
+  if (outside !== undefined) throw new UnusableCheckout(outside, 'leads out of the share, which a guest can write');
+  if (existsSync(join(commonDirectory, 'objects/info/alternates')))
+    throw new UnusableCheckout(tree, 'borrows objects. Run git repack -a there, and delete objects/info/alternates');
+}
+
+async function readRepository(host: GitHost, location: Location): Promise<Repository> {
+  const { tree, gitDirectory } = location;
+  const unfinished = unfinishedWork.find((name) => existsSync(join(gitDirectory, name)));
+  if (unfinished !== undefined)
+    throw new UnusableCheckout(tree, `has an unfinished merge or rebase (${unfinished}). Finish or abort it first`);
+  const located = [`--git-dir=${gitDirectory}`, `--work-tree=${tree}`];
+  const read = async (separator: string, ...args: string[]): Promise<string[]> => {
+    const output = await git(host, tree, [...located, ...args], { accept: [0, 1] });
+    const names = output.split(separator).filter((each) => each !== '');
+    const invalid = names.find((name) => /\uFFFD|(?:^|[/\t])\.\.\//u.test(name));
+    if (invalid !== undefined) throw new UnusableCheckout(tree, `has a name that is no UTF-8 path: ${invalid}`);
+    return names;
+  };
+  const reading = { env: gitEnvironment(host.env), sources: new Set<string>(), hasFailed: false };
+  const settings = listSettings(gitDirectory, tree, reading) ?? [];
+  const filters = settings.flatMap(({ key }) => /^filter\.([\w-]+)\.(?:clean|smudge|process)$/u.exec(key)?.[1] ?? []);
+  const [staged, untracked, refs, [branch = ''], [commit = ''], [filtered]] = await Promise.all([
+    read('\0', 'ls-files', '-z', '--stage'),
+    read('\0', 'ls-files', '-z', '--others', '--exclude-standard'),
+    read('\n', 'for-each-ref', '--format=%(objectname) %(refname) %(symref)', ...copiedRefs),
+    read('\n', 'symbolic-ref', '-q', 'HEAD'),
+    read('\n', 'rev-parse', '-q', '--verify', 'HEAD'),
+    filters.length === 0 ? [] : read('\0', 'ls-files', '-z', ...filters.map((name) => `:(attr:filter=${name})`)),
+  ]);
+  // The node's commits would refer to contents that no fetch returns.
+  if (filtered !== undefined)
+    throw new UnusableCheckout(join(tree, filtered), 'needs a filter such as Git LFS. Use a writable share instead');
+  const pathOf = (entry: string): string => `${tree}/${entry.slice(entry.indexOf('\t') + 1)}`;
+  const others = untracked
+    .map((name) => `${tree}/${name}`)
+    .filter((path) => !host.excluded.some((each) => isAtOrBelow(path, each) && isAtOrBelow(dirname(each), tree)));
+  const submodules = new Set(staged.filter((entry) => entry.startsWith('160000 ')).map(pathOf));
+  const files = [...new Set([...staged.map(pathOf), ...others])];
+  return { ...location, settings, files, submodules, refs, head: { branch, commit } };
+}

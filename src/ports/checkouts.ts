@@ -1,0 +1,30 @@
+// The interface through which the engine reads the Git checkouts that nodes have a private copy of. It never changes one.
+import type { NodeName, Uuid } from '../core/base/primitives.ts';
+import type { Checkout } from '../core/checkouts/model.ts';
+import type { CheckoutWork, RepositorySurvey } from '../core/checkouts/work.ts';
+import type { Result } from '../core/errors/result.ts';
+import type { GuestFile } from '../core/shares/upkeep.ts';
+import type { CheckoutSpec } from '../core/spec/spec.ts';
+
+export interface SurveyedCheckout {
+  readonly node: NodeName;
+  readonly uuid: Uuid;
+  readonly checkout: CheckoutSpec;
+  /** The node's first checkout, which a URL without a path selects. */
+  readonly isDefault: boolean;
+  readonly isStopped: boolean;
+  readonly repositories: readonly RepositorySurvey[];
+}
+
+export interface Checkouts {
+  /** Fails with `checkout_unusable` if `pack` would refuse the checkout. Writes nothing. */
+  check(checkout: Checkout): Promise<Result<unknown>>;
+  /** Streams a tar archive of the copy. A failure is the last item. */
+  pack(checkout: Checkout): AsyncIterable<Result<Uint8Array>>;
+  /** The guest's files for the host's Git settings. Empty if the checkout is gone. */
+  readSettings(checkout: Checkout): Promise<readonly GuestFile[]>;
+  /** Compares a guest's work with the host's checkout. A checkout that cannot be read has none of it. */
+  findUnfetched(surveyed: SurveyedCheckout): Promise<readonly CheckoutWork[]>;
+  /** Calls `send`, unless it has last succeeded under this name with the same stamp. */
+  sendOnce(name: string, stamp: string, send: () => Promise<Result<unknown>>): Promise<void>;
+}
