@@ -86,7 +86,9 @@ survey() {
   printf '%s\n' "$root" >"$VIEW/inner"
   if ! command -v git >/dev/null; then
     echo 'repository .'
-    path=$(find . -cnewer "$marker" 2>/dev/null) && [ -z "$path" ] || echo 'unknown the node has no Git'
+    # BusyBox has no `find -cnewer`. An error sorts after every time.
+    TZ=UTC find "$marker" . -exec stat -c %z {} + 2>&1 | awk 'NR == 1 { copied = $0 } $0 > copied || !/^[0-9]/ { exit 1 }' ||
+      echo 'unknown its files have changed, and the node has no Git'
     return 0
   fi
   # The list grows while it is read.

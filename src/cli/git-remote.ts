@@ -42,7 +42,11 @@ export async function runGitRemoteHelper(
     command: 'git',
     needsManifest: false,
   });
-  const options = { file: null, home: process.env['PADDOCK_HOME'] ?? null, lab: name || null };
+  const options = {
+    file: null,
+    home: process.env['PADDOCK_HOME'] ?? null,
+    lab: choice.ok ? choice.value.labOption : null,
+  };
   const emit = (event: Event): void => {
     const line = eventLine(toDisplayEvent(event, options), false);
     if (line !== null) process.stderr.write(`${oneLine(line)}\n`);
