@@ -14,7 +14,10 @@ export const cloneCommand: Command = {
     { flags: '--snapshot <name>', description: 'Clone this snapshot instead of the current state' },
     { flags: '--disk-only', description: 'Copy no memory; the nodes of the clone boot' },
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save" },
-    { flags: '--writable-shares', description: "Let the clone write to the source's shared directories" },
+    {
+      flags: '--writable-shares',
+      description: "Share the source's writable directories instead of copying its checkouts",
+    },
     stepParallelOption,
   ],
   examples: ['paddock clone experiment', 'paddock clone test-1 --snapshot installed'],

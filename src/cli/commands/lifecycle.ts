@@ -137,7 +137,7 @@ export const unprotectCommand: Command = {
   name: 'unprotect',
   summary: 'Remove vm_protect from nodes, or persistence from a disk',
   details:
-    'Applies no manifest. The next up restores the setting if the manifest still has it. Only --disk asks for confirmation.',
+    'Applies no manifest. Also gives up the unfetched work of private checkouts. The next up restores both, unless the manifest has lost vm_protect. Only --disk asks for confirmation.',
   arguments: [nodesArgument],
   options: [
     { flags: '--disk <path>', description: 'Make this disk non-persistent, keeping its data and vm_protect' },

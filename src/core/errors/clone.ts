@@ -23,7 +23,7 @@ export const cloneTexts = {
     message: (f) =>
       `the clone would write to the same host directories as its source: ${f.directories.join(', ')}. Add --writable-shares to allow that`,
     explanation:
-      'A clone does not copy shared directories, so both labs would change the same files. Allow that, or make the shares read-only first.',
+      'A clone can copy only the shares that are Git checkouts, so both labs would change the same files. Allow that, or make the shares read-only first.',
     commands: ['clone <name> --writable-shares'],
   }),
   clone_on_bridge: defineError<{ subnet: string }>({
