@@ -62,6 +62,17 @@ test('an archive of format 7 keeps its forward to localhost, and grants no SSH a
   }
 });
 
+test('an archive of format 8 keeps a private checkout, and names no directory to copy', async () => {
+  const name = 'checkout-private-archive';
+  for (const { text } of await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name))) {
+    const { lab, json } = openArchiveLab(name);
+    writeFileSync(join(lab.folder, 'lab.tar.gz'), Buffer.from(text, 'base64'));
+    await json('import lab.tar.gz --no-start');
+    expect(lab.state().nodes.dev.spec.checkouts).toMatchObject([{ host: null, guest: '/src' }]);
+    expect(await json('plan')).toMatchObject({ nodes: [{ outcome: 'unchanged' }] });
+  }
+});
+
 function openArchiveLab(name: string) {
   const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, name);
   onTestFinished(() => lab.close());
@@ -105,7 +116,7 @@ async function recordArchive(name: string): Promise<string> {
     'stop --force',
   ])
     await json(command);
-  accessPatterns(lab, 'write');
+  if (name.startsWith('archive')) accessPatterns(lab, 'write');
   await json('export lab.tar.gz');
   const archive = readFileSync(join(lab.folder, 'lab.tar.gz'));
   expectPortable('the archive', gunzipSync(archive).toString('latin1'));

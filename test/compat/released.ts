@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -96,13 +97,14 @@ export function openRealCompatLab(options: Omit<LabOptions, 'manifest'> = {}, na
   const manifest = readFileSync(manifestPath(name), 'utf8');
   const lab = openLab({ ...options, manifest, ...(recordWith !== undefined && { script: recordWith }) });
   copyFileSync(join(import.meta.dirname, 'manifests', 'user-data.txt'), join(lab.folder, 'user-data.txt'));
-  return name.startsWith('checkout') ? withPrivateShare(lab) : lab;
+  return name.startsWith('checkout') ? withPrivateShare(lab, name) : lab;
 }
 
 /** `guest_dirs` creates a mount point in the share, which must not reach the real directory. Needs root. */
-function withPrivateShare(lab: Lab): Lab {
+function withPrivateShare(lab: Lab, name: string): Lab {
   const directory = join(lab.folder, 'share');
   mkdirSync(directory);
+  if (name.startsWith('checkout-private')) execFileSync('git', ['init', '-q', directory]);
   const script = 'mount --bind "$0" /usr/local/src && exec "$@"';
   return lab.with({ under: ['unshare', '--mount', 'sh', '-c', script, directory] });
 }

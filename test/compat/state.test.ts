@@ -90,6 +90,17 @@ test('a node from init dev keeps its finished Cargo step and its saved memory', 
   }
 });
 
+test('a state and a node.json keep a private checkout and the record of its work', async () => {
+  const name = 'checkout-private';
+  for (const { version, text, nodeFile } of await statesWithNodeFile(name, () => recordCheckout(name, false))) {
+    const lines = await inspectState(text, { status: /\.observed$|\.checkouts\b.*\.(path|unknown)$/u });
+    expect(lines.join('\n')).toMatch(/unknown = null/u);
+    await expectReleasedBy(version, `state-${name}.txt`, lines);
+    await expectNothingToApply(text, name);
+    expectSameNodeFile(text, 'dev', nodeFile);
+  }
+});
+
 test('a state and a node.json keep the ports of the host and the management route', async () => {
   for (const { version, text, nodeFile } of await statesWithNodeFile('host-ports', recordHostPorts)) {
     const { value: state } = await openFileStore(homeWithState(text)).read();
@@ -258,8 +269,8 @@ async function recordSessions(): Promise<string> {
 }
 
 /** The state of a suspended node for a checkout with a snapshot of its memory, and its node.json. */
-async function recordCheckout(manifest = 'checkout') {
-  const real = openRealCompatLab({ isolateNetwork: true, qemu10: true }, manifest);
+async function recordCheckout(manifest = 'checkout', qemu10 = true) {
+  const real = openRealCompatLab({ isolateNetwork: true, qemu10 }, manifest);
   onTestFinished(() => real.close());
   for (const command of ['up', 'snapshot save warm', 'suspend']) await real.check(command, { timeoutMs: 500_000 });
   return portableStateWithNodeFile(real, 'dev');

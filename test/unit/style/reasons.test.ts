@@ -3,6 +3,7 @@ import { archiveTexts } from '../../../src/core/errors/archive.ts';
 import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { vagrantTexts } from '../../../src/core/errors/vagrant.ts';
 import { bridgeTexts } from '../../../src/core/errors/bridge.ts';
+import { checkoutTexts } from '../../../src/core/errors/checkout.ts';
 import { cliTexts } from '../../../src/core/errors/cli.ts';
 import { diskTexts, resizeTexts } from '../../../src/core/errors/disk.ts';
 import { engineTexts } from '../../../src/core/errors/engine.ts';
@@ -23,6 +24,7 @@ import { savedVmTexts, snapshotTexts } from '../../../src/core/errors/snapshot.t
 import { stateTexts } from '../../../src/core/errors/state.ts';
 
 const stages = [
+  checkoutTexts,
   cliTexts,
   cloneTexts,
   faultTexts,
