@@ -53,6 +53,7 @@ need_test_packages() {
   need kmod depmod
   need qemu-system-arm qemu-system-aarch64
   need qemu-efi-aarch64 /usr/share/AAVMF
+  need sqlite3 sqlite3
   need strace strace
   need procps ps
   need lsof lsof

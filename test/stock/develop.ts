@@ -152,23 +152,11 @@ export async function followDevelopPage({ image, project, account = {}, prepare 
   await server.finished;
   expect(await readPage()).toBe('');
 
-  await followUntil('cd ~/sandbox');
-  expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
-  await run('mkdir ~/sandbox && cp paddock.yml ~/sandbox/');
-  editVariables(join(lab.folder, 'sandbox'), (_, node) => {
-    delete node.vm_shares;
-    // The first node has shown that the whole list works on a new node.
-    Object.assign(node, { vm_packages: ['git'], vm_ports: undefined, vm_forward_agent: undefined });
-  });
-  await useRepository(reader, '~/sandbox', proxy, { options: '--lab sandbox' });
-  await followUntil('git fetch');
-  await run('paddock exec dev.sandbox -- git -C shop commit --allow-empty -m Result');
   await followUntil('name: docker');
-  expect((await run('git log -1 --format=%s result')).stdout).toBe('Result');
-  expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Develop in a node');
-  await run('git push dev.sandbox:shop result:work');
-  expect((await run('paddock exec dev.sandbox -- git -C shop log -1 --format=%s')).stdout).toBe('Result');
-  await run('paddock purge --lab sandbox --yes');
+  expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
+  await run('paddock clone try && paddock exec dev.try -- git commit --allow-empty -m Result');
+  expect((await run('git fetch -q paddock::try main:result && git log -1 --format=%s result')).stdout).toBe('Result');
+  await run('paddock purge --lab try --yes');
   editVariables(cwd, (_, node) => node.vm_packages.push('docker.io', 'docker-cli'));
   expect(await followUntil(null)).toBe('from the host');
 
@@ -234,13 +222,11 @@ for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`
 }
 
 /** Starts the node without its steps, and replaces its apt sources. */
-async function useRepository({ lab, run }, directory, proxy, { node = 'dev', options = '' } = {}) {
+async function useRepository({ lab, run }, directory, proxy, { node = 'dev' } = {}) {
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
 echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test`;
   writeFileSync(join(lab.folder, 'prepare.sh'), script);
-  await run(
-    `cd ${directory} && paddock up --no-provision --yes ${options} && paddock exec ${node} -- sudo sh -e <~/prepare.sh`,
-  );
+  await run(`cd ${directory} && paddock up --no-provision --yes && paddock exec ${node} -- sudo sh -e <~/prepare.sh`);
 }
 
 /** A block has further steps, a further node, or variables. */

@@ -67,8 +67,13 @@ export async function openReader({
   };
   const shell = execa({ cwd, env, extendEnv: false, stdin: 'ignore', all: true, timeout: commandTimeoutMs });
 
-  if (install === undefined) symlinkSync(join(lab.folder, '.host', 'dist', 'paddock.cjs'), join(bin, 'paddock'));
-  else await shell({ env: await npmEnvironment() })`${lab.enterHost} sh -ec ${install}`;
+  if (install === undefined) {
+    for (const program of ['paddock', 'git-remote-paddock']) {
+      symlinkSync(join(lab.folder, '.host', 'dist', `${program}.cjs`), join(bin, program));
+    }
+  } else {
+    await shell({ env: await npmEnvironment() })`${lab.enterHost} sh -ec ${install}`;
+  }
   for (const [name, image] of Object.entries(images)) {
     await mirror.publish(name, { file: imageFile(image) });
     if (isolateNetwork) await shell`${lab.enterHost} paddock image pull ${name}`;
