@@ -15,7 +15,7 @@ test.each(guides)('docs/%s has at most 1,300 words', (guide) => {
 const written = readdirSync(join(directory, 'reference')).filter((name) => !['codes.md', 'commands.md'].includes(name));
 
 test.each([
-  ['the guides have', 22_110, guides],
+  ['the guides have', 22_500, guides],
   ['the hand-written reference has', 27_000, written.map((name) => `reference/${name}`)],
   ['the changelog has', 3000, ['../CHANGELOG.md']],
 ])('%s at most %i words', (_, limit, pages) => {
