@@ -22,27 +22,37 @@ add_ref() {
   printf 'commits %s %s\n' "$ref" "${commits% }"
 }
 
+# These run on the view's index. They must neither write to the repository nor overlook a file.
+view_git() { git -c core.splitIndex=false -c core.sparseCheckout=false -c core.safecrlf=false -c core.hooksPath=/dev/null "$@"; }
+view_lines() { view_git "$@" | tr '\n\0' '?\n'; }
+
 # add_worktree REF: makes one commit of the working directory. The same files always give the same commit.
 add_worktree() {
-  local ref="$1" head index tree before commit path date='0 +0000'
+  local ref="$1" head index tree before commit path flag date='0 +0000'
   head=$(git rev-parse -q --verify HEAD) && date=$(git log -1 --no-show-signature --format='%ct +0000')
   index=$(git rev-parse --git-path index) && rm -f "$VIEW/index" && { [ ! -e "$index" ] || cp -p "$index" "$VIEW/index"; } || return
   [ -z "$head" ] || git symbolic-ref -q HEAD >/dev/null || add_ref "$ref" "$head"
   export GIT_INDEX_FILE="$VIEW/index" GIT_OBJECT_DIRECTORY="$VIEW/objects"
-  git -c core.splitIndex=false -c core.safecrlf=false -c core.hooksPath=/dev/null add -A 2>"$VIEW/error" || return
-  while IFS= read -r path; do
-    case $path in "$PWD"/*) git -c core.splitIndex=false update-index --force-remove -- "$path" || return ;; esac
-  done <"$VIEW/worktrees"
-  git ls-files -s -z | tr '\n\0' '?\n' | sed -n 's/^160000 [^\t]*\t//p' | while IFS= read -r path; do
+  for flag in --no-assume-unchanged --no-skip-worktree; do
+    view_lines ls-files -zv | sed -n 's/^[a-zS] //p' | while IFS= read -r path; do
+      [ ! -f "$path" ] || printf '%s\0' "$path"
+    done | view_git update-index "$flag" -z --stdin || return
+  done
+  # Git cannot add an untracked repository that has no commit.
+  view_lines ls-files -zo --exclude-standard | sed -n 's,/$,,p' >"$VIEW/nested"
+  set -- .
+  while IFS= read -r path; do set -- "$@" ":(exclude,literal)$path"; done <"$VIEW/nested"
+  view_git add -A -- "$@" 2>"$VIEW/error" || return
+  view_lines ls-files -zs | sed -n 's/^160000 [^\t]*\t//p' | cat - "$VIEW/nested" | while IFS= read -r path; do
     [ ! -e "$path/.git" ] || printf '%s\n' "$PWD/$path"
-  done >>"$VIEW/inner"
-  tree=$(git write-tree --missing-ok) && before=${head:-$(git mktree </dev/null)} || return
-  git -c core.quotePath=false diff-tree -r --no-renames "$before" "$tree" >"$VIEW/changes" || return
+  done | grep -vxFf "$VIEW/worktrees" >>"$VIEW/inner"
+  tree=$(view_git write-tree --missing-ok) && before=${head:-$(git mktree </dev/null)} || return
+  git diff-tree -r -z --no-renames "$before" "$tree" >"$VIEW/changes" || return
   commit=$head
   if [ -s "$VIEW/changes" ]; then
     commit=$(GIT_AUTHOR_NAME=Paddock GIT_AUTHOR_EMAIL='' GIT_AUTHOR_DATE="@$date" GIT_COMMITTER_NAME=Paddock GIT_COMMITTER_EMAIL='' \
       GIT_COMMITTER_DATE="@$date" git commit-tree --no-gpg-sign ${head:+-p "$head"} -m 'Uncommitted work' "$tree") || return
-    grep -v '^:[0-9]* 160000 ' "$VIEW/changes" >"$VIEW/files"
+    tr '\n\0' '?\n' <"$VIEW/changes" | sed 'N; s/\n/\t/; /^:[0-9]* 160000 /d' >"$VIEW/files"
     printf 'changes %s %s %s\n' "$ref" "$commit" "$(grep -c '' "$VIEW/files")"
     sed -n "1,${MAX_LISTED}s/^[^ ]* [^ ]* [^ ]* \([^ ]*\) [^\t]*\t/file \1 /p" "$VIEW/files"
   fi
