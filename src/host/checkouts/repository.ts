@@ -131,14 +131,17 @@ async function readRepository(host: GitHost, location: Location): Promise<Reposi
   };
   const reading = { env: gitEnvironment(host.env), sources: new Set<string>(), hasFailed: false };
   const settings = listSettings(gitDirectory, tree, reading) ?? [];
-  const filters = settings.flatMap(({ key }) => /^filter\.([\w-]+)\.(?:clean|smudge|process)$/u.exec(key)?.[1] ?? []);
+  const filters = settings.flatMap(({ key }) => /^filter\.(.+)\.(?:clean|smudge|process)$/u.exec(key)?.[1] ?? []);
+  // A pathspec cannot name any other filter, so every filtered file then counts.
+  const isPlain = filters.every((name) => /^[\w-]+$/u.test(name));
+  const pathspecs = isPlain ? filters.map((name) => `:(attr:filter=${name})`) : [':(exclude,attr:!filter)'];
   const [staged, untracked, refs, [branch = ''], [commit = ''], [filtered]] = await Promise.all([
     read('\0', 'ls-files', '-z', '--stage'),
     read('\0', 'ls-files', '-z', '--others', '--exclude-standard'),
     read('\n', 'for-each-ref', '--format=%(objectname) %(refname) %(symref)', ...copiedRefs),
     read('\n', 'symbolic-ref', '-q', 'HEAD'),
     read('\n', 'rev-parse', '-q', '--verify', 'HEAD'),
-    filters.length === 0 ? [] : read('\0', 'ls-files', '-z', ...filters.map((name) => `:(attr:filter=${name})`)),
+    filters.length === 0 ? [] : read('\0', 'ls-files', '-z', ...pathspecs),
   ]);
   // The node's commits would refer to contents that no fetch returns.
   if (filtered !== undefined)
