@@ -112,9 +112,11 @@ function findSpecProblem(lab: FrozenLab): string | null {
 function asResolvedLab({ envelope, runtime, nodes }: FrozenLab): ResolvedLab {
   const resolved = nodes.map(({ applied: { spec, ports } }) => {
     const { control: _, ...own } = spec;
+    // An archive names no directory of the host.
+    const checkouts = spec.checkouts?.map(({ fromShare: _from, ...each }) => ({ ...each, host: each.samePath ?? '/' }));
     return {
       // The digest of the user data is compared with its file.
-      spec: { ...own, userDataSha256: null },
+      spec: { ...own, ...(checkouts && { checkouts }), userDataSha256: null },
       hostKey: spec.address,
       protect: false,
       removesProtection: false,
