@@ -301,7 +301,9 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     const healed = await healForShutdown(context, permit, record);
     if (!healed.ok && !deletesNodes(state)) return healed;
   }
-  const work = skipsShutdown || permit.force || state.operation?.command !== 'stop' ? {} : await workOutputs(context);
+  // The repetition of an interrupted recreate checks the work again.
+  const needsWork = state.operation?.command === 'stop' || state.operation?.command === 'recreate';
+  const work = needsWork && !skipsShutdown && !permit.force ? await workOutputs(context) : {};
   const options = { skipsShutdown, avoidsPowerButton: skipsUnmount, shutDown, onWait, onTimeout };
   const stopped = await context.ports.hypervisor.stop(permit, target, options);
   if (!stopped.ok) {
