@@ -25,6 +25,8 @@ export interface CheckoutWork {
   /** The references of `+work` that the host lacks. `files` has the first of the `changedFiles`. */
   readonly unfetched: readonly {
     readonly ref: string;
+    /** Present with `commits`. */
+    readonly tip?: string | undefined;
     readonly commits: number;
     readonly changedFiles: number;
     readonly files: readonly string[];

@@ -50,13 +50,14 @@ export async function findWork(session: GuestSession): Promise<readonly Checkout
   return (await Promise.all(work)).flat();
 }
 
+type NodeWork = { readonly node: string; readonly work: CheckoutWork };
 type Deletion = Pick<StateRequest, 'yes' | 'signal' | 'discardsWork'> & { readonly command: string };
 
 /** Lets a command delete only the work that its question has listed, or that `unprotect` has given up. */
 export class WorkGuard {
   readonly #ports: EnginePorts;
   readonly #deletion: Deletion;
-  #listed: string[] | null = null;
+  #listed: NodeWork[] | null = null;
 
   constructor(ports: EnginePorts, deletion: Deletion) {
     this.#ports = ports;
@@ -65,7 +66,7 @@ export class WorkGuard {
 
   /** Describes the work that the first `check` has found. */
   get lines(): readonly string[] {
-    return this.#listed ?? [];
+    return this.#listed?.flatMap(workLines) ?? [];
   }
 
   addTo(question: Confirmation | null): Confirmation | null {
@@ -82,14 +83,16 @@ export class WorkGuard {
     });
     const found = (await Promise.all(surveys)).flat();
     if (signal.aborted && found.length > 0) return fail(failure('interrupted', { command }));
-    this.#listed ??= yes ? [] : found.flatMap(workLines);
-    const refused = found.filter((each) => !workLines(each).every((line) => this.lines.includes(line)));
+    // Other commits can have the same description, for example after a fetch.
+    const keysOf = (each: NodeWork): unknown[] => [...workLines(each), ...each.work.unfetched.map(({ tip }) => tip)];
+    const listed = (this.#listed ??= yes ? [] : found).flatMap(keysOf);
+    const refused = found.filter((each) => !keysOf(each).every((key) => listed.includes(key)));
     const failures = refused.map((each) => failure('work_not_fetched', { ...each, command }));
     return failures.length === 0 ? ok(undefined) : fail(...failures);
   }
 }
 
-function workLines({ node, work }: { readonly node: string; readonly work: CheckoutWork }): readonly string[] {
+function workLines({ node, work }: NodeWork): readonly string[] {
   return [
     `${work.path} of ${node} has work that exists only there`,
     ...describeWork(work).map((phrase) => `  deletes ${phrase}`),

@@ -28,7 +28,7 @@ export async function findUnfetched(
     const unfetched: CheckoutWork['unfetched'][number][] = [];
     for (const { ref, commits } of refs) {
       const lacking = commits.filter((commit) => !held.has(commit)).length;
-      if (lacking > 0) unfetched.push({ ref, commits: lacking, changedFiles: 0, files: [] });
+      if (lacking > 0) unfetched.push({ ref, tip: commits[0], commits: lacking, changedFiles: 0, files: [] });
     }
     for (const { ref, count, files } of changes.filter(({ commit }) => !held.has(commit))) {
       const lacking = files
