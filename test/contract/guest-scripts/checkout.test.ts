@@ -1,0 +1,76 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { compactScript, guestScripts } from '../../../src/core/guest/scripts.ts';
+import { fileTree } from '../../fakes/file-tree.ts';
+import { byTier } from '../../setup/tiers.ts';
+
+const script = compactScript(
+  guestScripts.checkout.map((name) => readFileSync(`qemu/guest/${name}.sh`, 'utf8')).join(''),
+);
+const steps = 'rm mkdir mktemp chown chmod mv ln cp find printf sync'.split(' ');
+/** From step LAST on, nothing runs. The shell has opened the step's output by then. */
+const interruption = `step() {
+  read -r count <"$ROOT/count"; echo $((count + 1)) >"$ROOT/count"
+  [ "$count" -lt "$LAST" ] || { kill -9 $$; exit 1; }
+  [ "$1" = sync ] || command "$@"
+}
+is_local() { :; }
+${steps.map((name) => `${name}() { step ${name} "$@"; }`).join('\n')}`;
+
+/** A guest with the files of a former share: earlier files at the path, and a directory of `guest_dirs` in its store. */
+function openGuest(shell: readonly string[]) {
+  const root = fileTree({ 'home/me/shop/earlier': 'earlier', 'src/old': 'old', 'etc/gitconfig': '', 'run/.keep': '' });
+  const at = (path) => join(root, path);
+  const store = at(`var/lib/paddock/guest-dirs${at('src')}/node_modules`);
+  mkdirSync(store, { recursive: true });
+  writeFileSync(join(store, 'tool'), 'tool');
+  const functions = script.replaceAll(/\/(?:etc\/(?:gitconfig|paddock)|run\/paddock|var\/lib\/paddock)/gu, `${root}$&`);
+  /** Does what guest setup does, and stops before the step `last`. A new copy has the file `name`. */
+  function copy(name: string, { last = 1000, instance = 'first' } = {}) {
+    writeFileSync(at('count'), '0\n');
+    const common = [at('var/marker'), instance, userInfo().username, at('src'), at('home/me/shop'), at('settings')];
+    const calls = `stage=$(locked prepare_checkout "$@" node_modules) || exit
+case $stage in stage*) stage=\${stage#stage } ;; *) exit 0 ;; esac
+mkdir "$stage/node_modules" && printf a >"$stage/node_modules/tracked" && printf a >"$stage/${name}" || exit
+locked place_checkout "$@" "$stage" node_modules`;
+    const args = [...shell.slice(1), '-c', [functions, interruption, calls].join('\n'), 'sh', ...common];
+    return spawnSync(shell[0], args, { env: { PATH: process.env['PATH'], ROOT: root, LAST: last }, encoding: 'utf8' });
+  }
+  const list = (path) => readdirSync(at(path)).sort();
+  const setAside = (path) => list(path).flatMap((name) => (name.includes('.paddock-') ? list(join(path, name)) : []));
+  return { at, copy, list, setAside };
+}
+
+describe.each(byTier({ default: [['dash']], release: [['dash'], ['busybox', 'sh']] }))('under %s', (...shell) => {
+  test('an interrupted copy is finished or redone, and a copy at its path is never replaced', () => {
+    const outcomes = new Set();
+    for (let last = 0, isWhole = false; !isWhole; last += byTier({ default: 5, release: 1 })) {
+      const { at, copy, list, setAside } = openGuest(shell);
+      isWhole = copy('first', { last }).status === 0;
+      const wasPlaced = list('home/me').includes('shop') && list('home/me/shop').includes('first');
+      if (wasPlaced) writeFileSync(at('home/me/shop/work'), '');
+      for (const name of ['second', 'third'])
+        expect(copy(name), `step ${last}`).toMatchObject({ status: 0, stderr: '' });
+      const expected = wasPlaced ? ['first', 'node_modules', 'work'] : ['node_modules', 'second'];
+      expect([list('src'), list('src/node_modules')], `step ${last}`).toEqual([expected, ['tool', 'tracked']]);
+      expect([setAside('home/me'), setAside('.')], `step ${last}`).toEqual([['earlier'], ['old']]);
+      expect(readlinkSync(at('src'))).toBe(at('home/me/shop'));
+      expect(readFileSync(at('etc/gitconfig'), 'utf8')).toContain(`gitdir:${at('home/me/shop')}/`);
+      outcomes.add(wasPlaced && !isWhole ? 'finished' : wasPlaced);
+    }
+    expect([...outcomes]).toEqual([false, 'finished', true]);
+  });
+
+  test("a root disk from an image gets a new copy, and keeps the image's", () => {
+    const { copy, list, setAside } = openGuest(shell);
+    copy('first');
+    expect(copy('second', { instance: 'other' }).stdout).toMatch(/^moved .*shop\.paddock-/u);
+    expect([list('src'), setAside('home/me').sort()]).toEqual([
+      ['node_modules', 'second'],
+      ['earlier', 'first', 'node_modules'],
+    ]);
+  });
+});
