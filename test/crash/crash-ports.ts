@@ -1,5 +1,6 @@
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import type { Clock } from '../../src/ports/host.ts';
+import { checkoutCall } from '../fakes/model-checkouts.ts';
 import type { CrashTrigger } from './crash-trigger.ts';
 import { isMutator, type MutatedPort, mutatedPorts } from './mutators.ts';
 
@@ -43,15 +44,18 @@ function withPoints(
     get: (target, name) => {
       const member: unknown = Reflect.get(target, name, target);
       if (typeof member !== 'function') return member;
-      if (!isMutator(points.port, String(name)))
-        return (...words: unknown[]): unknown => Reflect.apply(member, target, words);
-      return async (...words: unknown[]): Promise<unknown> => {
+      const withBothPoints = async (...words: unknown[]): Promise<unknown> => {
         const where = [`${points.port}.${name}`, ...subjectOf(words[0])].join(' ');
         await points.trigger.reach(`before ${where}`);
         const result: unknown = await Reflect.apply(member, target, words);
         await points.trigger.reach(`after ${where}`);
         return result;
       };
+      // A captured command is an effect only if it serves a private checkout.
+      const isEffect = (words) =>
+        isMutator(points.port, String(name)) || (name === 'capture' && checkoutCall(words[1]) !== null);
+      return (...words: unknown[]): unknown =>
+        isEffect(words) ? withBothPoints(...words) : Reflect.apply(member, target, words);
     },
   });
 }

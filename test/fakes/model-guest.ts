@@ -3,6 +3,7 @@ import type { Uuid } from '../../src/core/base/primitives.ts';
 import { parseMarker } from '../../src/core/guest/results.ts';
 import { fail, ok, type Result } from '../../src/core/errors/result.ts';
 import type { Guest, GuestInfo, GuestTarget, ScriptResult, ScriptRequest } from '../../src/ports/guest.ts';
+import { checkoutCall, runCheckoutCall } from './model-checkouts.ts';
 import { recordEffect, type ModelHost } from './model-host.ts';
 import { modelRunStep } from './model-steps.ts';
 import { modelSurvey } from './model-survey.ts';
@@ -70,10 +71,16 @@ export function modelGuest(host: ModelHost): Guest {
     queryOldConnection: () => Promise.resolve(''),
     run: (_target, [program, status]) => Promise.resolve(ok(program === 'exit' ? Number(status) : 0)),
     // `exit 3` exits with that status. Any other command is echoed.
-    capture: async ({ name }, request) => {
+    capture: async (target, request) => {
+      const { name } = target;
       const { command, onOutput, finalInput } = request;
       // Only a user's command reports its connection.
       if (request.onConnectionFailure === undefined) assertShortCommand(command);
+      if (checkoutCall(request) !== null) {
+        if (!answer(target).ok) return ok(255);
+        await onOutput({ from: 'stdout', text: await runCheckoutCall(host, target, request) });
+        return ok(0);
+      }
       if (finalInput !== undefined) return ok(await modelSurvey(request, host.surveys.get(name)));
       if (command.at(-1)?.endsWith('; reboot')) host.steps.runs.push(`${name} reboot`);
       if (command[0] === 'exit') return ok(Number(command[1]));

@@ -12,6 +12,7 @@ import { modelImages } from './model-images.ts';
 import { modelShareServers } from './model-shares.ts';
 import { modelSwitch } from './model-switch.ts';
 import { createMemoryLockQueue } from './memory-lock-queue.ts';
+import { modelCheckouts } from './model-checkouts.ts';
 import { modelFrozenFiles } from './model-frozen.ts';
 import { modelGuest } from './model-guest.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
@@ -97,13 +98,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       }),
       stop: async () => undefined,
     },
-    checkouts: {
-      check: async () => ok(null),
-      async *pack() {},
-      readSettings: async () => [],
-      findUnfetched: async () => [],
-      sendOnce: async () => undefined,
-    },
+    checkouts: modelCheckouts(),
     routing: { addresses: () => [], routes: () => [] },
     hostNetwork: {
       inspect: async () =>
