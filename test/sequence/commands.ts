@@ -11,6 +11,7 @@ import {
   destroyNode,
   endVm,
   hasNodes,
+  hasUnfetchedWork,
   isEmpty,
   type Lab,
   labNames,
@@ -22,6 +23,7 @@ import {
   provision,
   restoreNode,
   takeDisk,
+  withoutReports,
 } from './model.ts';
 import type { World } from './world.ts';
 
@@ -82,6 +84,8 @@ export const commandKinds: Record<string, CommandKind> = {
     weight: 2,
     choices: () => ({ lab, node: [null, ...node], verb: ['stop', 'start', 'suspend'] }),
     apply(command, { lab, refuse }) {
+      for (const name of command.verb === 'start' ? [] : selected(lab, command.node))
+        if (lab.nodes[name].checkout) lab.nodes[name].checkout.isReported = hasVmFault(lab, name) ? null : true;
       if (command.verb === 'stop') for (const name of selected(lab, command.node)) endVm(lab, name);
       refuseVmFaults({ lab, refuse }, selected(lab, command.node));
       const nodes = selected(lab, command.node).map((name) => lab.nodes[name]);
@@ -247,6 +251,7 @@ export const commandKinds: Record<string, CommandKind> = {
     choices: () => ({ lab, to: lab }),
     apply(command, { model, lab, refuse }) {
       if (lab.nodes.db === undefined || lab.awaitsSetup || !isEmpty(model.labs[command.to])) return null;
+      if (Object.values(lab.nodes).some(({ checkout }) => checkout?.wasImported)) return null;
       if (lab.faults.some(isVmFault)) refuse('source_not_copied');
       const copy = (model.labs[command.to] = newLab(lab.nodes));
       for (const [name, each] of Object.entries(copy.nodes)) {
@@ -265,6 +270,7 @@ export const commandKinds: Record<string, CommandKind> = {
       if (nodes === null) return null;
       refuseVmFaults(context);
       const file = `../output/${nextNumber(context.model)}.tar.gz`;
+      for (const { checkout } of Object.values(nodes)) if (checkout) checkout.wasImported = true;
       context.model.archive = { file, nodes };
       const options = `${option('snapshot', command.snapshot)} ${option('omit-retained', Object.keys(context.lab.retained).length > 0)}`;
       return (world) => world.paddock(command.lab, `export ${file} ${options}`);
@@ -320,8 +326,8 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 1,
     choices: (model) => ({ lab, node, image: image(model) }),
-    apply(command, { model, lab }) {
-      if (!(command.node in lab.nodes)) return null;
+    apply(command, { model, lab, refuse }) {
+      if (!(command.node in lab.nodes) || !predictsWork({ lab, refuse }, [command.node])) return null;
       endVm(lab, command.node);
       destroyNode(lab, command.node);
       createNode(model, lab, command.node, command.image);
@@ -329,21 +335,53 @@ export const commandKinds: Record<string, CommandKind> = {
       return (world) => world.paddock(command.lab, `recreate ${command.node} --yes`);
     },
   },
+  makePrivate: {
+    feature: 'checkouts',
+    weight: 1,
+    choices: (model) => ({ lab, node, image: image(model) }),
+    apply(command, { model, lab }) {
+      if (!(command.node in lab.nodes)) return null;
+      const wasPrivate = lab.nodes[command.node].checkout !== undefined;
+      endVm(lab, command.node);
+      destroyNode(lab, command.node);
+      createNode(model, lab, command.node, command.image);
+      lab.nodes[command.node].checkout = { hasWork: false, isReported: false };
+      provision(model, lab, command.node);
+      return async (world) => {
+        world.createCheckout();
+        if (wasPrivate) await world.paddock(command.lab, `unprotect ${command.node}`);
+        await world.paddock(command.lab, `recreate ${command.node} --yes`);
+      };
+    },
+  },
+  work: {
+    feature: 'checkouts',
+    weight: 3,
+    choices: () => ({ lab, node }),
+    apply(command, { lab }) {
+      const { checkout, power } = lab.nodes[command.node] ?? {};
+      if (checkout === undefined || power !== 'running') return null;
+      checkout.hasWork = !checkout.hasWork;
+      return (world) => world.setCommits(command, checkout.hasWork ? ['1'.repeat(40)] : []);
+    },
+  },
   rebuild: {
     feature: 'cache',
     weight: 5,
     choices: () => ({ lab, node: [null, ...node], deletePersistent: [false, true, true] }),
-    apply(command, { model, lab }) {
+    apply(command, { model, lab, refuse }) {
       const names = selected(lab, command.node);
+      if (!predictsWork({ lab, refuse }, names)) return null;
       for (const name of names) endVm(lab, name);
       // The manifest always has db, so a recreate of the whole lab would create it.
       if (names.length === 0 || (command.node === null && !names.includes('db'))) return null;
       for (const name of names) {
-        const { image, isClosed } = lab.nodes[name];
+        const { image, isClosed, checkout } = lab.nodes[name];
         destroyNode(lab, name);
         if (command.deletePersistent) deleteRetained(lab, name);
         createNode(model, lab, name, image);
         lab.nodes[name].isClosed = isClosed;
+        if (checkout) lab.nodes[name].checkout = { hasWork: false, isReported: false };
         provision(model, lab, name);
       }
       const options = `--cache ${option('delete-persistent', command.deletePersistent)} --yes`;
@@ -357,9 +395,9 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 1,
     choices: () => ({ lab, node: [null, ...node] }),
-    apply(command, { lab }) {
+    apply(command, { lab, refuse }) {
       const names = selected(lab, command.node);
-      if (names.length === 0) return null;
+      if (names.length === 0 || !predictsWork({ lab, refuse }, names)) return null;
       for (const name of names) destroyNode(lab, name);
       lab.faults = lab.faults.filter((label) => !names.some((name) => involves(label, name)));
       if (!hasNodes(lab)) forgetSnapshots(lab);
@@ -370,8 +408,8 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 2,
     choices: () => ({ lab, verb: ['purge', 'destroy --delete-persistent'] }),
-    apply(command, { lab }) {
-      if (isEmpty(lab)) return null;
+    apply(command, { lab, refuse }) {
+      if (isEmpty(lab) || !predictsWork({ lab, refuse }, selected(lab, null))) return null;
       Object.assign(lab, newLab());
       return (world) => world.paddock(command.lab, `${command.verb} --yes`);
     },
@@ -425,6 +463,7 @@ export const commandKinds: Record<string, CommandKind> = {
         const names = Object.keys(nodes).filter((each) => nodes[each].power === 'running');
         for (const each of names) nodes[each].power = 'stopped';
         const force = option('force', model.labs[name].faults.length > 0);
+        for (const each of names) if (nodes[each].checkout) nodes[each].checkout.isReported = force === '';
         for (const each of names) endVm(model.labs[name], each);
         if (names.length > 0) running.push([name, `stop ${names.join(' ')} ${force}`]);
       }
@@ -444,6 +483,7 @@ export const commandKinds: Record<string, CommandKind> = {
       if (isEmpty(lab)) return null;
       forgetSnapshots(lab);
       lab.awaitsSetup = true;
+      withoutReports(lab.nodes);
       for (const each of Object.values(lab.nodes)) {
         each.wasAdopted = true;
         if (each.power === 'suspended') each.power = 'stopped';
@@ -508,6 +548,13 @@ function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes |
   // A node that is closed now is closed in its snapshots too.
   for (const [name, each] of Object.entries(nodes)) each.isClosed ||= lab.nodes[name]?.isClosed;
   return nodes;
+}
+
+/** Refuses to delete nodes whose work is unfetched or unknown. False if a fault leaves the outcome open. */
+function predictsWork({ lab, refuse }: Omit<Context, 'model'>, names: readonly string[]): boolean {
+  const verdicts = names.map((name) => hasUnfetchedWork(lab, name));
+  if (verdicts.includes(true)) refuse('work_not_fetched');
+  return !verdicts.includes(null);
 }
 
 function forgetSnapshots(lab: Lab): void {

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { join, relative } from 'node:path';
 import { checkFaultsInEffect, checkListedFaults } from './faults.ts';
-import { isEmpty, type Lab, labNames, type Model } from './model.ts';
+import { hasUnfetchedWork, isEmpty, type Lab, labNames, type Model } from './model.ts';
 import type { World } from './world.ts';
 
 /** A step that is wrongly left out shows in the disks. */
@@ -34,6 +34,7 @@ export async function checkLabs(world: World, model: Model, checked: Set<string>
     const directory = world.labDirectory(name);
     if (isEmpty(lab) || !isNew(checked, [lab, listFiles(directory).map(stamp), listFiles(world.paths.cache)])) continue;
     await checkListedFaults(world, name, lab);
+    await checkWork(world, name, lab);
     const check = () => {
       checkFaultsInEffect(world, name, lab);
       return checkDisks(world, name, lab, checked);
@@ -42,6 +43,20 @@ export async function checkLabs(world: World, model: Model, checked: Set<string>
     // A start refuses a node whose VM has a fault.
     const line = lab.faults.length === 0 ? 'start' : `start ${stopped.join(' ')}`;
     await (stopped.length === 0 ? check() : whileStarted(world, name, line, check));
+  }
+}
+
+/** `destroy --yes` refuses exactly the nodes whose work the host may lack. */
+async function checkWork(world: World, name: string, lab: Lab): Promise<void> {
+  for (const [node, { checkout }] of Object.entries(lab.nodes)) {
+    const expected = hasUnfetchedWork(lab, node);
+    if (checkout === undefined || expected === null) continue;
+    const { stdout } = await world.run(['--lab', name, 'destroy', node, '--yes', '--dry-run', '--json']);
+    const { reason = null, message = 'it is allowed' } = JSON.parse(stdout);
+    assert(
+      reason === (expected ? 'work_not_fetched' : null),
+      `destroy misjudges the work of ${node}.${name}: ${message}`,
+    );
   }
 }
 

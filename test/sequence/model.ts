@@ -44,6 +44,14 @@ export interface Step {
   isInBlock?: boolean;
 }
 
+export interface Checkout {
+  hasWork: boolean;
+  /** Whether the node reported its work when it last stopped. Null if a fault may have prevented that. */
+  isReported: boolean | null;
+  /** An archive has no path of the host. */
+  wasImported?: boolean;
+}
+
 export interface Node {
   image: string;
   power: 'running' | 'stopped' | 'suspended';
@@ -53,6 +61,8 @@ export interface Node {
   steps: Step[];
   wasAdopted?: boolean;
   isClosed?: boolean;
+  /** Present if the node has a private checkout. */
+  checkout?: Checkout;
   /** One of the disks of this saved node has been deleted. */
   lacksDisk?: boolean;
 }
@@ -105,7 +115,7 @@ export function initialModel(): Model {
 
 export function newLab(nodes: Nodes = {}): Lab {
   return {
-    nodes: structuredClone(nodes),
+    nodes: withoutReports(structuredClone(nodes)),
     retained: {},
     abandoned: [],
     snapshots: {},
@@ -113,6 +123,21 @@ export function newLab(nodes: Nodes = {}): Lab {
     awaitsSetup: false,
     faults: [],
   };
+}
+
+/** A copy, a restore and a lost state leave the work of a stopped node unknown. */
+export function withoutReports(nodes: Nodes): Nodes {
+  for (const { checkout } of Object.values(nodes)) if (checkout) checkout.isReported = false;
+  return nodes;
+}
+
+/** Unknown work counts as unfetched. Null if a fault leaves the answer open. */
+export function hasUnfetchedWork(lab: Lab, name: string): boolean | null {
+  const { checkout, power } = lab.nodes[name];
+  if (checkout === undefined) return false;
+  if (checkout.hasWork) return true;
+  if (power !== 'running') return checkout.isReported === null ? null : !checkout.isReported;
+  return lab.faults.some((label) => isVmFault(label) && involves(label, name)) ? null : false;
 }
 
 export const hasNodes = (lab: Lab) => Object.keys(lab.nodes).length > 0;
@@ -141,7 +166,7 @@ export function takeDisk(lab: Lab, name: string, path: string): Disk {
 export function restoreNode(lab: Lab, name: string, saved: Node): void {
   lab.retained[name] = { ...lab.retained[name], ...lab.nodes[name].disks };
   for (const path of Object.keys(saved.disks)) takeDisk(lab, name, path);
-  lab.nodes[name] = saved;
+  Object.assign(lab.nodes, withoutReports({ [name]: saved }));
   endVm(lab, name);
 }
 
@@ -210,6 +235,7 @@ export function renderManifest(model: Model, lab: Lab): string {
       vm_disk: size('/'),
       vm_disks,
       vm_internet: !node.isClosed,
+      ...(node.checkout && { vm_shares: [{ host: '../checkout', guest: '/src', private: true }] }),
     };
   }
   const vm_provision = [];

@@ -13,6 +13,12 @@ const clone = { kind: 'clone', lab: 'a', to: 'b', snapshot: null, diskOnly: fals
 const adopt = { kind: 'adopt', lab: 'a' };
 const stop = { kind: 'power', lab: 'a', node: null, verb: 'stop' };
 const rename = { kind: 'changeStep', step: 0, verb: 'rename' };
+const withWork = [
+  up,
+  { kind: 'makePrivate', lab: 'a', node: 'db', image: 'base' },
+  { kind: 'work', lab: 'a', node: 'db' },
+];
+const exported = { kind: 'export', lab: 'a', snapshot: null };
 const inClone = (...commands) => commands.map((command) => ({ ...command, lab: 'b' }));
 
 test.each([
@@ -32,6 +38,10 @@ test.each([
   ],
   ['adopting a stopped clone that has never run', [up, stop, clone, ...inClone(adopt, up)]],
   ['adopting a clone that has only continued from memory', [up, clone, ...inClone(stop, adopt, up)]],
+  [
+    'importing a private checkout',
+    [...withWork, exported, { kind: 'import', to: 'b', noStart: true }, ...inClone(up, stop, adopt, up)],
+  ],
 ])('%s', async (_name, commands) => {
   const { problem, log } = await runSequence(rig, commands);
   expect(problem, log.join('\n')).toBeNull();

@@ -30,6 +30,8 @@ export async function runSequence(rig: Rig, commands: readonly Command[]) {
       await checkLabs(world, model, checked);
     }
     for (const [name, lab] of Object.entries(model.labs)) await checkSnapshots(world, name, lab);
+    for (const [name, { nodes }] of Object.entries(model.labs))
+      if (Object.values(nodes).some(({ checkout }) => checkout)) await world.paddock(name, 'unprotect');
     for (const lab of world.createdLabs()) await world.paddock(lab, 'purge --yes');
     await world.paddock(null, 'image prune --all');
     // A prune keeps local images, because they cannot be downloaded again.

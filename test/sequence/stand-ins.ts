@@ -12,6 +12,7 @@ import { labPaths } from '../../src/core/state/paths.ts';
 import * as ssh from '../../src/host/ssh/guest.ts';
 import * as shareServers from '../../src/backends/shares/servers.ts';
 import { system } from '../../src/host/system/platform.ts';
+import { checkoutCall } from '../fakes/model-checkouts.ts';
 import { modelGuest } from '../fakes/model-guest.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { modelHypervisor } from '../fakes/model-hypervisor.ts';
@@ -162,6 +163,7 @@ function standInGuest(real, host, io) {
     pinHostKeys: (entries) => model.pinHostKeys(entries).then(() => real.pinHostKeys(entries)),
     awaitReady: (...args) => callGuest('awaitReady', ...args),
     async capture(target, request) {
+      if (checkoutCall(request) !== null) return callGuest('capture', target, request);
       // Each task of the upkeep of shares succeeds, and prints only its separator.
       const tasks = String(request.stdin).match(/printf ';'$/gmu);
       if (tasks) return request.onOutput({ from: 'stdout', text: ';'.repeat(tasks.length) }).then(() => ok(0));

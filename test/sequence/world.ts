@@ -1,9 +1,11 @@
 // The real side of one sequence: a home directory, an image cache and a project, and the command line that acts on them.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { composeState } from '../../src/api/compose.ts';
 import { labDirectoryOf } from '../../src/host/state/layout.ts';
+import { withCommits } from '../fakes/model-checkouts.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { type Disk, labNames } from './model.ts';
@@ -94,6 +96,19 @@ export class World {
   write(target, offset: number, byte: number) {
     this.log.push(`# write the byte ${byte} at offset ${offset} of ${target.disk} on ${target.node}.${target.lab}`);
     return this.io.writeBlock(this.diskFile(target), offset, byte);
+  }
+
+  /** Creates the Git checkout that the manifests of the model name, or leaves it as it is. */
+  createCheckout(): void {
+    execFileSync('git', ['init', '-q', '--template=', join(this.root, 'checkout')]);
+  }
+
+  /** Replaces the new commits in the private checkout of a running node. */
+  async setCommits({ lab, node }, commits: readonly string[]) {
+    this.log.push(`# leave ${commits.length} new commits in ${node}.${lab}`);
+    const file = this.diskFile({ lab, node, disk: '/' });
+    const document = await this.io.readDocument(file);
+    await this.io.writeDocument(file, { ...document, marker: withCommits(document.marker, commits) });
   }
 
   async expectDisk(subject: string, file: string, disk: Disk) {
