@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { withoutWritableShares } from '../../src/core/checkouts/model.ts';
+import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import { startCopy } from '../../src/engine/commands/copies/copy.ts';
-import { commitsIn, withCommits } from '../fakes/model-checkouts.ts';
+import { checkoutCall, commitsIn, withCommits } from '../fakes/model-checkouts.ts';
 import { sha256 } from '../fakes/model-ports.ts';
 import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
 import { copyInto, otherLab, sendFrozen } from '../unit/engine/copy.ts';
@@ -54,7 +55,7 @@ async function expectOneCopy(cli: ModelCli, line: string, point: string): Promis
 
 test('a killed up makes the copy exactly once', async () => {
   const outcomes = new Set();
-  for await (const { cli, point } of killedClis(await labAfter([]), 'up', { stride: 3, minPoints: 30 }))
+  for await (const { cli, point } of killedClis(await labAfter([]), 'up', { minPoints: 30 }))
     outcomes.add(await expectOneCopy(cli, 'up', point));
   expect(outcomes.size).toBe(2);
 });
@@ -66,13 +67,30 @@ test('up finishes a killed clone of a shared checkout with one private copy', as
   const clone = async (ports) =>
     startCopy(ports, valueOf(await copyInto(ports, frozen)), { scope: ['meta'], signal: new AbortController().signal });
   const outcomes = new Set();
-  for await (const { killed, label } of killedLabs(empty, clone, { stride: 3, minPoints: 30 })) {
+  for await (const { killed, label } of killedLabs(empty, clone, { minPoints: 30 })) {
     const cli = cliOn(killed, source);
     if (!cli.state()?.lab) continue;
     outcomes.add(await expectOneCopy(cli, 'up', label));
     expect(cli.state().nodes['meta'].spec.shares, label).toEqual([]);
   }
   expect(outcomes.size).toBe(2);
+});
+
+test('a copy that fails on either side is not placed, and up makes it again', async () => {
+  const cli = await labAfter([]);
+  const { guest, checkouts } = cli.ports;
+  const [{ capture }, { pack }] = [guest, checkouts];
+  guest.capture = async (target, request) =>
+    checkoutCall(request)?.[0] === 'unpack' ? ok(2) : capture(target, request);
+  expect([(await cli.run('up')).answer.reason, copies(cli)]).toEqual(['checkout_not_copied', 0]);
+  guest.capture = capture;
+  checkouts.pack = async function* (checkout) {
+    yield* pack(checkout);
+    yield fail(failure('checkout_unusable', { path: '/srv/shop/file', problem: 'changed while it was read' }));
+  };
+  expect([(await cli.run('up')).answer.reason, copies(cli)]).toEqual(['checkout_unusable', 0]);
+  checkouts.pack = pack;
+  await expectOneCopy(cli, 'up', 'after the failures');
 });
 
 // The earlier stop has recorded that the node has no work.
@@ -89,7 +107,7 @@ test.each(['stop', 'suspend', 'restart', 'reload', 'snapshot save s'])('a killed
 });
 
 test.each(['stop', 'suspend'])('a killed start after %s leaves no outdated record', async (line) => {
-  for await (const { cli, point } of killedClis(await labAfter(['up', line]), 'start', { stride: 3 })) {
+  for await (const { cli, point } of killedClis(await labAfter(['up', line]), 'start')) {
     if (![...cli.host.vms.values()].some(({ state }) => state === 'running')) continue;
     work(cli);
     cli.host.vms.clear();
