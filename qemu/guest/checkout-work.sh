@@ -9,7 +9,9 @@
 #   changes REF ID COUNT          a commit with the uncommitted work of a worktree
 #   file BLOB PATH                the first of those files; the BLOB of a deleted file is zeros
 #   unknown REASON
-# Global VIEW: the temporary directory. Global BASE: the list of the tips that came from the host.
+# Global VIEW: the temporary directory.
+# Global BASE: the list of the tips that came from the host.
+# Global PWD: set by the shell, and only read.
 set -u
 MAX_LISTED=1000
 
@@ -50,8 +52,9 @@ add_worktree() {
   git diff-tree -r -z --no-renames "$before" "$tree" >"$VIEW/changes" || return
   commit=$head
   if [ -s "$VIEW/changes" ]; then
-    commit=$(GIT_AUTHOR_NAME=Paddock GIT_AUTHOR_EMAIL='' GIT_AUTHOR_DATE="@$date" GIT_COMMITTER_NAME=Paddock GIT_COMMITTER_EMAIL='' \
-      GIT_COMMITTER_DATE="@$date" git commit-tree --no-gpg-sign ${head:+-p "$head"} -m 'Uncommitted work' "$tree") || return
+    export GIT_AUTHOR_NAME=Paddock GIT_AUTHOR_EMAIL='' GIT_AUTHOR_DATE="@$date"
+    export GIT_COMMITTER_NAME=Paddock GIT_COMMITTER_EMAIL='' GIT_COMMITTER_DATE="@$date"
+    commit=$(git commit-tree --no-gpg-sign ${head:+-p "$head"} -m 'Uncommitted work' "$tree") || return
     tr '\n\0' '?\n' <"$VIEW/changes" | sed 'N; s/\n/\t/; /^:[0-9]* 160000 /d' >"$VIEW/files"
     printf 'changes %s %s %s\n' "$ref" "$commit" "$(grep -c '' "$VIEW/files")"
     sed -n "1,${MAX_LISTED}s/^[^ ]* [^ ]* [^ ]* \([^ ]*\) [^\t]*\t/file \1 /p" "$VIEW/files"
@@ -97,7 +100,8 @@ survey() {
   if ! command -v git >/dev/null; then
     echo 'repository .'
     # BusyBox has no `find -cnewer`. An error sorts after every time.
-    TZ=UTC find "$marker" . -exec stat -c %z {} + 2>&1 | awk 'NR == 1 { copied = $0 } $0 > copied || !/^[0-9]/ { exit 1 }' ||
+    export TZ=UTC
+    find "$marker" . -exec stat -c %z {} + 2>&1 | awk 'NR == 1 { copied = $0 } $0 > copied || !/^[0-9]/ { exit 1 }' ||
       echo 'unknown its files have changed, and the node has no Git'
     return 0
   fi
