@@ -10,7 +10,7 @@ import { filesOf, openCheckout } from './host-checkout.ts';
 const editedShop = `repository shop; cd shop; git tag -am old old; echo build >.gitignore
 echo edit >>README; echo staged >staged; git add staged; ln -s README link; rm shop.c; echo é >'grüße ä'`;
 const withModule = 'repository lib; repository shop; submodule shop lib';
-const tools = 'mktemp rm cp ls head find grep sed awk tr readlink mkdir cat'.split(' ');
+const tools = 'mktemp rm cp ls head find grep sed awk tr readlink mkdir cat stat'.split(' ');
 
 /** Like Paddock's helper, it connects Git to a service of the script. */
 const remoteHelper = (script, copy) => `#!/bin/sh
@@ -135,9 +135,8 @@ describe.each(byTier({ default: ['dash'], release: ['dash', 'busybox sh'] }))('u
   test('work that cannot be read is unknown, and an emptied checkout has none', async () => {
     const { sh, root, copy, lacking } = await openNode(shell, plain);
     sh(root, 'mv tools/git .');
-    // BusyBox's find cannot compare the times of changes.
-    expect(await lacking()).toEqual(shell === 'dash' ? [] : ['unknown']);
-    sh(copy, 'touch -d yesterday ../../marker; echo a >a');
+    expect(await lacking()).toEqual([]);
+    sh(copy, 'echo a >a');
     expect(await lacking()).toEqual(['unknown']);
     sh(root, 'mv git tools/');
     sh(copy, 'echo damaged >.git/index');
