@@ -7,13 +7,12 @@ import { remoteCommand } from '../../core/guest/ssh.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
-import type { CaptureRequest } from '../../ports/guest.ts';
+import { askGuest, type Question } from '../inspect/ask-guest.ts';
 import { getNodeRecord, guestTarget, type NodeContext } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 
 const [defaultTimeoutMs, copyTimeoutMs] = [30_000, 3_600_000];
-const maxOutputLength = 4 * 2 ** 20;
 
 export interface GuestSession {
   readonly ports: EnginePorts;
@@ -71,7 +70,7 @@ async function unpack(session: GuestSession, checkout: Checkout, stage: string):
     yield 'end';
   }
   const command = ['sh', '-c', 'tar -xf - -C "$0" && cat >/dev/null', stage];
-  const unpacked = await askGuest(session, { command, stdinStream: input() });
+  const unpacked = await runInGuest(session, { command, stdinStream: input() });
   // tar takes an input that ends between two files for a whole archive.
   return unsent.length > 0 && session.signal?.aborted !== true ? fail(...unsent) : unpacked;
 }
@@ -93,26 +92,17 @@ export async function sendGitSettings(session: GuestSession): Promise<void> {
 async function runAsRoot(session: GuestSession, call: readonly string[]): Promise<Result<string>> {
   const functions = compactScript(await session.ports.guest.readScript('checkout'));
   const stdin = Buffer.from(`${functions}locked ${remoteCommand(call)} </dev/null\n`);
-  return askGuest(session, { command: ['sudo', '-n', 'sh'], stdin });
+  return runInGuest(session, { command: ['sudo', '-n', 'sh'], stdin });
 }
 
 /** Runs an internal command, and returns its output if it succeeds. */
-export async function askGuest(
-  { ports, record, signal: caller, timeoutMs = defaultTimeoutMs }: GuestSession,
-  request: Pick<CaptureRequest, 'command' | 'stdin' | 'stdinStream'>,
-): Promise<Result<string>> {
+export async function runInGuest(session: GuestSession, question: Question): Promise<Result<string>> {
+  const { ports, record, signal, timeoutMs = defaultTimeoutMs } = session;
   const target = guestTarget(record, 'login');
   if (!target.ok) return target;
-  const output = { stdout: '', stderr: '' };
-  const onOutput: CaptureRequest['onOutput'] = ({ from, text }) => {
-    if (output[from].length <= maxOutputLength) output[from] += text;
-    return Promise.resolve();
-  };
-  const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(caller ? [caller] : [])]);
-  const run = { stdin: 'none', ...request, isInternal: true, signal, onOutput } as const;
-  const status = await ports.guest.capture(target.value, run);
-  if (status.ok && status.value === 0 && output.stdout.length <= maxOutputLength) return ok(output.stdout);
-  if (caller?.aborted === true) return fail(failure('interrupted', { command: 'ssh' }));
-  const problem = sanitizeGuestMessage(output.stderr.split('\n', 1).join()) || 'the guest did not answer';
+  const answer = await askGuest(ports, target.value, { ...question, isInternal: true, signal, timeoutMs });
+  if (answer.status === 0) return ok(answer.stdout);
+  if (signal?.aborted === true) return fail(failure('interrupted', { command: 'ssh' }));
+  const problem = sanitizeGuestMessage(answer.stderr.split('\n', 1).join()) || 'the guest did not answer';
   return fail(failure('checkout_not_copied', { node: record.name, problem }));
 }

@@ -9,7 +9,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { Confirmation } from '../../ports/host.ts';
 import { getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
-import { askGuest, type GuestSession } from './copy.ts';
+import { type GuestSession, runInGuest } from './copy.ts';
 
 /** A deletion can wait for a busy guest, because the alternative is a refusal. */
 const deletionTimeoutMs = 300_000;
@@ -20,7 +20,7 @@ async function survey(session: GuestSession, evidence: Evidence): Promise<string
   if (vmRefusals({ record, evidence }, 'login').length > 0) return null;
   const script = compactScript(await ports.guest.readScript('checkout-work'));
   const paths = (record.spec.checkouts ?? []).flatMap(({ guest }) => [guest, guestFiles(guest).marker]);
-  const output = await askGuest(session, { command: ['sh', '-c', script, 'paddock', 'survey', ...paths] });
+  const output = await runInGuest(session, { command: ['sh', '-c', script, 'paddock', 'survey', ...paths] });
   return output.ok ? output.value : null;
 }
 

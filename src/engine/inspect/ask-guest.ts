@@ -1,48 +1,42 @@
-// Runs a short check in a guest.
+// Runs a command of Paddock's in a guest, with limits on its time and its output.
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
-import type { GuestTarget } from '../../ports/guest.ts';
+import type { CaptureRequest, GuestTarget } from '../../ports/guest.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
-const guestCheckTimeoutMs = 60_000;
-const maxOutputLength = 64 * 1024;
+const maxOutputLength = 4 * 2 ** 20;
+const maxTailLength = 4096;
 
-/** `status` is null if the guest did not answer. `detail` is the end of the command's output. */
-export async function askGuest(
-  { guest }: EnginePorts,
-  target: GuestTarget,
-  command: readonly string[],
-): Promise<{ readonly status: number | null; readonly detail: string }> {
-  let output = '';
-  const status = await guest.capture(target, {
-    command,
-    stdin: 'none',
-    signal: AbortSignal.timeout(guestCheckTimeoutMs),
-    onOutput({ text }) {
-      output = (output + text).slice(-4096);
-      return Promise.resolve();
-    },
-  });
-  return { status: status.ok ? status.value : null, detail: sanitizeGuestMessage(output) || 'no answer' };
+export interface Question extends Pick<CaptureRequest, 'command' | 'isInternal' | 'stdin' | 'stdinStream'> {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/** Returns the end of the command's stdout, which is empty if the guest did not answer. */
-export async function readFromGuest(
+interface Answer {
+  /** Null if the guest did not answer, or if its output was too long. */
+  readonly status: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+  /** The last line of the output, for a message. */
+  readonly detail: string;
+}
+
+export async function askGuest(
   { guest }: Pick<EnginePorts, 'guest'>,
   target: GuestTarget,
-  command: readonly string[],
-  signal?: AbortSignal,
-): Promise<string> {
-  const timeout = AbortSignal.timeout(guestCheckTimeoutMs);
-  let stdout = '';
-  await guest.capture(target, {
-    command,
-    isInternal: true,
+  { timeoutMs = 60_000, signal, ...request }: Question,
+): Promise<Answer> {
+  const output = { stdout: '', stderr: '' };
+  let tail = '';
+  const exit = await guest.capture(target, {
     stdin: 'none',
-    signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+    ...request,
+    signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
     onOutput({ from, text }) {
-      if (from === 'stdout') stdout = (stdout + text).slice(-maxOutputLength);
+      if (output[from].length <= maxOutputLength) output[from] += text;
+      tail = (tail + text).slice(-maxTailLength);
       return Promise.resolve();
     },
   });
-  return stdout;
+  const status = exit.ok && output.stdout.length <= maxOutputLength ? exit.value : null;
+  return { ...output, status, detail: sanitizeGuestMessage(tail) || 'no answer' };
 }

@@ -8,10 +8,9 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { askGuest } from './ask-guest.ts';
 import { maxParallelLogins, warnAboutLockouts } from './lockout.ts';
 
-const timeoutMs = 60_000;
-const maxOutputLength = 64 * 1024;
 const withSystemd = ['sh', '-c', '[ ! -d /run/systemd/system ] || exec sudo -n "$@"', 'paddock'];
 
 /** Call it after the user's code has run. Warns about lock-outs on `changed`, and about failed units on `reached`. */
@@ -38,21 +37,10 @@ export async function findFailedUnits(
   if (!target.ok || vmRefusals({ record }, 'script').length > 0) return { units: [], warnings: [] };
   // The first line break ends any output of the shell's start-up files.
   const script = `${compactScript(await guest.readScript('failed-units'))}echo; print_units auto-restart`;
-  let stdout = '';
-  const exit = await guest.capture(target.value, {
-    command: [...withSystemd, ...fastShell(script)],
-    // With input, the command shares a session with the probe of its connection.
-    stdin: new Uint8Array(),
-    signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
-    onOutput({ from, text }) {
-      if (from === 'stdout' && stdout.length < maxOutputLength) stdout += text;
-      return Promise.resolve();
-    },
-  });
+  const command = [...withSystemd, ...fastShell(script)];
+  // With input, the command shares a session with the probe of its connection.
+  const { status, stdout } = await askGuest({ guest }, target.value, { command, stdin: new Uint8Array(), signal });
   const [node, units] = [record.name, parseFailedUnits(stdout)];
   if (units.length > 0) return { units, warnings: [warning('units_failed', { node, units })] };
-  return {
-    units,
-    warnings: signal.aborted || (exit.ok && exit.value === 0) ? [] : [warning('units_unchecked', { node })],
-  };
+  return { units, warnings: signal.aborted || status === 0 ? [] : [warning('units_unchecked', { node })] };
 }

@@ -15,7 +15,7 @@ import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { ForwardLogin, SshRoute } from '../../ports/backend.ts';
 import { guestTarget, type NodeContext, sshEndpoint, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { readFromGuest } from './ask-guest.ts';
+import { askGuest } from './ask-guest.ts';
 
 type ForwardPorts = Pick<EnginePorts, 'hypervisor' | 'layout'>;
 
@@ -68,7 +68,8 @@ export async function loopbackServerWarnings(
   const ordinary = forwards.filter((forward) => forward.protocol !== 'udp' && !leadsToLoopback(forward));
   const target = guestTarget(record, 'login');
   if (ordinary.length === 0 || !target.ok) return [];
-  const hidden = loopbackOnlyPorts(await readFromGuest(ports, target.value, listListenersCommand, signal));
+  const { stdout } = await askGuest(ports, target.value, { command: listListenersCommand, isInternal: true, signal });
+  const hidden = loopbackOnlyPorts(stdout);
   return ordinary
     .filter(({ guestPort }) => hidden.has(guestPort))
     .map((forward) =>

@@ -14,11 +14,11 @@ import { recordedPower } from '../../core/state/power.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { askGuest } from './ask-guest.ts';
 
 type LogPorts = Pick<EnginePorts, 'labSwitch' | 'layout' | 'guest'>;
 
 const guestTimeoutMs = 5_000;
-const maxConfigLength = 64 * 1024;
 
 /** The refusals of these nodes since their creation, as users see them. The oldest comes first. */
 export async function readRefusals(
@@ -86,17 +86,8 @@ async function withoutSearchDomains(
 async function readSearchDomains({ guest }: LogPorts, record: NodeRecord): Promise<readonly string[]> {
   const target = guestTarget(record, 'login');
   if (!target.ok || recordedPower(record) !== 'running') return [];
-  let config = '';
-  await guest.capture(target.value, {
-    // Without a search list, the resolver uses the domain of the host name.
-    command: ['sh', '-c', 'uname -n | sed -n "s/^[^.]*[.]/domain /p"; cat /etc/resolv.conf'],
-    isInternal: true,
-    stdin: 'none',
-    signal: AbortSignal.timeout(guestTimeoutMs),
-    onOutput({ from, text }) {
-      if (from === 'stdout') config = (config + text).slice(0, maxConfigLength);
-      return Promise.resolve();
-    },
-  });
-  return parseResolverConfig(config.toLowerCase()).searchDomains;
+  // Without a search list, the resolver uses the domain of the host name.
+  const command = ['sh', '-c', 'uname -n | sed -n "s/^[^.]*[.]/domain /p"; cat /etc/resolv.conf'];
+  const { stdout } = await askGuest({ guest }, target.value, { command, isInternal: true, timeoutMs: guestTimeoutMs });
+  return parseResolverConfig(stdout.toLowerCase()).searchDomains;
 }

@@ -11,7 +11,7 @@ import { vmFaults } from '../../core/plan/vm-faults.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { readFromGuest } from './ask-guest.ts';
+import { askGuest } from './ask-guest.ts';
 
 type ProbePorts = Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>;
 
@@ -27,7 +27,8 @@ export async function probeFileSystems(
   const paths = ['/', ...record.spec.disks.map(({ path }) => path)].filter(
     (path) => path.startsWith('/') && !faults.some((fault) => 'disk' in fault && fault.disk === path),
   );
-  return parseWriteProbe(paths, await readFromGuest(ports, target.value, writeProbeCommand(paths), signal));
+  const answer = await askGuest(ports, target.value, { command: writeProbeCommand(paths), isInternal: true, signal });
+  return parseWriteProbe(paths, answer.stdout);
 }
 
 /** Returns the mount points. Spares a guest without signs of disk errors the extra session. */

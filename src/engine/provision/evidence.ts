@@ -3,13 +3,13 @@ import type { Sha256 } from '../../core/base/primitives.ts';
 import type { ProvisionStep } from '../../core/provision/model.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 /** The file `disowned` shows that the root disk came from another node, and that its marks were deleted. */
 const listCommand = ['sudo', '-n', 'sh', '-c', 'cd /var/lib/paddock && ls && { [ ! -d steps ] || ls steps; }'];
 const listTimeoutMs = 120_000;
-const maxListingLength = 4 * 2 ** 20;
 
 /**
  * Names the mark of a step. A copy keeps the name. Root and the login user cannot replace each other's files. The mark of
@@ -47,19 +47,10 @@ export async function recoverEvidenceKey(
 ): Promise<string | null> {
   const target = guestTarget(record);
   if (!target.ok) return null;
-  let listing = '';
-  const status = await guest.capture(target.value, {
-    command: listCommand,
-    isInternal: true,
-    stdin: 'none',
-    signal: AbortSignal.any([signal, AbortSignal.timeout(listTimeoutMs)]),
-    onOutput({ from, text }) {
-      if (from === 'stdout' && listing.length < maxListingLength) listing += text;
-      return Promise.resolve();
-    },
-  });
-  if (!status.ok || status.value !== 0) return null;
-  const marks: readonly string[] = listing.match(/^(?:[0-9a-f]{64}|disowned)$/gmu) ?? [];
+  const question = { command: listCommand, isInternal: true, timeoutMs: listTimeoutMs, signal } as const;
+  const { status, stdout } = await askGuest({ guest }, target.value, question);
+  if (status !== 0) return null;
+  const marks: readonly string[] = stdout.match(/^(?:[0-9a-f]{64}|disowned)$/gmu) ?? [];
   const { sha256 } = identifiers;
   const keysOf = (each: ProvisionStep): readonly string[] => [
     evidenceKey(each, { records: [record], site: record }, sha256),

@@ -121,7 +121,7 @@ async function findUnmountBlocker(ports: EnginePorts, record: NodeRecord): Promi
 async function findWriterBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
   const target = guestTarget(record);
   if (!target.ok || record.spec.shares.every(({ readonly }) => readonly)) return null;
-  const { status, detail } = await askGuest(ports, target.value, await asRoot(ports, 'find-writer'));
+  const { status, detail } = await askGuest(ports, target.value, { command: await asRoot(ports, 'find-writer') });
   if (status === 0) return null;
   return status === foundStatus
     ? `${detail} for writing, and could overwrite newer data of the host after a load. Stop that program, or let it append, as >> does`
@@ -164,7 +164,7 @@ export async function settleShares(ports: EnginePorts, record: NodeRecord): Prom
   if (!target.ok) return 'it has no SSH address';
   const isCached = record.spec.shares.some((_share, index) => runningCache(ports, record, index) !== null);
   const command = [...(await asRoot(ports, 'settle-shares')), isCached ? '1' : '0'];
-  const { status, detail } = await askGuest(ports, target.value, command);
+  const { status, detail } = await askGuest(ports, target.value, { command });
   if (status === 0) return null;
   return status === foundStatus
     ? `a program or a bind mount uses ${detail}, and would fail once the host has replaced it`

@@ -7,6 +7,7 @@ import { cacheLifetimeMs, declaredShare, guestPaths, hasWatcher, polledShares } 
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { UpkeepConfig } from '../../ports/shares.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { runningCache, shareServerWarnings } from './inspect.ts';
@@ -40,21 +41,17 @@ export async function prepareShares(
   if (problems === null && occasion === 'command' && config.shares.some(({ isCached }) => isCached))
     await ports.clock.sleep(cacheLifetimeMs, signal);
   problems ??= await ports.shareWatchers.runUpkeep(target, config, occasion, async (script) => {
-    let output = '';
-    const status = await ports.guest.capture(guest.value, {
+    const { status, stdout } = await askGuest(ports, guest.value, {
       // The script travels on standard input, which has no limit on its length.
       command: ['sudo', '-n', 'timeout', String(timeoutSeconds), 'sh'],
       isInternal: true,
       stdin: Buffer.from(`${compactScript(await ports.guest.readScript('share-upkeep'))}${script} </dev/null\n`),
-      signal: AbortSignal.any([signal, AbortSignal.timeout((timeoutSeconds + 5) * 1000)]),
-      onOutput({ from, text }) {
-        if (from === 'stdout' && output.length < script.length) output += text;
-        return Promise.resolve();
-      },
+      timeoutMs: (timeoutSeconds + 5) * 1000,
+      signal,
     });
     // sudo and the shell fail with 1 or 2. A higher status comes from timeout or from ssh.
-    isLate = !status.ok || status.value > 2;
-    return output;
+    isLate = status === null || status > 2;
+    return stdout;
   });
   clearTimeout(timer);
   for (const each of isLate ? [] : upkeepWarnings(record, problems))

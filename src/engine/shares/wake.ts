@@ -2,6 +2,7 @@
 // discards the notification for them, and finds them only with the guest's next request.
 import { nodeServers } from '../../core/shares/model.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -14,10 +15,5 @@ export async function wakeShares({ guest }: Pick<EnginePorts, 'guest'>, record: 
   );
   const target = guestTarget(record);
   if (mountPoints.length === 0 || !target.ok) return;
-  await guest.capture(target.value, {
-    command: ['sudo', '-n', 'stat', '-f', ...mountPoints],
-    stdin: 'none',
-    signal: AbortSignal.timeout(timeoutMs),
-    onOutput: () => Promise.resolve(),
-  });
+  await askGuest({ guest }, target.value, { command: ['sudo', '-n', 'stat', '-f', ...mountPoints], timeoutMs });
 }

@@ -20,6 +20,7 @@ import { withoutOutputs } from '../../core/state/resources.ts';
 import type { VmConfig, VmTarget, WantedForwards } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { workOutputs } from '../checkouts/work.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
 import { isBootStuck } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { forwardCondition, forwardLogin, lacksSshRoute, wantedSshRoute } from '../inspect/forwards.ts';
@@ -392,14 +393,14 @@ export async function shutDownGuest(
   if (!target.ok || !pinned.ok) return false;
   if (skipsUnmount) {
     // A setup that hangs in the share holds the lock that `runScript` waits for.
-    const status = await guest.capture(target.value, {
+    const { status } = await askGuest({ guest }, target.value, {
       command: ['sudo', '-n', 'sh', '-s', 'skip-unmount'],
       isInternal: true,
       stdin: Buffer.from(await guest.readScript('shut-down')),
-      signal: AbortSignal.any([signal, AbortSignal.timeout(shutdownRequestTimeoutMs)]),
-      onOutput: () => Promise.resolve(),
+      timeoutMs: shutdownRequestTimeoutMs,
+      signal,
     });
-    return status.ok && status.value === 0;
+    return status === 0;
   }
   const result = await guest.runScript(target.value, {
     script: 'shut-down',

@@ -212,7 +212,7 @@ export class TemplateSaver {
     // sudo can also be missing or broken.
     const target = guestTarget(record);
     if (!target.ok) return null;
-    const { status, detail } = await askGuest(this.#ports, target.value, ['sudo', '-n', 'true']);
+    const { status, detail } = await askGuest(this.#ports, target.value, { command: ['sudo', '-n', 'true'] });
     // The probe of the guest is more patient, and decides about a guest that does not answer.
     if (status === 0 || status === null || status === sshErrorStatus) return null;
     return {
