@@ -1,19 +1,17 @@
 # shellcheck shell=dash
-# Usage: checkout-work.sh upload-pack|receive-pack|work REPOSITORY, or checkout-work.sh survey [CHECKOUT MARKER]...
-# Serves a private checkout to the host's Git, or lists its work. It runs as the login user, and only a push changes the
-# repository: `work` and `survey` put their references and objects into a temporary repository, the view.
-# `survey` prints the line `checkout` for each checkout. For its repository and each repository inside it, these follow:
-#   repository PATH
+# Lists the work of a repository, as the login user. It changes nothing there: the references and objects that it
+# creates go into a temporary repository, the view. The output has these lines:
 #   branch NAME                   absent for a detached HEAD
 #   commits REF ID...             the tip, and the commits that the node has added below it
 #   changes REF ID COUNT          a commit with the uncommitted work of a worktree
 #   file BLOB PATH                the first of those files; the BLOB of a deleted file is zeros
 #   unknown REASON
 # Global VIEW: the temporary directory.
+# Global TMPDIR: from the environment, and only read.
 # Global BASE: the list of the tips that came from the host.
 # Global PWD: set by the shell, and only read.
-set -u
 MAX_LISTED=1000
+export LC_ALL=C
 
 # add_ref REF ID: lists the commits of a reference, and gives it to the view.
 add_ref() {
@@ -41,10 +39,12 @@ add_worktree() {
     done | view_git update-index "$flag" -z --stdin || return
   done
   # Git cannot add an untracked repository that has no commit.
-  view_lines ls-files -zo --exclude-standard | sed -n 's,/$,,p' >"$VIEW/nested"
+  view_lines ls-files -zo --exclude-standard 2>/dev/null | sed -n 's,/$,,p' >"$VIEW/nested"
   set -- .
   while IFS= read -r path; do set -- "$@" ":(exclude,literal)$path"; done <"$VIEW/nested"
-  view_git add -A -- "$@" 2>"$VIEW/error" || return
+  # Git only warns about a closed directory. The readable files are still served.
+  view_git add -A --ignore-errors -- "$@" 2>"$VIEW/error" || grep -q 'Permission denied' "$VIEW/error" || return
+  sed -n "s/^[^'\"]*.\(.*\)['\"])*: Permission denied$/unknown the login user cannot read \1 (use chown, or ignore it)/p" "$VIEW/error"
   view_lines ls-files -zs | sed -n 's/^160000 [^\t]*\t//p' | cat - "$VIEW/nested" | while IFS= read -r path; do
     [ ! -e "$path/.git" ] || printf '%s\n' "$PWD/$path"
   done | grep -vxFf "$VIEW/worktrees" >>"$VIEW/inner"
@@ -92,47 +92,8 @@ list_work() {
   done <"$VIEW/worktrees"
 }
 
-survey() {
-  local root marker="$2" path
-  [ -e "$marker" ] && cd -P "$1" 2>/dev/null || return 0
-  root=$PWD
-  printf '%s\n' "$root" >"$VIEW/inner"
-  if ! command -v git >/dev/null; then
-    echo 'repository .'
-    # BusyBox has no `find -cnewer`. An error sorts after every time.
-    export TZ=UTC
-    find "$marker" . -exec stat -c %z {} + 2>&1 | awk 'NR == 1 { copied = $0 } $0 > copied || !/^[0-9]/ { exit 1 }' ||
-      echo 'unknown its files have changed, and the node has no Git'
-    return 0
-  fi
-  # The list grows while it is read.
-  while IFS= read -r path <&3; do
-    cd "$path" || return
-    case $path/ in "$root"/*) path=.${path#"$root"} ;; *) printf 'unknown %s is another repository\n' "$path" && continue ;; esac
-    printf 'repository %s\n' "$path"
-    echo 'its .git is missing' >"$VIEW/error"
-    [ -z "$(ls -A)" ] || list_work || printf 'unknown Git cannot read it (%s)\n' "$(head -n 1 "$VIEW/error")"
-  done 3<"$VIEW/inner"
+open_view() {
+  VIEW=$(mktemp -d "${TMPDIR:-/var/tmp}/paddock-work.XXXXXX") || exit
+  trap 'rm -rf "$VIEW"' EXIT
+  trap 'exit 1' HUP INT PIPE TERM
 }
-
-[ "$1" = survey ] || command -v git >/dev/null || { echo 'The node has no Git. Add git to vm_packages, and run paddock up' >&2 && exit 1; }
-[ "$1" = survey ] || [ -e "$2/.git" ] || { printf '%s is no Git checkout in the node\n' "$2" >&2 && exit 1; }
-case $1 in
-  upload-pack) exec git upload-pack "$2" ;;
-  receive-pack) exec git -c receive.denyCurrentBranch=updateInstead receive-pack "$2" ;;
-esac
-VIEW=$(mktemp -d "${TMPDIR:-/var/tmp}/paddock-work.XXXXXX") || exit
-trap 'rm -rf "$VIEW"' EXIT
-trap 'exit 1' HUP INT PIPE TERM
-if [ "$1" = survey ]; then
-  shift
-  while [ $# -gt 0 ]; do
-    echo checkout
-    survey "$1" "$2" </dev/null || exit
-    shift 2
-  done
-else
-  cd -P "$2" || exit
-  list_work </dev/null >/dev/null || { cat "$VIEW/error" >&2 && exit 1; }
-  git upload-pack "$VIEW"
-fi

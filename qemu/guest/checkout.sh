@@ -38,13 +38,20 @@ finish_checkout() {
     mkdir -p "${path%/*}/" && set_aside "$path" && ln -s "$place" "$path" || return
   fi
   for name; do take_guest_dir "$user" "$GUEST_DIRS$path/$name" "$place/$name" || return; done
-  # In a clone, the parent was closed to keep a worktree from looking shared.
-  case ${place%/*} in /*/*) if [ "$(ls -A "${place%/*}")" = "${place##*/}" ] && [ ! -k "${place%/*}" ]; then chown "$user:" "${place%/*}"; fi ;; esac
+  open_parent "$user" "$place"
   # The settings of a share that this checkout replaces may stand in for hooks. The upkeep writes those of other shares again.
   rm -f "$GIT_SETTINGS/config" "$GIT_SETTINGS"/.[0-9a-f]*
   pattern=$(readlink -f "$place" | sed 's/[*?[\\]/\\&/g; s/["\\]/\\&/g')
   printf '\n[includeIf "gitdir:%s/"]\n\tpath = %s/settings\n' "$pattern" "$settings" >>/etc/gitconfig || return
   printf '%s\n' "$instance" >"$marker" && sync -f "$marker" && rm "$marker.placing"
+}
+
+# open_parent USER PLACE: in a clone, the parent was closed to keep a worktree from looking shared. It has only the empty
+# placeholders of the host's worktrees, unlike a directory of the guest's own.
+open_parent() {
+  local parent="${2%/*}"
+  case $parent in /*/*) ;; *) return 0 ;; esac
+  [ -k "$parent" ] || find "$parent" -xdev -path "$2" -prune -o ! -type d -size +0 -print | grep -q '' || chown "$1:" "$parent"
 }
 
 # take_guest_dir USER STORE TARGET: moves a directory of `guest_dirs` from its store into the copy.

@@ -53,13 +53,10 @@ export interface HostInfo {
 
 /** Creates the adapters that act on the host, on QEMU and on guests. */
 export function createAdapters(
-  { env, signal, approver, streams: { stdin, stdout, stderr } }: Environment,
+  { env, cwd, signal, approver, streams: { stdin, stdout, stderr } }: Environment,
   { layout, processes }: Pick<LabPorts, 'layout' | 'processes'>,
   host: HostInfo,
-): Omit<
-  LabPorts,
-  'version' | 'discardGuard' | 'events' | 'layout' | 'identifiers' | 'processes' | 'routing' | 'store' | 'otherLabs'
-> {
+): Omit<LabPorts, 'version' | 'events' | 'layout' | 'identifiers' | 'processes' | 'routing' | 'store' | 'otherLabs'> {
   const programs = createPrograms();
   const clock = createClock();
   const assets = join(packageRoot(), 'qemu');
@@ -102,7 +99,7 @@ export function createAdapters(
       terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true, stderr: stderr.isTTY === true },
     }),
     stepHost: createStepHost(programs, env, layout, join(packageRoot(), 'ansible')),
-    checkouts: createCheckouts({ programs, env, signal }, layout, processes),
+    checkouts: createCheckouts({ programs, env, cwd, signal }, layout, processes),
     packages: createHostPackages({
       ...host,
       programs,

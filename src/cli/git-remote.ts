@@ -73,7 +73,11 @@ export async function runGitRemoteHelper(
         )
       : usageError('paddock:: serves fetch and push, and +work only fetch');
   if (result.ok) return result.value;
-  const described = commandFailureJson(await withLabAdvice(result.failures, 'exec', context), options);
+  // Ctrl-C has ended Git already, so a message would follow the next prompt.
+  if (signal.aborted) return 1;
+  const hasNoLab = name === '' && ['lab_not_selected', 'no_deployment'].includes(result.failures[0]?.reason ?? '');
+  const { failures } = hasNoLab ? usageError('this directory has no lab. Name one, as in paddock::LAB') : result;
+  const described = commandFailureJson(await withLabAdvice(failures, 'exec', context), options);
   await writeAll(process.stderr, `${failureLines(described.failures, described.next).join('\n')}\n`);
   return 1;
 }

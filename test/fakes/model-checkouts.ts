@@ -15,7 +15,8 @@ export const commitsIn = (lines: readonly string[] = []) => lines.filter(isWork)
 
 /** The function or service of the checkout scripts that a captured command calls, and its arguments. */
 export function checkoutCall({ command = [], stdin, stdinStream } = {}): string[] | null {
-  if (command[3] === 'paddock' && command[4] === 'survey') return command.slice(4);
+  if (command[1] === '-s' && command[3]?.startsWith('/var/lib/paddock/checkouts/'))
+    return ['survey', ...command.slice(2)];
   if (stdinStream !== undefined && command[2]?.startsWith('tar ')) return ['unpack', command[3]];
   const [, words] = /locked '((?:\w+_checkout|write_settings)' .*)' <\/dev\/null\n$/su.exec(String(stdin)) ?? [];
   return words?.split("' '") ?? null;

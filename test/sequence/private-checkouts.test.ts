@@ -139,10 +139,12 @@ releaseTest('snapshot restore lists the work and the shares that it does not rew
   await projects.write('data/file', '');
   await up(manifest('both', { vm_shares: [privateShare, { host: '../data', guest: '/files', readonly: false }] }));
   await check('snapshot save s --disk-only');
-  for (const restore of [() => confirm('snapshot restore s'), () => check('snapshot restore s --yes')]) {
+  const ask = () => confirm('snapshot restore s');
+  for (const restore of [ask, () => check('snapshot restore s --yes')]) {
     await setCommits([first]);
     const { exit, stderr } = await restore();
-    expect(stderr).toMatch(/deletes 1 commit on main.*the share \S+\/data is not rewound/su);
+    expect(stderr).toMatch(/rewinds \/src, .* lacks 1 commit on main.*the share \S+\/data is not rewound/su);
+    expect(stderr.includes('to keep it')).toBe(restore === ask);
     expect([exit, (await nodeOf()).checkouts[0].unfetched]).toEqual([0, []]);
   }
 });

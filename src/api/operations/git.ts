@@ -22,7 +22,7 @@ export function serveGit({ node, path, service }: GitRequest, context: Operation
       return usageError(
         `node ${target.name} has no private checkout. Name a node that has one, as in paddock::NODE.LAB`,
       );
-    const script = compactScript(await guest.readScript('checkout-work'));
+    const script = compactScript(await guest.readScript(service === 'work' ? 'checkout-serve-work' : 'checkout-serve'));
     const status = await guest.capture(target, {
       command: ['sh', '-c', script, 'paddock', service, posix.resolve(checkout, path)],
       isInternal: true,
@@ -31,7 +31,9 @@ export function serveGit({ node, path, service }: GitRequest, context: Operation
         await context.onCapture?.(bytes);
       },
       onOutput({ text }) {
-        for (const line of text.split('\n')) if (line !== '') events.emit({ kind: 'note', text: line });
+        // After the host's Git has failed and ended, this complaint would appear in the next command's output.
+        const lines = text.split('\n').filter((line) => line !== '' && !line.endsWith('hung up unexpectedly'));
+        for (const line of lines) events.emit({ kind: 'note', text: line });
         return Promise.resolve();
       },
     });

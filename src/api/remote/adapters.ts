@@ -67,11 +67,11 @@ export function prepareSockets({ socket }: ServerAccess): Result<void> {
 
 /** The ports that stay on the user's machine while an operation runs on the server. */
 export function createClientPorts(
-  { env, signal, approver, streams: { stdin, stderr } }: Environment,
+  { env, cwd, signal, approver, streams: { stdin, stderr } }: Environment,
   layout: Layout,
 ): Pick<LabPorts, 'approver' | 'scripts' | 'stepHost' | 'checkouts'> {
   return {
-    checkouts: createCheckouts({ programs: createPrograms(), env, signal }, layout, system.createProcesses()),
+    checkouts: createCheckouts({ programs: createPrograms(), env, cwd, signal }, layout, system.createProcesses()),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     scripts: createScriptFiles(stdin),
     stepHost: createStepHost(createPrograms(), env, layout, join(packageRoot(), 'ansible')),

@@ -40,7 +40,7 @@ export interface CheckoutWork {
 const objectId = /^[\da-f]{40}(?:[\da-f]{24})?$/u;
 const leavesCheckout = /(?:^|\/)\.\.(?:\/|$)|\0/u;
 
-/** Reads the output of checkout-work.sh. A single line that is not understood makes all of the work unknown. */
+/** Reads the output of checkout-survey.sh. A single line that is not understood makes all of the work unknown. */
 export function parseSurvey(output: string): readonly RepositorySurvey[] {
   const repositories: RepositorySurvey[] = [];
   for (const line of output.split('\n').filter((each) => each !== '')) {
@@ -77,7 +77,7 @@ export function describeWork({ unknown, unfetched }: CheckoutWork): readonly str
     const names = [...files, ...(changedFiles > files.length ? ['...'] : [])].join(', ');
     return `${counted(changedFiles, 'changed file')}${place} (${names})`;
   });
-  return [...phrases, ...(unknown === null ? [] : [`work that is unknown, because ${unknown}`])].map(oneLine);
+  return [...phrases, ...(unknown === null ? [] : [`an unknown amount of work, because ${unknown}`])].map(oneLine);
 }
 
 function counted(count: number, noun: string): string {

@@ -34,7 +34,9 @@ export const guestScripts = {
   // Only functions, which core/shares/upkeep.ts calls.
   'share-upkeep': ['share-upkeep', 'guest-dirs'],
   checkout: ['share-upkeep', 'guest-dirs', 'checkout'],
-  'checkout-work': ['checkout-work'],
+  'checkout-serve': ['checkout-serve'],
+  'checkout-serve-work': ['checkout-work', 'checkout-serve'],
+  'checkout-survey': ['checkout-work', 'checkout-survey'],
   'find-lockout': ['find-lockout'],
   'find-writer': ['find-writer'],
   'settle-shares': ['settle-shares'],

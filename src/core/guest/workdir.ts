@@ -44,8 +44,12 @@ export function enterWorkdir({ host, guest, samePath, tag }: WorkdirShare, direc
   const isAt = (path: string): string =>
     `case \${_mounts% ${quote(escapeMountPath(path))} *} in *${tag ?? ''}) ;; *) false ;; esac`;
   const isMounted = samePath === undefined ? isAt(guest) : `${isAt(samePath)} || ${isAt(guest)}`;
+  const lacks = quote(
+    'paddock: the private checkout lacks this directory of the host. Run the command from its top directory',
+  );
+  const explain = tag === null ? ` || ! echo ${lacks} >&2` : '';
   const enter = (root: string): string =>
-    `cd ${quote(posix.resolve(root, posix.relative(host, directory)))} || exit ${failureStatus}; `;
+    `cd ${quote(posix.resolve(root, posix.relative(host, directory)))}${explain} || exit ${failureStatus}; `;
   const isPresent =
     tag === null
       ? `test -e ${quote(guestFiles(guest).marker)}`

@@ -2,7 +2,6 @@
 import { guestFiles } from '../../core/checkouts/model.ts';
 import { type CheckoutWork, describeWork, isUnfetched, parseSurvey } from '../../core/checkouts/work.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { compactScript } from '../../core/guest/scripts.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -14,13 +13,13 @@ import { type GuestSession, runInGuest } from './copy.ts';
 /** A deletion can wait for a busy guest, because the alternative is a refusal. */
 const deletionTimeoutMs = 300_000;
 
-/** Returns the output of checkout-work.sh, or null if the guest does not answer. */
+/** Returns the output of checkout-survey.sh, or null if the guest does not answer. */
 async function survey(session: GuestSession, evidence: Evidence): Promise<string | null> {
   const { ports, record } = session;
   if (vmRefusals({ record, evidence }, 'login').length > 0) return null;
-  const script = compactScript(await ports.guest.readScript('checkout-work'));
+  const stdin = Buffer.from(await ports.guest.readScript('checkout-survey'));
   const paths = (record.spec.checkouts ?? []).flatMap(({ guest }) => [guest, guestFiles(guest).marker]);
-  const output = await runInGuest(session, { command: ['sh', '-c', script, 'paddock', 'survey', ...paths] });
+  const output = await runInGuest(session, { command: ['sh', '-s', ...paths], stdin });
   return output.ok ? output.value : null;
 }
 
@@ -42,7 +41,7 @@ export async function findWork(session: GuestSession): Promise<readonly Checkout
   const evidence = await ports.hypervisor.observe(vmTarget(ports.layout, record));
   const isStopped = evidence.kind === 'not_running';
   const outputs = (isStopped ? vm.outputs.work : await survey(session, evidence))?.split(/^checkout\n/mu) ?? [];
-  const unknown = isStopped ? 'the node has not reported it since it last ran' : 'the guest does not answer';
+  const unknown = isStopped ? 'Paddock could not ask the node before it stopped' : 'the guest does not answer';
   const work = spec.checkouts.map((checkout, index) => {
     const repositories = parseSurvey(outputs[index + 1] ?? `repository .\nunknown ${unknown}`);
     return ports.checkouts.findUnfetched({ node, uuid, checkout, isDefault: index === 0, isStopped, repositories });
@@ -96,6 +95,10 @@ function workLines({ node, work }: NodeWork): readonly string[] {
   return [
     `${work.path} of ${node} has work that exists only there`,
     ...describeWork(work).map((phrase) => `  deletes ${phrase}`),
-    `  to keep it, ${work.isStopped ? 'start the node and ' : ''}run: ${work.fetchCommand}`,
+    keepingLine(work),
   ];
+}
+
+export function keepingLine({ isStopped, fetchCommand }: CheckoutWork): string {
+  return `  to keep it, ${isStopped ? 'start the node and ' : ''}run: ${fetchCommand}`;
 }

@@ -16,6 +16,7 @@ import { gitEnvironment } from '../git/settings.ts';
 export interface GitHost {
   readonly programs: Programs;
   readonly env: Env;
+  readonly cwd: string | null;
   /** Paddock's own directories, which hold keys and disks. */
   readonly excluded: readonly string[];
   readonly signal: AbortSignal;

@@ -24,7 +24,8 @@ export async function findUnfetched(
     const tree = checkout.host === null ? null : join(checkout.host, repository.path);
     // The work of a repository that only the node has goes into the checkout around it.
     const directory = [tree, checkout.host].find((each) => each !== null && hasGit(each)) ?? null;
-    const held = await findHeld(host, directory, repository).catch(() => new Set<string>());
+    // If the checkout has moved or gone, the printed command fetches into the working directory.
+    const held = await findHeld(host, directory ?? host.cwd, repository).catch(() => new Set<string>());
     const unfetched: CheckoutWork['unfetched'][number][] = [];
     for (const { ref, commits } of refs) {
       const lacking = commits.filter((commit) => !held.has(commit)).length;

@@ -44,6 +44,7 @@ function hasSecretOnDisk(folder, name) {
 withRealQemu(() => {
   test('a clone of a shared checkout cannot change the host, and its work returns', { timeout: 900_000 }, async () => {
     const { lab, project, sh, trySh } = openProject();
+    sh('git worktree add -q --detach ../side');
     await lab.check('init dev --image local-mini');
     await lab.check('up');
     await installHostGit(lab, 'dev');
@@ -57,6 +58,21 @@ withRealQemu(() => {
     expect(await inClone('grep -c paddock-share /proc/mounts || :')).toBe('0');
     expect((await lab.json('plan --lab try')).nodes).toMatchObject([{ action: 'none', changes: [] }]);
     expect((await lab.json('status --lab try')).nodes[0].checkouts).toMatchObject([{ unknown: null, unfetched: [] }]);
+
+    await inClone('git worktree add -q --detach ../beside; git worktree remove ../beside');
+    expect(trySh('cd ../side; git ls-remote paddock::').stderr).toContain('as in paddock::LAB');
+    expect(trySh('git fetch paddock::try missing').stderr).not.toContain('hung up');
+    sh('mkdir only-here');
+    const elsewhere = await lab.with({ cwd: join(project, 'only-here') }).run('exec dev.try -- true');
+    expect(elsewhere.stderr).toContain('the private checkout lacks this directory');
+
+    // Git only warns about a directory that it cannot open, such as one that a container has left.
+    await inClone('sudo mkdir -m 700 closed; sudo touch closed/data; echo a >open');
+    expect((await lab.json('status --lab try')).nodes[0].checkouts[0].unknown).toContain('cannot read closed/');
+    await inClone('sudo chmod 755 closed; sudo chmod 600 closed/data');
+    const partial = trySh('git fetch -q paddock::try+work uncommitted && git show FETCH_HEAD:open');
+    expect(partial).toMatchObject({ stdout: 'a\n', stderr: expect.stringContaining('cannot read closed/data') });
+    await inClone('sudo rm -r closed open');
 
     const before = snapshotTree(project);
     await inClone(`git stash clear; git branch -D wip; git rm -qrf .; git clean -qfdx; echo bad >paddock.yml

@@ -1,5 +1,6 @@
 // `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
 import type { Uuid } from '../../../core/base/primitives.ts';
+import { describeWork, isUnfetched } from '../../../core/checkouts/work.ts';
 import { commandLine, storedArguments, withoutApproval } from '../../../core/command-line.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -26,7 +27,7 @@ import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
 import type { HostNeed } from '../../assess/workload.ts';
-import { WorkGuard } from '../../checkouts/work.ts';
+import { findWork, keepingLine } from '../../checkouts/work.ts';
 import { asMemoryFailure, findShareLoadProblem } from '../../shares/saved-memory.ts';
 import { requireVms } from '../../inspect/vms.ts';
 import { requireMountedDisks } from '../../inspect/mounts.ts';
@@ -83,7 +84,7 @@ function restoreMutation(
     prepare: (reviewed) => prepare(ports, reviewed),
     prompt: snapshotPrompt(ports, command, request, {
       describe: (reviewed) => restoreLines(reviewed.state, reviewed),
-      notes: ({ grants }) => checkoutLines(ports, grants, signal),
+      notes: ({ grants }) => checkoutLines(ports, grants, request),
     }),
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
@@ -93,15 +94,18 @@ function restoreMutation(
 async function checkoutLines(
   ports: EnginePorts,
   grants: readonly RestoreGrant[],
-  signal: AbortSignal,
+  { signal, yes }: RestoreSnapshotRequest,
 ): Promise<string[]> {
-  const records = grants.map(({ record }) => record);
-  const guard = new WorkGuard(ports, { command, yes: false, signal });
-  await guard.check(records);
-  const shares = records.flatMap(({ name, spec }) =>
-    spec.shares.filter(({ readonly }) => !readonly).map(({ host }) => `${name}: the share ${host} is not rewound`),
-  );
-  return [...guard.lines, ...shares];
+  const lines: string[] = [];
+  for (const { record } of grants) {
+    for (const work of (await findWork({ ports, record, signal })).filter(isUnfetched)) {
+      lines.push(`${record.name}: rewinds ${work.path}, of which the host lacks ${describeWork(work).join('; ')}`);
+      if (!yes) lines.push(keepingLine(work));
+    }
+    for (const { host, readonly } of record.spec.shares)
+      if (!readonly) lines.push(`${record.name}: the share ${host} is not rewound`);
+  }
+  return lines;
 }
 
 function withRestoreOfIntact(refusal: Failure, request: RestoreSnapshotRequest): Failure {
@@ -117,7 +121,7 @@ async function execute(
 ): Promise<Result<OperationReport>> {
   const stored = await storeBaseImages(ports, findings);
   if (!stored.ok) return markNothingChanged(stored);
-  for (const text of request.yes ? await checkoutLines(ports, grants, request.signal) : [])
+  for (const text of request.yes ? await checkoutLines(ports, grants, request) : [])
     ports.events.emit({ kind: 'note', text });
   for (const { record } of grants.filter((grant) => rewoundShares(grant) !== null))
     ports.events.emit({

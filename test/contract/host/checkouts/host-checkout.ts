@@ -32,7 +32,7 @@ export function openCheckout(script: string, fields = {}) {
   };
   sh(home, script);
   const layout = { name: 'lab', home: join(shop, '.lab'), cache: join(root, 'cache') };
-  const caller = { programs: createPrograms(), env, signal: new AbortController().signal };
+  const caller = { programs: createPrograms(), env, cwd: join(home, 'main'), signal: new AbortController().signal };
   const checkouts = createCheckouts(caller, layout, createProcesses());
   const checkout = { host: shop, guest: copy, ...fields };
   /** Returns the failures, or unpacks the archive. */

@@ -1,9 +1,10 @@
-// checkout-work.sh runs on the host, in a copy that stands for the node's.
+// The guest's scripts run on the host, in a copy that stands for the node's.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parseSurvey } from '../../../../src/core/checkouts/work.ts';
-import { compactScript } from '../../../../src/core/guest/scripts.ts';
+import { compactScript, guestScripts } from '../../../../src/core/guest/scripts.ts';
+import { assertShortCommand } from '../../../fakes/command-limit.ts';
 import { byTier, firstRows } from '../../../setup/tiers.ts';
 import { filesOf, openCheckout } from './host-checkout.ts';
 
@@ -19,6 +20,9 @@ case $2 in *+work*) service=work ;; esac
 case $2 in *:*) path=\${2#*:} ;; *) path='${copy}' ;; esac
 exec ${script} "\${service#git-}" "$path"`;
 
+const scriptOf = (name) =>
+  compactScript(guestScripts[name].map((file) => readFileSync(`qemu/guest/${file}.sh`, 'utf8')).join(''));
+
 async function openNode(shell: string, script = editedShop) {
   const host = openCheckout(script);
   const { root, copy, sh, env } = host;
@@ -26,12 +30,13 @@ async function openNode(shell: string, script = editedShop) {
   mkdirSync(join(root, 'bin'));
   const linkTools = `for name in ${tools.join(' ')}; do ln -s "$(command -v ${shell === 'dash' ? '$name' : 'busybox'})" tools/$name; done`;
   sh(root, `mkdir tools; ${linkTools}; ln -s "$(command -v git)" tools/; touch marker`);
-  writeFileSync(join(root, 'work.sh'), compactScript(readFileSync('qemu/guest/checkout-work.sh', 'utf8')));
-  const guest = `env -i HOME=${root} TMPDIR=${root} GIT_CONFIG_NOSYSTEM=1 PATH=${root}/tools ${sh(root, `command -v ${shell.split(' ')[0]}`).trim()} ${shell.split(' ')[1] ?? ''} ${root}/work.sh`;
-  writeFileSync(join(root, 'bin/git-remote-paddock'), remoteHelper(guest, copy), { mode: 0o755 });
+  writeFileSync(join(root, 'serve.sh'), scriptOf('checkout-serve-work'));
+  writeFileSync(join(root, 'survey.sh'), scriptOf('checkout-survey'));
+  const guest = `env -i HOME=${root} TMPDIR=${root} GIT_CONFIG_NOSYSTEM=1 PATH=${root}/tools ${sh(root, `command -v ${shell.split(' ')[0]}`).trim()} ${shell.split(' ')[1] ?? ''}`;
+  writeFileSync(join(root, 'bin/git-remote-paddock'), remoteHelper(`${guest} ${root}/serve.sh`, copy), { mode: 0o755 });
   env.PATH = `${root}/bin:${env.PATH}`;
   function findWork() {
-    const [, output] = sh(root, `${guest} survey '${copy}' ${root}/marker`).split(/^checkout\n/mu);
+    const [, output] = sh(root, `${guest} -s '${copy}' ${root}/marker <survey.sh`).split(/^checkout\n/mu);
     const node = { node: 'dev', uuid: 'uuid', isDefault: true, isStopped: false };
     return host.checkouts.findUnfetched({ ...node, checkout: host.checkout, repositories: parseSurvey(output) });
   }
@@ -132,6 +137,16 @@ describe.each(byTier({ default: ['dash'], release: ['dash', 'busybox sh'] }))('u
     expect(await lacking()).toEqual(['uncommitted README']);
   });
 
+  test('after a worktree was removed, the repository in the working directory counts', async () => {
+    const script = 'repository main; git -C main branch other; git -C main worktree add -q ../shop';
+    const { sh, home, copy, lacking, findWork } = await openNode(shell, script);
+    sh(copy, 'commit a');
+    sh(home, 'git -C main worktree remove ../shop');
+    expect(await lacking()).toEqual(['heads/shop 1']);
+    sh(join(home, 'main'), (await findWork())[0].fetchCommand);
+    expect(await lacking()).toEqual([]);
+  });
+
   test('work that cannot be read is unknown, and an emptied checkout has none', async () => {
     const { sh, root, copy, lacking } = await openNode(shell, plain);
     sh(root, 'mv tools/git .');
@@ -161,3 +176,8 @@ test.each(['repository ../up', 'repository .\ncommits heads/a --all', 'repositor
   'the answer %j makes the work unknown',
   (output) => expect(parseSurvey(output)).toMatchObject([{ path: '.', unknown: expect.any(String), refs: [] }]),
 );
+
+test('the command that serves +work has room for a long path', () => {
+  const command = ['sh', '-c', scriptOf('checkout-serve-work'), 'paddock', 'work', '/a'.repeat(250)];
+  expect(() => assertShortCommand(command)).not.toThrow();
+});
