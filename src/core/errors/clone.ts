@@ -18,10 +18,10 @@ function describeCause({ node, warnings, lockout }: KeysNotReplacedFields): stri
 }
 
 export const cloneTexts = {
-  clone_shares_writable: defineError<{ directories: readonly string[] }>({
+  clone_shares_writable: defineError<{ causes: readonly string[] }>({
     class: 'conflict',
     message: (f) =>
-      `the clone would write to the same host directories as its source: ${f.directories.join(', ')}. Add --writable-shares to allow that`,
+      `the clone cannot get its own copy of a writable share, because ${f.causes.join('; ')}. With --writable-shares, both labs change the same files instead`,
     explanation:
       'A clone can copy only the shares that are Git checkouts, so both labs would change the same files. Allow that, or make the shares read-only first.',
     commands: ['clone <name> --writable-shares'],

@@ -71,9 +71,10 @@ async function requireClonable(
     sharing.map((spec) => withPrivateCopies(spec, () => true)),
   );
   if (copyable.ok) return ok({ bootsAll: sharing.length === specs.length });
-  const shares = sharing.flatMap((spec) => spec.shares);
-  const directories = [...new Set(shares.filter(({ readonly }) => !readonly).map(({ host }) => host))];
-  return fail(failure('clone_shares_writable', { directories }), ...copyable.failures);
+  const causes = copyable.failures.flatMap((each) =>
+    each.reason === 'checkout_unusable' ? `${each.path} ${each.problem}` : [],
+  );
+  return fail(failure('clone_shares_writable', { causes: [...new Set(causes)] }));
 }
 
 function noteBootingNodes({ events }: EnginePorts, { nodes }: FrozenLab): void {
