@@ -10,6 +10,7 @@ import { debianSuites } from './groups/debian.ts';
 import { memorySuites } from './groups/memory.ts';
 import { clientSuites } from './groups/clients.ts';
 import { networkSuites } from './groups/network.ts';
+import { privateCheckoutSuites } from './groups/private-checkout.ts';
 import { provisionSuites } from './groups/provision.ts';
 import { restoreScaleSuites } from './groups/restore-scale.ts';
 import { sessionPortSuites } from './groups/session-ports.ts';
@@ -40,6 +41,7 @@ const withGuests = [
   developSuites,
   sessionPortSuites,
   upFromSuites,
+  privateCheckoutSuites,
   bootSuites,
 ];
 

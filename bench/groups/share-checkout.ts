@@ -82,7 +82,7 @@ function unpacking({ suffix, open }: Server, rounds: number): Measurement {
   };
 }
 
-function inTurns<T>(items: readonly T[], round: number): readonly T[] {
+export function inTurns<T>(items: readonly T[], round: number): readonly T[] {
   return round % 2 === 0 ? items : items.toReversed();
 }
 
@@ -133,7 +133,7 @@ async function restartOnDebian13(subject: Subject): Promise<Project> {
   return { lab, directory };
 }
 
-async function installNode(lab: Lab): Promise<void> {
+export async function installNode(lab: Lab): Promise<void> {
   const tools = join(lab.folder, 'tools');
   mkdirSync(tools);
   copyFileSync(process.execPath, join(tools, 'node'));
