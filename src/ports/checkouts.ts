@@ -19,7 +19,7 @@ export interface SurveyedCheckout {
 export interface Checkouts {
   /** Fails with `checkout_unusable` if `pack` would refuse the checkout. Writes nothing. */
   check(checkout: Checkout): Promise<Result<unknown>>;
-  /** Streams a tar archive of the copy. A failure is the last item. */
+  /** Streams the copy as a tar archive in gzip format. A failure is the last item. */
   pack(checkout: Checkout): AsyncIterable<Result<Uint8Array>>;
   /** The guest's files for the host's Git settings. Empty if the checkout is gone. */
   readSettings(checkout: Checkout): Promise<readonly GuestFile[]>;

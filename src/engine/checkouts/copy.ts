@@ -69,9 +69,9 @@ async function unpack(session: GuestSession, checkout: Checkout, stage: string):
     }
     yield 'end';
   }
-  const command = ['sh', '-c', 'tar -xf - -C "$0" && cat >/dev/null', stage];
+  const command = ['sh', '-c', 'tar -xzf - -C "$0" && cat >/dev/null', stage];
   const unpacked = await runInGuest(session, { command, stdinStream: input() });
-  // tar takes an input that ends between two files for a whole archive.
+  // The host's failure is the cause of tar's.
   return unsent.length > 0 && session.signal?.aborted !== true ? fail(...unsent) : unpacked;
 }
 

@@ -1,6 +1,8 @@
 // Implements the Checkouts port.
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import { labDirectories } from '../../core/state/paths.ts';
@@ -23,14 +25,20 @@ export function createCheckouts(caller: Omit<GitHost, 'excluded'>, layout: Layou
     async *pack(checkout) {
       const location = { parent: join(layout.cache, 'checkouts'), prefix: '', processes };
       const scratch = newScratchPath(location);
+      let packing = Promise.resolve();
       try {
         await mkdir(scratch, { recursive: true, mode: 0o700 });
         await removeLeftovers(location);
         const repositories = await findRepositories(host, checkout);
-        for await (const chunk of inEqualChunks(archiveCheckout(host, repositories, scratch))) yield ok(chunk);
+        const archive = inEqualChunks(archiveCheckout(host, repositories, scratch));
+        // A guest decompresses faster than it decrypts. An error of the archive also ends the compressed stream.
+        const compressed = createGzip({ level: 1, chunkSize: 2 ** 18 });
+        packing = pipeline(archive, compressed).catch(() => undefined);
+        for await (const chunk of inEqualChunks(compressed)) yield ok(chunk);
       } catch (error) {
         yield toFailure(error);
       } finally {
+        await packing;
         await rm(scratch, { recursive: true, force: true });
       }
     },

@@ -40,7 +40,7 @@ export function openCheckout(script: string, fields = {}) {
     const items = [];
     for await (const item of checkouts.pack(checkout)) items.push(item);
     if (!items.at(-1).ok) return items.at(-1).failures;
-    execFileSync('tar', ['-xf', '-', '-C', copy], { input: Buffer.concat(items.map(({ value }) => value)) });
+    execFileSync('tar', ['-xzf', '-', '-C', copy], { input: Buffer.concat(items.map(({ value }) => value)) });
     return [];
   }
   return { root, home, shop, copy, env, run, sh, checkouts, checkout, pack };
