@@ -36,6 +36,7 @@ export const guestScripts = {
   checkout: ['share-upkeep', 'guest-dirs', 'checkout'],
   'checkout-serve': ['checkout-serve'],
   'checkout-serve-work': ['checkout-work', 'checkout-serve'],
+  'checkout-last-survey': ['checkout-end-programs', 'checkout-work', 'checkout-survey'],
   'checkout-survey': ['checkout-work', 'checkout-survey'],
   'find-lockout': ['find-lockout'],
   'find-writer': ['find-writer'],

@@ -12,24 +12,31 @@ import { type GuestSession, runInGuest } from './copy.ts';
 
 /** A deletion can wait for a busy guest, because the alternative is a refusal. */
 const deletionTimeoutMs = 300_000;
+const stopTimeoutMs = 90_000;
+
+type Survey = 'checkout-survey' | 'checkout-last-survey';
 
 /** Returns the output of checkout-survey.sh, or null if the guest does not answer. */
-async function survey(session: GuestSession, evidence: Evidence): Promise<string | null> {
+async function survey(
+  session: GuestSession,
+  evidence: Evidence,
+  script: Survey = 'checkout-survey',
+): Promise<string | null> {
   const { ports, record } = session;
   if (vmRefusals({ record, evidence }, 'login').length > 0) return null;
-  const stdin = Buffer.from(await ports.guest.readScript('checkout-survey'));
+  const stdin = Buffer.from(await ports.guest.readScript(script));
   const paths = (record.spec.checkouts ?? []).flatMap(({ guest }) => [guest, guestFiles(guest).marker]);
   const output = await runInGuest(session, { command: ['sh', '-s', ...paths], stdin });
   return output.ok ? output.value : null;
 }
 
 /** Records the work of a guest that is about to stop. Without an answer, the work stays unknown. */
-export async function workOutputs(context: NodeContext): Promise<{ readonly work?: string }> {
+export async function workOutputs(context: NodeContext, script?: Survey): Promise<{ readonly work?: string }> {
   const { ports, signal } = context;
   const record = getNodeRecord(context);
   if (record.spec.checkouts === undefined) return {};
   const evidence = await ports.hypervisor.observe(vmTarget(ports.layout, record));
-  const work = await survey({ ports, record, signal }, evidence);
+  const work = await survey({ ports, record, signal, timeoutMs: stopTimeoutMs }, evidence, script);
   return work === null ? {} : { work };
 }
 

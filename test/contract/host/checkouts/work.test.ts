@@ -1,7 +1,9 @@
 // The guest's scripts run on the host, in a copy that stands for the node's.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseSurvey } from '../../../../src/core/checkouts/work.ts';
 import { compactScript, guestScripts } from '../../../../src/core/guest/scripts.ts';
 import { assertShortCommand } from '../../../fakes/command-limit.ts';
@@ -11,7 +13,7 @@ import { filesOf, openCheckout } from './host-checkout.ts';
 const editedShop = `repository shop; cd shop; git tag -am old old; echo build >.gitignore
 echo edit >>README; echo staged >staged; git add staged; ln -s README link; rm shop.c; echo é >'grüße ä'`;
 const withModule = 'repository lib; repository shop; submodule shop lib';
-const tools = 'mktemp rm cp ls head find grep sed awk tr readlink mkdir cat stat'.split(' ');
+const tools = 'sleep mktemp rm cp ls head find grep sed awk tr readlink mkdir cat stat'.split(' ');
 
 /** Like Paddock's helper, it connects Git to a service of the script. */
 const remoteHelper = (script, copy) => `#!/bin/sh
@@ -31,18 +33,18 @@ async function openNode(shell: string, script = editedShop) {
   const linkTools = `for name in ${tools.join(' ')}; do ln -s "$(command -v ${shell === 'dash' ? '$name' : 'busybox'})" tools/$name; done`;
   sh(root, `mkdir tools; ${linkTools}; ln -s "$(command -v git)" tools/; touch marker`);
   writeFileSync(join(root, 'serve.sh'), scriptOf('checkout-serve-work'));
-  writeFileSync(join(root, 'survey.sh'), scriptOf('checkout-survey'));
+  for (const name of ['checkout-survey', 'checkout-last-survey']) writeFileSync(join(root, name), scriptOf(name));
   const guest = `env -i HOME=${root} TMPDIR=${root} GIT_CONFIG_NOSYSTEM=1 PATH=${root}/tools ${sh(root, `command -v ${shell.split(' ')[0]}`).trim()} ${shell.split(' ')[1] ?? ''}`;
   writeFileSync(join(root, 'bin/git-remote-paddock'), remoteHelper(`${guest} ${root}/serve.sh`, copy), { mode: 0o755 });
   env.PATH = `${root}/bin:${env.PATH}`;
-  function findWork() {
-    const [, output] = sh(root, `${guest} -s '${copy}' ${root}/marker <survey.sh`).split(/^checkout\n/mu);
+  function findWork(survey = 'checkout-survey') {
+    const [, output] = sh(root, `${guest} -s '${copy}' ${root}/marker <${survey}`).split(/^checkout\n/mu);
     const node = { node: 'dev', uuid: 'uuid', isDefault: true, isStopped: false };
     return host.checkouts.findUnfetched({ ...node, checkout: host.checkout, repositories: parseSurvey(output) });
   }
   /** The repository, the reference, and its number of commits or its changed files. */
-  async function lacking() {
-    return (await findWork()).flatMap(({ path, unknown, unfetched }) => {
+  async function lacking(survey?: string) {
+    return (await findWork(survey)).flatMap(({ path, unknown, unfetched }) => {
       const pieces = unfetched.map(({ ref, commits, files }) => `${ref} ${commits || files.join()}`);
       return [...pieces, ...(unknown === null ? [] : ['unknown'])].map((each) =>
         `${relative(copy, path)} ${each}`.trim(),
@@ -145,6 +147,16 @@ describe.each(byTier({ default: ['dash'], release: ['dash', 'busybox sh'] }))('u
     expect(await lacking()).toEqual(['heads/shop 1']);
     sh(join(home, 'main'), (await findWork())[0].fetchCommand);
     expect(await lacking()).toEqual([]);
+  });
+
+  test('the survey before a shutdown has the file that a program saves when it ends', async () => {
+    const { root, copy, lacking } = await openNode(shell, plain);
+    const program = 'trap "sleep 0.3; echo a >saved; exit" TERM; echo; while :; do sleep 0.1; done';
+    const [inside, outside] = [copy, root].map((cwd) => spawn('sh', ['-c', program], { cwd, detached: true }));
+    onTestFinished(() => [inside, outside].forEach((each) => each.kill('SIGKILL')));
+    await once(inside.stdout, 'data');
+    expect([await lacking(), await lacking('checkout-last-survey')]).toEqual([[], ['uncommitted saved']]);
+    expect(existsSync(`/proc/${outside.pid}/cwd`)).toBe(true);
   });
 
   test('work that cannot be read is unknown, and an emptied checkout has none', async () => {
