@@ -58,5 +58,5 @@ test('the suggested commands recover a killed recreate whose instance files were
     }
     tried += ways.length;
   }
-  expect(tried).toBeGreaterThan(byTier({ default: 10, release: 30 }));
+  expect(tried).toBeGreaterThan(byTier({ quick: 10, release: 30 }));
 });

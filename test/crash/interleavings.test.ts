@@ -8,7 +8,7 @@ import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { expectNoDuplicateVms } from './lab-state.ts';
 import { seededRandom } from './random.ts';
 import { type LabModel, type SerialCommand, serialCommands, serialOutcomes } from './model/serial-model.ts';
-import { isFull, seed } from '../setup/sampling.ts';
+import { isRelease, seed } from '../setup/sampling.ts';
 
 const small = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -16,11 +16,11 @@ const small = `all:
 `;
 const large = small.replace('vm_cpu: 1', 'vm_cpu: 2').replace('vm_disk: 1GiB', 'vm_disk: 2GiB');
 
-const interleavings = isFull ? 50 : 3;
+const interleavings = isRelease ? 50 : 3;
 const atOnce = 3;
 /** In the full tier, a command may begin when another one has just ended. The few rounds of a sample must overlap. */
-const latestMs = isFull ? 500 : 50;
-const parallelLabs = isFull ? 2 : 1;
+const latestMs = isRelease ? 500 : 50;
+const parallelLabs = isRelease ? 2 : 1;
 
 let labs: readonly FakeLab[] = [];
 const contended = { count: 0 };

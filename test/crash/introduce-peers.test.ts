@@ -15,7 +15,7 @@ import { expectNoDuplicateVms } from './lab-state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { createCrashTrigger } from './crash-trigger.ts';
 import { cloneLab } from './model/clone-lab.ts';
-import { fullTest } from '../setup/tiers.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { sample, upTo } from './sample.ts';
 import { expectModelSuggestionsParse } from './suggestions.ts';
 
@@ -54,7 +54,7 @@ function pendingUpdates(): readonly string[] {
   return Object.values(state.nodes).flatMap((node) => pendingGuestUpdates(node, state));
 }
 
-fullTest('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
+releaseTest('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
   fakeLab = await openFakeLab(manifest, (await buildCrashCli()).path);
   onTestFinished(fakeLab.close);
   await runOk(['up']);

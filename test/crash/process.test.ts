@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { killAt } from './kill-at.ts';
 import { expectNoDuplicateVms, labState } from './lab-state.ts';
-import { fullTest } from '../setup/tiers.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { sample } from './sample.ts';
 import { expectRecoverSuggestionsParse } from './suggestions.ts';
 
@@ -68,7 +68,7 @@ test('the run killed enough commands', () => {
   expect(kills).toBeGreaterThanOrEqual(6 * sampledRounds.length);
 });
 
-fullTest('temporary links left by a kill do not affect later commands, and destroy removes them', async () => {
+releaseTest('temporary links left by a kill do not affect later commands, and destroy removes them', async () => {
   const { lab } = fakeLab;
   expect((await lab.run(['up'], fakeLab)).exit).toBe(0);
   const created = readdirSync(lab.home, { recursive: true }).filter((name) =>

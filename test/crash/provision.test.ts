@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isFull } from '../setup/sampling.ts';
+import { isRelease } from '../setup/sampling.ts';
 import { lab, valueOf } from '../unit/engine/lab.ts';
 import { apply, provision, withSteps } from '../unit/engine/provision/steps-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
@@ -73,7 +73,7 @@ test.each(cases)(
       const hasAttempt = Object.values(killed.store.history.at(-1)?.nodes ?? {}).some(
         (node) => node.provisioning?.attempt,
       );
-      const isKilledAgain = hasAttempt && (isFull || at % 2 === 0);
+      const isKilledAgain = hasAttempt && (isRelease || at % 2 === 0);
       const secondKills = isKilledAgain
         ? killedLabs(killed, command.run, { lastPoint: 12, stride: 11, offset: at })
         : [];

@@ -6,7 +6,7 @@ import { byTier } from '../setup/tiers.ts';
  * but at least one. A stride of 1 keeps all items in every tier. The seed and `offset` select the first item.
  */
 export function sample<T>(items: readonly T[], stride: number, offset = 0): readonly T[] {
-  const step = stride === 1 ? 1 : Math.min(byTier({ default: 3 * stride, release: stride, full: 1 }), items.length);
+  const step = stride === 1 ? 1 : Math.min(byTier({ quick: 3 * stride, release: stride, full: 1 }), items.length);
   return items.filter((_, index) => index % step === (seed + offset) % step);
 }
 

@@ -2,13 +2,13 @@
 import { expect } from 'vitest';
 import { commands } from '../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../src/cli/parse.ts';
-import { isFull } from '../setup/sampling.ts';
+import { isRelease } from '../setup/sampling.ts';
 import { modelCli } from '../unit/cli/model-cli.ts';
 import type { ChainLab } from './chain-runner.ts';
 import { cloneLab, type LabData } from './model/clone-lab.ts';
 
 /** These change nothing, so a test continues with the lab that the interruption left. */
-const inspections = [['recover', '--dry-run'], ...(isFull ? [['status'], ['plan']] : [])];
+const inspections = [['recover', '--dry-run'], ...(isRelease ? [['status'], ['plan']] : [])];
 const parsedLines = new Set<string>();
 
 export async function expectModelSuggestionsParse(lab: LabData, label: string): Promise<void> {

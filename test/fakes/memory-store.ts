@@ -6,10 +6,10 @@ import { validateState } from '../../src/core/state/serialize.ts';
 import { holdsFence } from '../../src/core/state/operations.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import type { ArchiveOptions, SaveManifestOptions, ArchivedOperations, StateStore } from '../../src/ports/state.ts';
-import { isDefaultTier } from '../setup/sampling.ts';
+import { isRelease } from '../setup/sampling.ts';
 
 /** Validation takes a third of a model test's time, so the default tier samples the commits within an operation. */
-const validationStride = isDefaultTier ? 9 : 1;
+const validationStride = !isRelease ? 9 : 1;
 
 export interface MemoryStore extends StateStore {
   /** Every committed document, oldest first. */

@@ -1,6 +1,6 @@
 // Fixed sequences in which `reload` adds disks. The random sample need not contain them.
 import { afterAll, expect, test } from 'vitest';
-import { fullTest } from '../setup/tiers.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 
 const rig = await openRig();
@@ -24,11 +24,11 @@ async function expectValid(commands) {
 test('snapshots from before and after an addition are restored and cloned', () =>
   expectValid([...detach, clone('s2', 'b'), restore('s2'), clone('s1', 'c')]));
 
-fullTest('the name of a snapshot that was deleted from detached disks is free', () =>
+releaseTest('the name of a snapshot that was deleted from detached disks is free', () =>
   expectValid([...detach, { kind: 'deleteSnapshot', lab: 'a', snapshot: 's2' }, add, save('s2')]),
 );
 
-fullTest('a new disk does not stand in for the deleted disk of a snapshot', () =>
+releaseTest('a new disk does not stand in for the deleted disk of a snapshot', () =>
   expectValid([
     ...detach,
     { kind: 'deleteDisk', ...db, disk: 'wal' },
@@ -39,19 +39,19 @@ fullTest('a new disk does not stand in for the deleted disk of a snapshot', () =
   ]),
 );
 
-fullTest('an adoption finds attached and detached disks', () =>
+releaseTest('an adoption finds attached and detached disks', () =>
   expectValid([...detach, { kind: 'adopt', lab: 'a' }, add, { kind: 'adopt', lab: 'a' }, up]),
 );
 
-fullTest('a new instance gets only the persistent one of the detached disks', () =>
+releaseTest('a new instance gets only the persistent one of the detached disks', () =>
   expectValid([...detach, { kind: 'recreate', ...db, image: 'base' }, add]),
 );
 
-fullTest('a node from a template and its clone get disks', () => {
+releaseTest('a node from a template and its clone get disks', () => {
   const cached = { ...up, cache: true };
   return expectValid([cached, { ...cached, lab: 'b' }, { ...add, lab: 'b' }, { ...clone(null, 'c'), lab: 'b' }]);
 });
 
-fullTest('a rebuild that gives up persistent disks also deletes the detached ones', () =>
+releaseTest('a rebuild that gives up persistent disks also deletes the detached ones', () =>
   expectValid([...detach, { kind: 'rebuild', ...db, deletePersistent: true }, add]),
 );

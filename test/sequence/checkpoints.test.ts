@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import * as checkpoints from '../../src/core/copy/checkpoints.ts';
-import { isFull, seed } from '../setup/sampling.ts';
+import { isRelease, seed } from '../setup/sampling.ts';
 import { checkNothingRemains } from './invariants.ts';
 import { blockBytes, createNode, initialModel, nodeDefinitions, renderManifest } from './model.ts';
 import { openRig } from './run-sequence.ts';
@@ -51,7 +51,7 @@ function expectedDisks(model, ran: readonly string[]) {
   );
 }
 
-test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
+test.each(isRelease ? ['10G', '2M', '6M'] : ['10G'])(
   'with a budget of %s, a lab from checkpoints equals a fresh one',
   async (budget) => {
     const world = new World(rig);
@@ -64,7 +64,7 @@ test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
     const model = initialModel();
     model.steps.push(...[252, 253].map((byte) => ({ name: `step-${byte}`, offset: 2 ** 23, byte, isInBlock: true })));
     for (const node of nodes) createNode(model, model.labs.a, node, 'base');
-    const rounds = isFull ? 30 : 6;
+    const rounds = isRelease ? 30 : 6;
     let [savedRuns, isKept] = [0, false];
     for (const [index, each] of fc.sample(change, { seed, numRuns: rounds }).entries()) {
       const failing = applyChange(model.steps, each, index + 1);

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { fullTest } from '../setup/tiers.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';
 
@@ -105,7 +105,7 @@ test('a command without the override suggests it before a recreate', async () =>
   expect((await attempt('up')).next).toEqual(['paddock recreate db']);
 });
 
-fullTest('a recreate, a clone and an import remember the override', async () => {
+releaseTest('a recreate, a clone and an import remember the override', async () => {
   const { run, attempt } = await openWorld();
   await run('up');
   await run('recreate --yes --image local-other');
@@ -116,7 +116,7 @@ fullTest('a recreate, a clone and an import remember the override', async () => 
     expect((await attempt(`up --lab ${lab}`)).next[0]).toContain('up --image local-other');
 });
 
-fullTest('a template serves its image, whether an override or the manifest names it', async () => {
+releaseTest('a template serves its image, whether an override or the manifest names it', async () => {
   const { world, run, attempt } = await openWorld();
   const build = async (options) => (await run(`up --cache ${options}`)).cache.result;
   expect(await build('--lab a')).toBe('miss');
@@ -129,7 +129,7 @@ fullTest('a template serves its image, whether an override or the manifest names
   expect((await attempt('up --lab d')).next).toEqual(['paddock --lab d recreate db']);
 });
 
-fullTest('retries, the history and commands without a manifest repeat the override', async () => {
+releaseTest('retries, the history and commands without a manifest repeat the override', async () => {
   const { world, run, attempt } = await openWorld();
   world.writeManifest(manifest({ vm_provision: [{ name: 'step', run: 'true' }] }));
   world.host.steps.ends.set('db step', [{ kind: 'exit', status: 1 }]);
@@ -144,7 +144,7 @@ fullTest('retries, the history and commands without a manifest repeat the overri
   expect((await attempt('start')).next).toEqual([expect.stringContaining('--image local-other')]);
 });
 
-fullTest('without a manifest, only the image of the lab is accepted', async () => {
+releaseTest('without a manifest, only the image of the lab is accepted', async () => {
   const { world, run, attempt } = await openWorld();
   await run('up --image local-other');
   rmSync(join(world.paths.project, 'paddock.yml'));

@@ -14,7 +14,7 @@ const rig = await openRig();
 afterAll(rig.close);
 
 const rounds = 10;
-const seeds = Array.from({ length: byTier({ default: 0, release: 2, full: 40 }) }, (_, index) => seed + index);
+const seeds = Array.from({ length: byTier({ quick: 0, release: 2, full: 40 }) }, (_, index) => seed + index);
 
 async function createLab() {
   const world = new World(rig);

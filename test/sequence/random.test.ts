@@ -1,11 +1,11 @@
 import { randomInt } from 'node:crypto';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { isFull, seed } from '../setup/sampling.ts';
+import { isRelease, seed } from '../setup/sampling.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 import { Sequences } from './sequences.ts';
 
-const sampleSize = isFull ? 8 : 1;
+const sampleSize = isRelease ? 8 : 1;
 const minuteMs = 60_000;
 const shrinkTimeoutMs = 3 * minuteMs;
 const { PADDOCK_TEST_MINUTES: minutes, PADDOCK_TEST_SEQUENCE: replayed, PADDOCK_TEST_SEED: chosenSeed } = process.env;

@@ -1,6 +1,6 @@
 // Fixed sequences in which `reload` detaches a disk that the node was created with.
 import { afterAll, expect, test } from 'vitest';
-import { fullTest } from '../setup/tiers.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 
 const rig = await openRig();
@@ -23,7 +23,7 @@ test('a node from a template reattaches its disk, and gets an empty disk after a
   return expectValid([up('a'), up('b'), ...kinds.map((kind) => on('b', kind))]);
 });
 
-fullTest('snapshots from both sides are cloned and restored', () =>
+releaseTest('snapshots from both sides are cloned and restored', () =>
   expectValid([
     ...detach,
     on('a', 'save', { snapshot: 's2' }),
@@ -35,7 +35,7 @@ fullTest('snapshots from both sides are cloned and restored', () =>
   ]),
 );
 
-fullTest('an archive has a detached disk only if its snapshot does', () =>
+releaseTest('an archive has a detached disk only if its snapshot does', () =>
   expectValid([
     ...detach,
     on('a', 'export'),
@@ -45,7 +45,7 @@ fullTest('an archive has a detached disk only if its snapshot does', () =>
   ]),
 );
 
-fullTest('the detached disk of a clone outlives the state and the instance', () =>
+releaseTest('the detached disk of a clone outlives the state and the instance', () =>
   expectValid([
     up('a'),
     write,

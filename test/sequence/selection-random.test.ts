@@ -248,7 +248,7 @@ async function prepare(trial: Trial, kind: string): Promise<void> {
   await run('code/wiki/src', 'status');
 }
 
-const seeds = Array.from({ length: byTier({ default: 1, release: 5, full: 100 }) }, (_, index) => seed + index);
+const seeds = Array.from({ length: byTier({ quick: 1, release: 5, full: 100 }) }, (_, index) => seed + index);
 
 test('every command has a line', () => {
   expect(new Set(lines.map(({ command }) => command))).toEqual(new Set(commands.map(({ name }) => name)));

@@ -5,7 +5,7 @@ import { removeTemporaryDirectories } from '../fakes/temporary-directory.ts';
 import { seed } from './sampling.ts';
 import { byTier } from './tiers.ts';
 
-fc.configureGlobal({ seed, numRuns: byTier({ default: 30, release: 100 }) });
+fc.configureGlobal({ seed, numRuns: byTier({ quick: 30, release: 100 }) });
 // No test may query the name servers of the host.
 process.env['PADDOCK_DNS_CHECK'] = 'off';
 // No result may depend on the routes of the host.

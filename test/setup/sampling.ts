@@ -3,8 +3,5 @@ export const seed = Number(process.env['PADDOCK_TEST_SEED'] ?? 1);
 
 if (!Number.isSafeInteger(seed) || seed < 0) throw new Error('PADDOCK_TEST_SEED must be a non-negative integer');
 
-/** True in `npm run verify -- --full`, where tests cover every case instead of a sample. */
-export const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-
-/** True in `npm run verify`, which has the smallest samples. */
-export const isDefaultTier = !isFull && process.env['PADDOCK_TEST_RELEASE'] !== '1';
+/** True in `npm run verify -- --release`, where every case runs. The quick tier takes samples. */
+export const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';

@@ -9,7 +9,7 @@ import { until } from '../../lab/until.ts';
 import { modelDocument } from '../../fakes/model-document.ts';
 import { openFileStore } from '../host/state/store/open-file-store.ts';
 import { buildCommand } from '../../lab/build-command.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const home = mkdtempSync(join(tmpdir(), 'paddock-follow-'));
@@ -49,7 +49,7 @@ it.runIf(process.platform === 'linux')('exits when its reader closes, even if th
   expect(stderr).toBe('exit 0\n');
 });
 
-fullTest('keeps following while the reader is open', () => {
+releaseTest('keeps following while the reader is open', () => {
   const { stdout } = bash('timeout -s INT 10 node $P logs meta --follow | cat');
   expect(stdout).toBe('first\nsecond \\x9b31mred\n');
 });

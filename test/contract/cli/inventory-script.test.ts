@@ -7,7 +7,7 @@ import { openFakeLab } from '../../crash/fake-lab.ts';
 import { checkout, program } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
-import { fullTest, releaseTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 const script = join(checkout, 'dist', 'paddock-inventory.cjs');
 const manifest = `all:
@@ -118,7 +118,7 @@ describe('with a lab', () => {
     expect(await json('--host', 'constructor')).toEqual({});
   });
 
-  fullTest('a copy reaches the original lab only if it names that lab', async () => {
+  releaseTest('a copy reaches the original lab only if it names that lab', async () => {
     const copy = join(lab.folder, 'copy');
     cpSync(original, copy, { recursive: true });
     const nested = project('original/worktree');
@@ -144,7 +144,7 @@ describe('with a lab', () => {
     await expectUnreachable(original, nodes);
   });
 
-  fullTest('a damaged state blocks every host', async () => {
+  releaseTest('a damaged state blocks every host', async () => {
     const newest = readdirSync(join(home, 'state')).filter((name) => /^\d+\.json$/u.test(name));
     const file = newest.toSorted().at(-1);
     replaceUntilTestEnds(join(home, 'state', file), '{');
@@ -164,7 +164,7 @@ describe('with a lab', () => {
     },
   );
 
-  fullTest('the command that up suggests reaches the lab', async () => {
+  releaseTest('the command that up suggests reaches the lab', async () => {
     const directory = project('with space');
     const output = await up(lab.folder, 'web', '--lab', 'spaced', '-f', join(directory, 'paddock.yml'));
     const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(output);
@@ -179,7 +179,7 @@ describe('with a lab', () => {
     expect(refused).toMatchObject({ exit: 255, stdout: '', stderr: expect.stringContaining('--lab NAME') });
   });
 
-  fullTest('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
+  releaseTest('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
     const directory = project('two');
     writeFileSync(join(directory, 'small.yml'), manifest.replace(/^ +10\.10\.10\.10:.*\n/mu, ''));
     await up(directory, '--lab', 'small', '-f', 'small.yml');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
 import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
-import { isFull } from '../../setup/sampling.ts';
+import { isRelease } from '../../setup/sampling.ts';
 
 const dist = (name) => join(checkout, 'dist', name);
 const simulated = (version) => () => [
@@ -15,7 +15,7 @@ const simulated = (version) => () => [
 const installed = (major) => () => [join(prepareCondaPackage('nodejs', major), 'node')];
 
 const versions = [['22.2', simulated('22.2.0')]];
-if (isFull) versions.push(['18', installed('18')], ['12', installed('12')]);
+if (isRelease) versions.push(['18', installed('18')], ['12', installed('12')]);
 
 describe.each(versions)('on Node.js %s', { timeout: 15 * 60_000 }, (version, prepare) => {
   const sentence = `Paddock cannot run on Node.js ${version}[.\\d]+: install Node.js 24, or .* package.* before 20.19 and from 21.0 to 22.2 .*`;

@@ -9,7 +9,7 @@ import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts, serverAddress } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
-import { fullTest, releaseTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 let hosts: RemoteHosts;
 const { check, json, shell, inTerminal } = remoteCli(() => hosts);
@@ -56,7 +56,7 @@ releaseTest('plan names the server, suggests a command that reaches it, and reco
   expect(existsSync(join(hosts.homes.server, '.paddock-remote'))).toBe(false);
 });
 
-fullTest('a damaged build is replaced, and another build gets its own directory', async () => {
+releaseTest('a damaged build is replaced, and another build gets its own directory', async () => {
   const [first] = builds();
   hosts.onServer('rm .cache/paddock-builds/*/dist/program.cjs');
   expect(await json('status', { env: { PADDOCK_REMOTE: 'ssh://server@server:22' } })).toMatchObject({
@@ -68,13 +68,13 @@ fullTest('a damaged build is replaced, and another build gets its own directory'
   expect(builds()).toContain(first);
 });
 
-fullTest('doctor and setup check the server, not the client', async () => {
+releaseTest('doctor and setup check the server, not the client', async () => {
   expect((await json('setup --dry-run', { exit: 3 })).message).toContain('qemu-utils');
   expect(await json('setup --dry-run --remote inner')).toMatchObject({ status: 'nothing_missing' });
   expect((await check('doctor --remote inner')).stdout).toMatch(/^server: inner\n/u);
 });
 
-fullTest('image import uploads a sparse file, and errors name the local path', async () => {
+releaseTest('image import uploads a sparse file, and errors name the local path', async () => {
   const bootRecord = Buffer.concat([Buffer.alloc(510), Buffer.from([0x55, 0xaa])]);
   hosts.write("it's.raw", Buffer.concat([bootRecord, randomBytes(1_500_000)]));
   await shell(`truncate -s 64M "it's.raw"`);

@@ -13,7 +13,7 @@ import { basename, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openFakeLab } from '../../crash/fake-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 async function runningLab() {
   const { lab, env, close } = await openFakeLab(twoNodes.replace('local-mini', 'local-empty'));
@@ -35,7 +35,7 @@ test('a base image is hard-linked into the lab and deleted with its last node', 
   expect(statSync(cached).nlink).toBe(1);
 });
 
-fullTest('destroying nodes together releases the image and the temporary file of an interrupted copy', async () => {
+releaseTest('destroying nodes together releases the image and the temporary file of an interrupted copy', async () => {
   const { lab, run, own } = await runningLab();
   writeFileSync(`${own}.${crypto.randomUUID()}`, 'partial');
   await run('destroy --yes');
@@ -44,7 +44,7 @@ fullTest('destroying nodes together releases the image and the temporary file of
   expect(existsSync(lab.home)).toBe(false);
 });
 
-fullTest('a damaged base image is replaced from the cache, following a symlink there', async () => {
+releaseTest('a damaged base image is replaced from the cache, following a symlink there', async () => {
   const { lab, run, cached, own } = await runningLab();
   await run('stop --force');
   rmSync(own);
@@ -58,7 +58,7 @@ fullTest('a damaged base image is replaced from the cache, following a symlink t
   expect(readFileSync(own)).toEqual(bytes);
 });
 
-fullTest('an image on another file system is copied', async () => {
+releaseTest('an image on another file system is copied', async () => {
   const { run, cached, own } = await runningLab();
   const other = mkdtempSync('/dev/shm/paddock-test-');
   onTestFinished(() => rmSync(other, { recursive: true }));

@@ -6,7 +6,7 @@ import { allResources } from '../../../src/core/state/resources.ts';
 import { type FakeLab, openFakeLab } from '../../crash/fake-lab.ts';
 import { killAt } from '../../crash/kill-at.ts';
 import { until } from '../../lab/until.ts';
-import { isFull } from '../../setup/sampling.ts';
+import { isRelease } from '../../setup/sampling.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -51,7 +51,7 @@ afterAll(async () => {
 });
 
 // The built command waits for the real monitor timeouts. The default tier covers an unresponsive VM on the model host.
-if (isFull) describe('destroying a node whose process may still be running', unresponsiveNode);
+if (isRelease) describe('destroying a node whose process may still be running', unresponsiveNode);
 
 function unresponsiveNode() {
   let files: readonly string[];

@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { DiskSpec } from '../../../src/core/spec/spec.ts';
 import { labPaths } from '../../../src/core/state/paths.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
-import { isFull } from '../../setup/sampling.ts';
+import { isRelease } from '../../setup/sampling.ts';
 
 const shapes = [
   '',
@@ -54,7 +54,7 @@ function attached({ state: document }: ModelCli): readonly Attached[] {
 }
 
 test('after any edits, default commands never delete a persistent disk or swap a compatible disk', async () => {
-  const numRuns = isFull ? 80 : 20;
+  const numRuns = isRelease ? 80 : 20;
   const counted = { done: 0, carried: 0, swapped: 0 };
   await fc.assert(
     fc.asyncProperty(steps, async (chosen) => {

@@ -44,10 +44,10 @@ locked place_checkout "$@" "$stage" node_modules`;
   return { at, copy, list, setAside };
 }
 
-describe.each(byTier({ default: [['dash']], release: [['dash'], ['busybox', 'sh']] }))('under %s', (...shell) => {
+describe.each(byTier({ quick: [['dash']], release: [['dash'], ['busybox', 'sh']] }))('under %s', (...shell) => {
   test('an interrupted copy is finished or redone, and a copy at its path is never replaced', () => {
     const outcomes = new Set();
-    for (let last = 0, isWhole = false; !isWhole; last += byTier({ default: 5, release: 1 })) {
+    for (let last = 0, isWhole = false; !isWhole; last += byTier({ quick: 5, release: 1 })) {
       const { at, copy, list, setAside } = openGuest(shell);
       isWhole = copy('first', { last }).status === 0;
       const wasPlaced = list('home/me').includes('shop') && list('home/me/shop').includes('first');

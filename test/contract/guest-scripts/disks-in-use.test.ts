@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
@@ -57,7 +57,7 @@ describe('a data disk in use by another process', needs('root and loop devices',
     expect([existsSync(`${name}.said`), readFileSync(`${name}.failed`, 'utf8')]).toEqual([true, '']);
   });
 
-  fullTest('is not touched in a chroot, where the disk has another name', () => {
+  releaseTest('is not touched in a chroot, where the disk has another name', () => {
     const device = join(bench.root, bench.device);
     mkdirSync(dirname(device), { recursive: true });
     execFileSync('cp', ['-a', bench.device, device]);
@@ -67,7 +67,7 @@ describe('a data disk in use by another process', needs('root and loop devices',
     expect(output[0]).toMatch(/^warning disks \/data: its disk is in use by .+ \(pid \d+\) and was left unchanged$/u);
   });
 
-  fullTest('is not modified while it backs a loop device', () => {
+  releaseTest('is not modified while it backs a loop device', () => {
     const loop = execFileSync('losetup', ['-f', '--show', bench.device], { encoding: 'utf8' }).trim();
     const output = bench.setUp();
     execFileSync('losetup', ['-d', loop]);
@@ -91,7 +91,7 @@ describe('a data disk in use by another process', needs('root and loop devices',
     expect(bench.formats()).toBe(0);
   });
 
-  fullTest('is not mounted at boot until it is released', () => {
+  releaseTest('is not mounted at boot until it is released', () => {
     bench.setUp();
     bench.unmount();
     expect(whileOpen(bench.boot)).toMatch(/^\/data: its disk is in use by .+ \(pid \d+\), so it is not mounted\n32$/u);

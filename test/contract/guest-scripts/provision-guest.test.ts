@@ -19,7 +19,7 @@ import { provisionGuest } from '../../../src/host/ssh/exec.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
 import type { GuestProvisionRequest } from '../../../src/ports/guest.ts';
 import { until } from '../../lab/until.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 const shippedPath = join(import.meta.dirname, '../../../qemu/guest/run-provision.sh');
 const target = {
@@ -123,7 +123,7 @@ describe('a script', () => {
     expect(pidsIn(pids).map(isAlive)).toEqual([false, false]);
   });
 
-  fullTest('is killed by the guest even if listing processes is slow', async () => {
+  releaseTest('is killed by the guest even if listing processes is slow', async () => {
     program('sed', 'sleep 0.4\nexec /bin/sed "$@"');
     const { ended } = await run(stubborn(join(directory, 'pids')), { timeoutSeconds: 1 });
     expect(ended).toEqual({ ok: true, value: 124 });

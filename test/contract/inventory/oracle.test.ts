@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { readInventories } from '../../../src/convert/inventory/sources.ts';
 import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
 import { seededRandom } from '../../crash/random.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 import { translate } from './convert.ts';
 
 const hosts = [
@@ -101,7 +101,7 @@ function normalize(groups, unordered) {
 }
 
 test('the parser, the manifest and the step have the groups of Ansible, or reject what it rejects', () => {
-  const cases = draw(process.env.PADDOCK_TEST_FULL === '1' ? 600 : 80);
+  const cases = draw(process.env.PADDOCK_TEST_RELEASE === '1' ? 600 : 80);
   for (const {
     text,
     groups,
@@ -118,7 +118,7 @@ test('the parser, the manifest and the step have the groups of Ansible, or rejec
   expect(new Set(cases.map(({ groups }) => groups === undefined)).size).toBe(2);
 });
 
-fullTest('ansible-inventory and a play agree with the parser', () => {
+releaseTest('ansible-inventory and a play agree with the parser', () => {
   for (const { root, file, text, groups, options, views } of draw(8)) {
     const listed = spawnSync('ansible-inventory', ['-i', file, '--list'], options);
     expect(listed.status === 0, text).toBe(groups !== undefined);

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { checkout, program } from '../../lab/checkout.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { paddock } from './built-library.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 function sandbox() {
   const cwd = temporaryDirectory('paddock-library-');
@@ -122,7 +122,7 @@ describe('the package', () => {
       expect(createRequire(import.meta.url).resolve(`paddock/${path}`)).toBe(join(checkout, path));
   });
 
-  fullTest('passes publint and are-the-types-wrong, and its declarations compile alone', async () => {
+  releaseTest('passes publint and are-the-types-wrong, and its declarations compile alone', async () => {
     const directory = temporaryDirectory('paddock-tarball-');
     const run = execa({ cwd: checkout, preferLocal: true });
     await run`npm pack --pack-destination ${directory}`;

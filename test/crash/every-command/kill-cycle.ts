@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { isFull, seed } from '../../setup/sampling.ts';
+import { isRelease, seed } from '../../setup/sampling.ts';
 import { runBaseline } from '../baseline.ts';
 import type { KillPoint } from '../chain-runner.ts';
 import type { Cycle } from '../command-chain.ts';
@@ -18,7 +18,7 @@ export async function killCycle(cycle: Cycle): Promise<void> {
   const plans = (await runBaseline(lab, cycle.commands)).map(({ command, pointNames, state }) => {
     expect(pointNames.length).toBeGreaterThanOrEqual(10);
     const all = trialsOf(pointNames);
-    return { command, state, trials: isFull ? all : [all[Math.floor(random() * all.length)]] };
+    return { command, state, trials: isRelease ? all : [all[Math.floor(random() * all.length)]] };
   });
   const rounds = Math.max(...plans.map(({ trials }) => trials.length));
   const kills = { first: 0, second: 0 };
@@ -34,7 +34,7 @@ export async function killCycle(cycle: Cycle): Promise<void> {
   const planned = plans.flatMap(({ trials }) => trials);
   expect(kills.first).toBe(planned.length);
   // A recovery with little work can end before its kill.
-  if (isFull) expect(kills.second).toBeGreaterThan(planned.filter((deaths) => deaths.length > 1).length / 2);
+  if (isRelease) expect(kills.second).toBeGreaterThan(planned.filter((deaths) => deaths.length > 1).length / 2);
 }
 
 /** A trial lists the kills of consecutive runs. Every third point has another trial that also kills the recovery. */

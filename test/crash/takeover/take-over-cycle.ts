@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import { isFull, seed } from '../../setup/sampling.ts';
+import { isRelease, seed } from '../../setup/sampling.ts';
 import type { ChainedCommand, Cycle } from '../command-chain.ts';
 import { buildCrashCli } from '../crash-build.ts';
 import type { FakeLab } from '../fake-lab.ts';
@@ -22,7 +22,7 @@ export async function takeOverCycle(cycle: Cycle, names: readonly string[]): Pro
   for (const command of cycle.commands) {
     const count = await runUninterrupted(lab, command);
     // A command holds no lock at its first and last points.
-    const points = isFull ? upTo(count) : [2 + Math.floor(random() * (count - 2))];
+    const points = isRelease ? upTo(count) : [2 + Math.floor(random() * (count - 2))];
     plans.push({ command, points: names.includes(command.words[0]) ? points : [] });
   }
   const rounds = Math.max(...plans.map(({ points }) => points.length));

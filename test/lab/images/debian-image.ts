@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
-import { isDefaultTier } from '../../setup/sampling.ts';
+import { isRelease } from '../../setup/sampling.ts';
 import { buildCommand } from '../build-command.ts';
 import { checkout, program } from '../checkout.ts';
 import { imageCache } from './mini-image.ts';
 
 /** The reason to skip the Debian tests, or null. Each takes minutes under TCG. */
-export const debianSkipReason: string | null = isDefaultTier
+export const debianSkipReason: string | null = !isRelease
   ? 'a full Debian takes minutes; npm run verify -- PATH runs it'
   : null;
 

@@ -14,8 +14,8 @@ import {
 } from '../../lab/disks/disk-contents.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { sendQmp } from '../../lab/qemu/send-qmp.ts';
-import { isFull } from '../../setup/sampling.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { isRelease } from '../../setup/sampling.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 /** Simulated checker behaviors for disks that are beyond repair. */
 const checkers = {
@@ -45,7 +45,7 @@ const few: readonly Name[] = ['lvm', 'features', 'statusless', 'ioerror', 'blank
 const limitMs = 20 * 60_000;
 const commonDisks: readonly Name[] = ['statusless', 'ioerror', 'slow', 'blank', 'damaged', 'dying', 'hopeless', 'busy'];
 /** One VM cannot attach all the disks at once. */
-const labs: readonly (readonly [string, readonly Name[]])[] = isFull
+const labs: readonly (readonly [string, readonly Name[]])[] = isRelease
   ? [
       ['foreign disk contents', [...(Object.keys(foreign) as (keyof typeof foreign)[]), ...commonDisks]],
       [
@@ -220,7 +220,7 @@ withRealQemu(() => {
       expect(await snapshotsOf('blank')).toEqual([]);
     });
 
-    fullTest('a damaged disk is left unchanged when its check times out', async () => {
+    releaseTest('a damaged disk is left unchanged when its check times out', async () => {
       const group = { 'qom-type': 'throttle-group', id: 'tortoise', limits: { 'bps-total': 16_384 } };
       await sendQmp(lab, [{ execute: 'object-add', arguments: group }]);
       await insertBlockNode('slow', (file) => ({ driver: 'throttle', 'throttle-group': 'tortoise', file }));

@@ -24,7 +24,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { seed } from '../../setup/sampling.ts';
 import { byTier } from '../../setup/tiers.ts';
 
-const count = byTier({ default: 200, release: 200, full: 1000 });
+const count = byTier({ quick: 200, release: 200, full: 1000 });
 const timeout = 60 * 60_000;
 const user = { manifest: '', ordinaryUser: true, groupId: 1800 };
 

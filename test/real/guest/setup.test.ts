@@ -138,14 +138,14 @@ describe('guest setup on two nodes', needs('QEMU and the mini image', present), 
 
   it('corrects the clock after a pause, on the next up or status --check', async () => {
     // The previous test covers `up`, so a normal run tests only `status --check`, with a shorter pause.
-    const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-    const pausedMs = isFull ? 60_000 : 6_000;
+    const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';
+    const pausedMs = isRelease ? 60_000 : 6_000;
     // An upper bound, because the guest reads its clock before the host does.
     const behind = async () => {
       const { stdout } = await inGuest('meta', 'date +%s');
       return Date.now() / 1000 - Number(stdout);
     };
-    for (const words of isFull ? [['status', '--check'], ['up']] : [['status', '--check']]) {
+    for (const words of isRelease ? [['status', '--check'], ['up']] : [['status', '--check']]) {
       await sendToAllVms(lab, 'stop');
       await sleep(pausedMs);
       await sendToAllVms(lab, 'cont');

@@ -157,10 +157,10 @@ withRealQemu(() => {
     });
 
     test('seeded edits end with the new contents and a newer time', () =>
-      expectSeededEdits(lab, byTier({ default: 20, release: 50, full: 1_000 })));
+      expectSeededEdits(lab, byTier({ quick: 20, release: 50, full: 1_000 })));
 
     test('a branch switch raises an event for every file', () =>
-      expectBranchSwitch(lab, byTier({ default: 100, release: 100, full: 5_000 })));
+      expectBranchSwitch(lab, byTier({ quick: 100, release: 100, full: 5_000 })));
 
     test("status reports a file of another user, and the guest's exhausted limit", async () => {
       const watch = await followEvents(lab, '/src');

@@ -8,7 +8,7 @@ import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { needs } from '../../setup/needs.ts';
 
 const isRoot = process.getuid?.() === 0;
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
+const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';
 
 interface Checked {
   readonly ready: boolean;
@@ -53,7 +53,7 @@ withRealQemu(() => {
 
   test(
     'setup installs missing programs on a disposable copy of the host',
-    needs('root and the full tier', isRoot && isFull),
+    needs('root and the full tier', isRoot && isRelease),
     async () => {
       const layer = join(lab.folder, 'layer');
       const script = join(lab.folder, 'in-copy');

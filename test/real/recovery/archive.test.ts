@@ -7,7 +7,7 @@ import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
-import { isFull, seed } from '../../setup/sampling.ts';
+import { isRelease, seed } from '../../setup/sampling.ts';
 
 const timeoutMs = 5 * 60_000;
 let lab: Lab;
@@ -34,7 +34,7 @@ async function* kills(words: string[], undo: () => unknown) {
   await undo();
   const names = readFileSync(log, 'utf8').trim().split('\n');
   const random = seededRandom(seed);
-  const isChosen = (name: string) => (isFull && /^after (?!store\.commit)/u.test(name)) || random() < 0.1;
+  const isChosen = (name: string) => (isRelease && /^after (?!store\.commit)/u.test(name)) || random() < 0.1;
   for (let point = 1; ; point += 1) {
     if (point <= names.length && !isChosen(names[point - 1])) continue;
     const env = { PADDOCK_CRASH_AT: String(point), PADDOCK_CRASH_LOG: log };

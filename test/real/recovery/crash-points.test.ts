@@ -11,14 +11,14 @@ import { killAndFinish } from '../../crash/kill-and-finish.ts';
 import { seededRandom } from '../../crash/random.ts';
 import { runBaseline, type BaselineRun } from '../../crash/baseline.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { isFull, seed } from '../../setup/sampling.ts';
+import { isRelease, seed } from '../../setup/sampling.ts';
 
 /** The sequence starts and ends with no lab, as on the fake QEMU. */
 const killed = ['up', 'stop', 'start', 'resize', 'recreate', 'destroy', 'purge'];
 const chain = commandChain.filter(({ words }) => killed.includes(words[0] ?? ''));
 
 /** Each round kills every command once, and some again during recovery. */
-const rounds = isFull ? 7 : 1;
+const rounds = isRelease ? 7 : 1;
 
 withRealQemu(() => {
   const random = seededRandom(seed);
@@ -33,7 +33,7 @@ withRealQemu(() => {
     const lab = openLab({ manifest: miniManifest(firstManifest), script: mortal.path });
     real = { lab, env: { PATH: process.env['PATH'] ?? '' } };
     undisturbed = (await onFake(mortal.path)).map(withRelay);
-    if (isFull) await expectSameAsFake();
+    if (isRelease) await expectSameAsFake();
   });
 
   afterAll(async () => {
@@ -48,7 +48,7 @@ withRealQemu(() => {
     'round %i: rerunning killed commands gives the uninterrupted result and loses no disk',
     async (round) => {
       const again = chain.map((_, at) => ({ at, order: random() })).sort((a, b) => a.order - b.order);
-      const twice = again.slice(0, isFull ? 4 : 3).map(({ at }) => at);
+      const twice = again.slice(0, isRelease ? 4 : 3).map(({ at }) => at);
       const sentinel = `sentinel-${randomUUID()}`;
       for (const [at, { command, points, state }] of undisturbed.entries()) {
         const deaths = [deathAt(points, round)];
@@ -64,8 +64,8 @@ withRealQemu(() => {
   );
 
   test('the run killed enough commands', () => {
-    expect(kills.first).toBeGreaterThanOrEqual(isFull ? 40 : 7);
-    expect(kills.first + kills.second).toBeGreaterThanOrEqual(isFull ? 50 : 8);
+    expect(kills.first).toBeGreaterThanOrEqual(isRelease ? 40 : 7);
+    expect(kills.first + kills.second).toBeGreaterThanOrEqual(isRelease ? 50 : 8);
   });
 
   /** Real and fake VMs must give the same state and crash points, which validates the tests on fakes. */

@@ -8,17 +8,17 @@ import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
 import { writeState } from '../../lab/state/write-state.ts';
-import { isFull } from '../../setup/sampling.ts';
-import { fullTest } from '../../setup/tiers.ts';
+import { isRelease } from '../../setup/sampling.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 
 /** One node. A full run has a protected node and an unprotected node. */
-const names = isFull ? ['meta', 'node-1'] : ['meta'];
-const last = isFull ? 'node-1' : 'meta';
+const names = isRelease ? ['meta', 'node-1'] : ['meta'];
+const last = isRelease ? 'node-1' : 'meta';
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: meta, vm_protect: true, vm_disks: [{ path: /data, size: 64MiB, persistent: true }] }
-    ${isFull ? '10.10.10.11: { nodename: node-1 }' : ''}
+    ${isRelease ? '10.10.10.11: { nodename: node-1 }' : ''}
 `;
 const marked = { node: 'meta', paths: ['/data'] };
 
@@ -71,7 +71,7 @@ withRealQemu(() => {
     expect(labRecord?.applied).toEqual(before.lab?.applied);
     expect(labRecord?.id).toBe(before.lab?.id);
     // A one-node lab never uses the key, so there is none to recover.
-    if (isFull) expect(labRecord?.controlKey).toBe(before.lab?.controlKey);
+    if (isRelease) expect(labRecord?.controlKey).toBe(before.lab?.controlKey);
     expect(nodes['meta']).toMatchObject({ uuid: before.nodes['meta']?.uuid, process: before.nodes['meta']?.process });
     expect(await lab.runJson('destroy meta --yes')).toMatchObject({ exit: 4, json: { reason: 'node_protected' } });
     await lab.json('up');
@@ -93,7 +93,7 @@ withRealQemu(() => {
     ['truncated', (text) => text.slice(0, text.length / 2)],
     ['0 bytes', () => ''],
   ];
-  test.each(isFull ? damages : damages.slice(0, 1))(
+  test.each(isRelease ? damages : damages.slice(0, 1))(
     'damaged latest state (%s) is reported and preserved, and the lab can be recovered',
     async (_, damage) => {
       const before = lab.state();
@@ -122,7 +122,7 @@ withRealQemu(() => {
     await expectRecovered(before);
   });
 
-  fullTest('state from another lab is reported, and this lab can be stopped and recovered', async () => {
+  releaseTest('state from another lab is reported, and this lab can be stopped and recovered', async () => {
     const before = lab.state();
     const others = [before.lab?.id, ...Object.values(before.nodes).map(({ uuid }) => uuid)];
     writeState(lab, (labState) => {

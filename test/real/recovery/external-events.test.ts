@@ -13,13 +13,13 @@ import { until } from '../../lab/until.ts';
 import { writeState } from '../../lab/state/write-state.ts';
 
 /** A full run adds a second node to test restarting several. */
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-const names = isFull ? ['meta', 'node-1'] : ['meta'];
+const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';
+const names = isRelease ? ['meta', 'node-1'] : ['meta'];
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: meta, vm_disks: [{ path: /data, size: 64MiB, persistent: true }] }
-    ${isFull ? '10.10.10.11: { nodename: node-1 }' : ''}
+    ${isRelease ? '10.10.10.11: { nodename: node-1 }' : ''}
 `;
 
 withRealQemu(() => {

@@ -7,10 +7,10 @@ import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 
 /** The timeout is over 30 seconds, so only a full run tests it. */
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
+const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';
 
 withRealQemu(() => {
-  if (!isFull) {
+  if (!isRelease) {
     test.skip('the hung QEMU test needs a full run', () => undefined);
     return;
   }

@@ -74,7 +74,7 @@ withRealQemu(() => {
     expect(await inGuest('md5sum /data/kept')).toBe(written);
   });
 
-  test.runIf(process.env['PADDOCK_TEST_FULL'] === '1')(
+  test.runIf(process.env['PADDOCK_TEST_RELEASE'] === '1')(
     'the resize that status suggests is enough to recover',
     async () => {
       const { json } = await stallAt('32GiB');

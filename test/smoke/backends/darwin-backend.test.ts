@@ -8,14 +8,14 @@ import { useDarwinTools } from '../../fakes/darwin-host.ts';
 import { backendContract } from '../../contract/backends/hypervisor/backend-suite.ts';
 import { createBackendFixture, must, runningStep } from '../../contract/backends/hypervisor/fixture.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { isFull } from '../../setup/sampling.ts';
+import { isRelease } from '../../setup/sampling.ts';
 
 const createFixture = () => createBackendFixture({ platform: 'darwin', processes: darwin.createProcesses() });
 
 useDarwinTools();
 
 withRealQemu(() => {
-  if (isFull) backendContract('macOS adapter and the real', createFixture);
+  if (isRelease) backendContract('macOS adapter and the real', createFixture);
 
   test('qemu-img changes an image only while no VM has locked it', async () => {
     const { host, target, hypervisor, folder, launch, cleanUp } = createFixture();

@@ -7,7 +7,7 @@ import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { inTerminal } from '../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
-import { fullTest, sampleRows } from '../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -53,7 +53,7 @@ withRealQemu(() => {
     },
   );
 
-  fullTest('a VM with deleted sockets still shuts down cleanly and flushes its data', async () => {
+  releaseTest('a VM with deleted sockets still shuts down cleanly and flushes its data', async () => {
     const written = await lab.run(['exec', 'node-1', '--', 'sudo', 'sh', '-c', 'echo late > /data/late']);
     expect(written.exit, written.stderr).toBe(0);
     rmSync(join(lab.folder, 'run'), { recursive: true });
@@ -121,25 +121,28 @@ withRealQemu(() => {
     expect((await lab.runJson('up')).exit).toBe(0);
   });
 
-  fullTest('the suggested command removes a node, and adding the node again reattaches its retained disk', async () => {
-    write(withoutNode1);
-    const refused = await lab.runJson('up');
-    expect(refused).toMatchObject({ exit: 4, json: { reason: 'nodes_removed', next: ['paddock destroy node-1'] } });
-    const dryRun = await lab.runJson('destroy node-1 --dry-run');
-    expect(destructionDocumentSchema.safeParse(dryRun.json).success).toBe(true);
-    const changed = await lab.runJson(`destroy --yes --expect-plan ${dryRun.json.planHash ?? ''}`);
-    expect(changed).toMatchObject({ exit: 4, json: { reason: 'plan_changed', nodes: ['meta'] } });
-    const first = lab.state().nodes['node-1']?.uuid;
-    expect((await lab.runJson(`destroy node-1 --yes --expect-plan ${dryRun.json.planHash ?? ''}`)).exit).toBe(0);
-    expect((await lab.runJson('status')).json.retained).toMatchObject([{ node: 'node-1', path: '/data' }]);
-    expect((await lab.runJson('up')).exit).toBe(0);
-    write(manifest);
-    const up = await lab.runJson('up');
-    expect(up.exit, up.json.message).toBe(0);
-    expect(lab.state().nodes['node-1']?.uuid).not.toBe(first);
-    expect((await lab.runJson('status')).json.retained).toEqual([]);
-    await expectSentinels(lab, { ...marked, root: 'new' });
-  });
+  releaseTest(
+    'the suggested command removes a node, and adding the node again reattaches its retained disk',
+    async () => {
+      write(withoutNode1);
+      const refused = await lab.runJson('up');
+      expect(refused).toMatchObject({ exit: 4, json: { reason: 'nodes_removed', next: ['paddock destroy node-1'] } });
+      const dryRun = await lab.runJson('destroy node-1 --dry-run');
+      expect(destructionDocumentSchema.safeParse(dryRun.json).success).toBe(true);
+      const changed = await lab.runJson(`destroy --yes --expect-plan ${dryRun.json.planHash ?? ''}`);
+      expect(changed).toMatchObject({ exit: 4, json: { reason: 'plan_changed', nodes: ['meta'] } });
+      const first = lab.state().nodes['node-1']?.uuid;
+      expect((await lab.runJson(`destroy node-1 --yes --expect-plan ${dryRun.json.planHash ?? ''}`)).exit).toBe(0);
+      expect((await lab.runJson('status')).json.retained).toMatchObject([{ node: 'node-1', path: '/data' }]);
+      expect((await lab.runJson('up')).exit).toBe(0);
+      write(manifest);
+      const up = await lab.runJson('up');
+      expect(up.exit, up.json.message).toBe(0);
+      expect(lab.state().nodes['node-1']?.uuid).not.toBe(first);
+      expect((await lab.runJson('status')).json.retained).toEqual([]);
+      await expectSentinels(lab, { ...marked, root: 'new' });
+    },
+  );
 
   test('purge leaves no VM and no lab directory', async () => {
     await lab.check('purge --yes');

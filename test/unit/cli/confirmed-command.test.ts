@@ -91,7 +91,7 @@ test('every command that asks for confirmation has a form', () => {
   expect(Object.keys(forms).sort()).toEqual(asking.map(({ name }) => name).sort());
 });
 
-const tested = byTier({ default: asking.filter(({ name }) => name === 'snapshot restore'), release: asking });
+const tested = byTier({ quick: asking.filter(({ name }) => name === 'snapshot restore'), release: asking });
 
 describe.each(tested)('$name', ({ name, options }) => {
   // A dry run does not ask, and `up` resets no disk in a new copy or without waiting for the guest.
@@ -102,7 +102,7 @@ describe.each(tested)('$name', ({ name, options }) => {
     .filter(([, flag]) => name !== 'up' || !['--no-wait', '--from'].includes(flag))
     .map(([, flag, takesValue]) => (takesValue ? `${flag} ${values[flag] ?? 'VALUE'}` : flag));
 
-  const cases = byTier({ default: ['--disk-only'], release: ['', '--home /absent', ...added] });
+  const cases = byTier({ quick: ['--disk-only'], release: ['', '--home /absent', ...added] });
 
   test.each(cases)('with %j suggests the same request', async (option) => {
     let prompts = 0;

@@ -93,7 +93,7 @@ withRealQemu(() => {
     });
 
     test('seeded edits end with the new contents and a newer time', () =>
-      expectSeededEdits(lab, byTier({ default: 20, release: 20, full: 200 })));
+      expectSeededEdits(lab, byTier({ quick: 20, release: 20, full: 200 })));
 
     test('a branch switch raises an event for each of 5,000 files', () => expectBranchSwitch(lab, 5_000));
 

@@ -9,7 +9,7 @@ import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { fullTest, releaseTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 let fake: FakeQemu;
 let bench: BackendFixture;
@@ -248,7 +248,7 @@ test('discarding a child that has not yet executed QEMU waits without signaling 
   expect(await ended).toEqual([0, null]);
 });
 
-fullTest(
+releaseTest(
   'the wait for a discarded child has a timeout',
   async () => {
     const { process: child, ended, end } = foreign(60);

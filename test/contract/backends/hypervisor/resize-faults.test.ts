@@ -4,7 +4,7 @@ import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu
 import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { grow, resizeContract, plug, launchWithHeadroom } from './resize-suite.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const gib = 2 ** 30;
 let fake: FakeQemu;
@@ -49,7 +49,7 @@ test('a CPU accepted before the connection broke is not added again', async () =
   expect(added()).toBe(1);
 });
 
-fullTest(
+releaseTest(
   'fails if an accepted CPU never appears',
   async () => {
     fake.tell({ ignore: ['device_add'] });

@@ -8,7 +8,7 @@ import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
-import { isFull } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 
 const gatewayOf = (nodes) => ({ connected: true, pid: expect.any(Number), nodes });
 
@@ -45,7 +45,7 @@ test('a lab has one working switch from its first node to its last', async () =>
   expect(await expectHealthy()).toBe(first);
 
   // Each command waits for the timeout of the unresponsive switch.
-  if (isFull) {
+  if (isRelease) {
     process.kill(first, 'SIGSTOP');
     onTestFinished(() => switches().forEach(({ identity }) => process.kill(identity.pid, 'SIGKILL')));
     expect(await status()).toMatchObject({ state: 'unresponsive', pid: first });

@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { readText } from '../../../unit/core/manifest/resolve-text.ts';
-import { isFull, seed } from '../../../setup/sampling.ts';
+import { isRelease, seed } from '../../../setup/sampling.ts';
 import { deploymentIn, directoryWith } from './read-directory.ts';
 
 // Ansible starts slowly, so each run reads many inventories with disjoint names. They share the variables of the
@@ -114,7 +114,7 @@ function ansibleHosts(cwd) {
   return Object.values(groups).flatMap(({ hosts = [] }) => hosts.map((key) => [key, _meta.hostvars[key] ?? {}]));
 }
 
-test.each((isFull ? [0, 1, 2, 3] : [0]).map((offset) => seed + offset))(
+test.each((isRelease ? [0, 1, 2, 3] : [0]).map((offset) => seed + offset))(
   'hosts and variables agree with ansible-inventory (seed %i)',
   async (batchSeed) => {
     const [shared] = fc.sample(implicitGroups, { seed: batchSeed, numRuns: 1 });

@@ -8,7 +8,7 @@ import { labState } from '../../../crash/lab-state.ts';
 import type { Finished, RunningCommand } from '../../../lab/run-command.ts';
 import { until } from '../../../lab/until.ts';
 import { canShiftClocks, createShiftedClock } from './shifted-clock.ts';
-import { isFull } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 import { needs } from '../../../setup/needs.ts';
 
 const manifest = `all:
@@ -71,7 +71,7 @@ test('a suspended command keeps the lock regardless of its age, and then resumes
   expect([fence, operation]).toEqual([{ epoch: held.fence.epoch + 1, owner: null }, null]);
 });
 
-if (isFull) describe('with libfaketime', needs('faketime', canShiftClocks), skewedClocks);
+if (isRelease) describe('with libfaketime', needs('faketime', canShiftClocks), skewedClocks);
 
 function skewedClocks() {
   /** Runs a start and a waiting stop, and shifts the clock of each while it runs. */

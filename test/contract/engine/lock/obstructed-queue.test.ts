@@ -6,7 +6,7 @@ import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { until } from '../../../lab/until.ts';
 import { backoffMs, useLockHolders } from './holders.ts';
-import { fullTest, sampleRows } from '../../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
 
 /** The epochs that a test reaches. */
 const epochs = [0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -127,7 +127,7 @@ let lab: FakeLab | null = null;
 
 afterAll(() => lab?.close());
 
-fullTest('commands give the same results with an obstructed wait queue', async () => {
+releaseTest('commands give the same results with an obstructed wait queue', async () => {
   lab = await openFakeLab(`all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts: { 10.10.10.10: { nodename: meta } }

@@ -108,7 +108,7 @@ const tasks = [
   ["the host's file with a quoted name", `${plain}; echo a >'shop/"a"'`, 'echo b >b', ['uncommitted b']],
 ];
 
-describe.each(byTier({ default: ['dash'], release: ['dash', 'busybox sh'] }))('under %s', (shell) => {
+describe.each(byTier({ quick: ['dash'], release: ['dash', 'busybox sh'] }))('under %s', (shell) => {
   test.each(firstRows(2, tasks))('the printed command fetches the work in %s', async (_name, script, task, work) => {
     const node = await openNode(shell, script);
     expect(await node.lacking()).toEqual([]);

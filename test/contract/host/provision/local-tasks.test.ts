@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { gatewayAddress } from '../../../../src/core/network/gateway.ts';
 import { localTaskRows, watchFiles, writeLocalTasks } from '../../../lab/provision/local-tasks.ts';
-import { fullTest, releaseTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, openListeners, versionsAndMitogen } from './rehearsal.ts';
 
 async function openTable(version) {
@@ -58,7 +58,7 @@ describe.each(versionsAndMitogen)('with the %s Ansible', (version) => {
   });
 });
 
-fullTest('the suggested entries let the tasks run', async () => {
+releaseTest('the suggested entries let the tasks run', async () => {
   const { run } = await openTable('installed');
   const listable = ({ reported }) => reported('skipped').filter(({ reason }) => ['local', 'fetch'].includes(reason));
   const entries = listable(await run([])).map(({ allow }) => allow);

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { ReportReader } from '../../../../src/core/ansible/playbook-report.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
-import { isDefaultTier } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
@@ -100,7 +100,7 @@ describe.each(versions)('%s', (version) => {
     expect(computer.hasRun()).toBe(false);
   });
 
-  if (isDefaultTier) return;
+  if (!isRelease) return;
 
   test('--check loses nothing, and --force-handlers runs the handler', async () => {
     const computer = openCopy();

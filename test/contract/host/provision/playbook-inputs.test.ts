@@ -8,7 +8,7 @@ import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 import { withSteps } from '../../../unit/engine/provision/steps-lab.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const steps = ['name: declared, playbook: plays/site.yml, inputs: [roles]', 'name: other, playbook: plays/site.yml'];
 const layout = { home: '/nonexistent', cache: '/nonexistent' };
@@ -151,7 +151,7 @@ test.each([
   expect(await digests()).not.toBe(before);
 });
 
-fullTest('inputs may have dangling and circular links, and more data than a copy', async () => {
+releaseTest('inputs may have dangling and circular links, and more data than a copy', async () => {
   for (const [link, target] of Object.entries({ up: '..', self: 'self', gone: 'absent' }))
     symlinkSync(target, join(cwd, 'roles', link));
   const before = await digests();

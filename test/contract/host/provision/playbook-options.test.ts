@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { firstRows, fullTest, releaseTest } from '../../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
@@ -105,7 +105,7 @@ describe.each(
     );
   });
 
-  fullTest('cached facts pass to the next step, are gathered again for a copy, and end with the node', async () => {
+  releaseTest('cached facts pass to the next step, are gathered again for a copy, and end with the node', async () => {
     writeProject(join(root, 'project'), {
       'ansible.cfg':
         '[defaults]\nfact_caching = yaml\nfact_caching_connection = facts\ngathering = smart\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n',
@@ -181,7 +181,7 @@ describe.each(
   });
 
   for (const localhost of [true, false])
-    fullTest(`with localhost: ${localhost}, the playbook gets the facts of a peer`, async () => {
+    releaseTest(`with localhost: ${localhost}, the playbook gets the facts of a peer`, async () => {
       const tasks = [{ raw: `echo {{ hostvars.b.ansible_system }} >>${root}/result` }];
       const options = `hosts: all\n        localhost: ${localhost}`;
       const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'all', tasks });
@@ -189,13 +189,13 @@ describe.each(
       expect(result()).toBe(localhost ? 'local\nLinux\n' : 'Linux\n');
     });
 
-  fullTest('the playbook does not run after ansible-galaxy has failed', async () => {
+  releaseTest('the playbook does not run after ansible-galaxy has failed', async () => {
     const { status, output } = await runStep(runOn, 'galaxy: install -r gone.yml', localPlay());
     expect([status, output]).toEqual([1, expect.stringContaining('gone.yml')]);
     expect(readdirSync(root)).not.toContain('result');
   });
 
-  fullTest('a missing inventory fails the step', async () => {
+  releaseTest('a missing inventory fails the step', async () => {
     const { status, output } = await runStep(runOn, 'args: [-i, gone.ini]', { hosts: 'a', tasks: [] });
     expect([status, output]).toEqual([1, expect.stringContaining('gone.ini')]);
   });
@@ -205,7 +205,7 @@ for (const [setting, seconds] of [
   ['', '60'],
   ['timeout = 7', '7'],
 ])
-  fullTest(`with "${setting}" in ansible.cfg, a login may take ${seconds} seconds`, async () => {
+  releaseTest(`with "${setting}" in ansible.cfg, a login may take ${seconds} seconds`, async () => {
     write('ansible.cfg', `[defaults]\n${setting}\n`);
     const raw = `printf {{ lookup('config', 'DEFAULT_TIMEOUT') }} >${root}/result`;
     await runStep('host', '', { hosts: 'a', tasks: [{ raw }] });

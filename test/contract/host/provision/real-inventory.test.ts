@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
-import { isFull } from '../../../setup/sampling.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { isRelease } from '../../../setup/sampling.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
 const hosts = `
@@ -33,7 +33,7 @@ describe.each(
     ['control', 'installed'],
     ['host', 'current'],
     ['control', 'current'],
-  ].slice(0, isFull ? undefined : 1),
+  ].slice(0, isRelease ? undefined : 1),
 )('with run_on: %s and the %s Ansible', (runOn, version) => {
   const [toA, toB] = runOn === 'host' ? ['127.0.0.1 2200', '127.0.0.1 2201'] : ['10.10.10.10 22', '10.10.10.11 22'];
 
@@ -101,7 +101,7 @@ describe.each(
     ]);
   });
 
-  fullTest("a play sees the file and the ports of the project's inventory", async () => {
+  releaseTest("a play sees the file and the ports of the project's inventory", async () => {
     const text =
       '{{ inventory_dir | basename }} {{ inventory_file | basename }} {{ hostvars[inventory_hostname].ansible_port | default(22) }} {{ ansible_port | default(22) }} $ROUTE';
     expect(await run({ hosts: 'all', tasks: [record(text)] })).toEqual([
@@ -111,7 +111,7 @@ describe.each(
   });
 
   for (const rootLogin of [false, true])
-    fullTest(
+    releaseTest(
       `with vm_root_login: ${rootLogin}, the project gives the variables and the lab gives the logins`,
       async () => {
         const tasks = [

@@ -15,12 +15,12 @@ import {
   mitogenEnvironment,
   writeProject,
 } from '../../../lab/provision/ansible-project.ts';
-import { isDefaultTier } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 import { byTier } from '../../../setup/tiers.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 
-export const versions = byTier({ default: ['installed'], release: ['unstable'], full: allAnsibleVersions });
-export const versionsAndMitogen = byTier({ default: versions, release: versions, full: [...versions, 'mitogen'] });
+export const versions = byTier({ quick: ['installed'], release: ['unstable'], full: allAnsibleVersions });
+export const versionsAndMitogen = byTier({ quick: versions, release: versions, full: [...versions, 'mitogen'] });
 
 const ssh = `#!/bin/sh
 case " $* " in
@@ -60,7 +60,7 @@ export function openComputer(version = 'installed') {
   });
   writeProject(join(root, 'ansible_collections/ansible/posix/plugins'), posix);
   let selection = { PATH: process.env.PATH, ANSIBLE_COLLECTIONS_PATH: root };
-  if (!isDefaultTier) selection = version === 'mitogen' ? mitogenEnvironment() : ansibleEnvironment(version);
+  if (isRelease) selection = version === 'mitogen' ? mitogenEnvironment() : ansibleEnvironment(version);
   const env = {
     ...{ ...selection, PATH: `${root}/bin:${selection.PATH}`, HOME: home, TMPDIR: temporary },
     ...{ ANSIBLE_PIPELINING: '1', ANSIBLE_SSH_TRANSFER_METHOD: 'piped', ANSIBLE_REMOTE_TMP: `${root}/remote` },

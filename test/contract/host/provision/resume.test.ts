@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { adviseOnResuming } from '../../../../src/cli/playbook-advice.ts';
 import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
-import { isDefaultTier } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
@@ -26,7 +26,7 @@ const unreachable = [
 ];
 
 describe.each(versions)('%s', (version) => {
-  const cases = (rows) => (isDefaultTier ? rows.slice(0, 1) : rows);
+  const cases = (rows) => (!isRelease ? rows.slice(0, 1) : rows);
   async function fail(tasks) {
     const { write, run } = openComputer(version);
     const role = { 'roles/r/tasks/main.yml': [say('before'), check("It's [a] {{ inventory_hostname }}")] };

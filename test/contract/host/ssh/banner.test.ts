@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitForBanner } from '../../../../src/host/ssh/banner.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const clock = createClock();
 /** A test that waits for this timeout fails, because its own timeout is shorter. */
@@ -67,7 +67,7 @@ describe('awaitBanner', () => {
     expect(connections).toBeLessThanOrEqual(4);
   });
 
-  fullTest('leaves few connections behind for a guest that comes up late', async () => {
+  releaseTest('leaves few connections behind for a guest that comes up late', async () => {
     let connections = 0;
     const port = await listen(() => (connections += 1));
     expect(await waitForBanner(port, { clock, timeoutMs: 4500, signal, until: 'greeting' })).toBe('silent');

@@ -11,8 +11,8 @@ import {
   writeProject,
 } from '../../../lab/provision/ansible-project.ts';
 import { openLab } from '../../../lab/open-lab.ts';
-import { isFull } from '../../../setup/sampling.ts';
-import { fullTest, sampleRows } from '../../../setup/tiers.ts';
+import { isRelease } from '../../../setup/sampling.ts';
+import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
 
 const real = '192.0.2.5';
 const jump = '-o ProxyJump=192.0.2.9';
@@ -240,7 +240,9 @@ const playbookCommand = ({ args = [] }) => ['ansible-playbook', 'plays/site.yml'
 describe.each(ansibleVersions)('with the %s Ansible', (version) => {
   // The release tier runs each row once with each version: as a step, and as a command.
   const waysOf = (row) =>
-    ['provision --step site', playbookCommand(row)].filter((_, index) => isFull || ansibleVersions[index] === version);
+    ['provision --step site', playbookCommand(row)].filter(
+      (_, index) => isRelease || ansibleVersions[index] === version,
+    );
 
   test.each(Object.entries(rows))('%s', (_, row) => expectRoute(waysOf(row), row, ansibleEnvironment(version)));
 
@@ -250,7 +252,7 @@ describe.each(ansibleVersions)('with the %s Ansible', (version) => {
   });
 });
 
-fullTest('synchronize stays in the lab under Mitogen', () => {
+releaseTest('synchronize stays in the lab under Mitogen', () => {
   // Mitogen does not support use_ssh_args.
   const tasks = rows.synchronize.tasks.with(2, { ...synchronize(), environment: { PATH: '/usr/bin:/bin' } });
   const row = { ...rows.synchronize, tasks, hostVars: { ansible_port: 2201, ansible_password: 'real' } };

@@ -9,7 +9,7 @@ import { mountSmallDisk } from '../../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../../lab/lacks-root.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
-import { isFull, seed } from '../../../setup/sampling.ts';
+import { isRelease, seed } from '../../../setup/sampling.ts';
 
 const manifest = (more = '') => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -38,7 +38,7 @@ withRealQemu(() => {
       /^after (?:hypervisor|frozen|nodeFiles|guest\.await)/u.test(name),
     );
     const random = seededRandom(seed);
-    for (const [index, name] of effects.filter(() => isFull || random() < 0.2)) {
+    for (const [index, name] of effects.filter(() => isRelease || random() < 0.2)) {
       const killed = await source.run('clone copy', { env: { PADDOCK_CRASH_AT: String(index + 1) } });
       expect(killed.signal, name).toBe('SIGKILL');
       const again = (await source.runJson('clone copy')).json;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { diagnosticsOf, messages, oneHost, readText, resolved } from './resolve-text.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const hosts = (...lines) => `all:\n  hosts:\n${lines.map((line) => `    ${line}\n`).join('')}`;
 
@@ -128,7 +128,7 @@ describe('syntax that Ansible accepts', () => {
     },
   );
 
-  fullTest('an inventory of more than 1 MiB', () => {
+  releaseTest('an inventory of more than 1 MiB', () => {
     const options = Array.from({ length: 400 }, (_, index) => `\n      o${index}: a`).join('');
     const text = `---\n${hosts(...Array.from({ length: 200 }, (_, index) => `10.1.1.${index + 2}:${options}`))}`;
     expect(text.length).toBeGreaterThan(2 ** 20);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { diagnosticsOf, resolved } from './resolve-text.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 /** An inventory of hosts 10.10.10.9 and up, each with the same lines. */
 function inventory(count: number, ...lines: readonly string[]): string {
@@ -66,6 +66,6 @@ test.each(bombs)('$name is rejected without being expanded', ({ text, reason }) 
   expect(process.memoryUsage.rss() - before).toBeLessThan(200 * 2 ** 20);
 });
 
-fullTest('a file with too many tokens is refused', () => {
+releaseTest('a file with too many tokens is refused', () => {
   expect(diagnosticsOf('\n'.repeat(2_000_000))).toMatchObject([{ reason: 'too_much_syntax' }]);
 });

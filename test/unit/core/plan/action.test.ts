@@ -6,7 +6,7 @@ import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
 import type { LabState } from '../../../../src/core/state/model.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
 import { planJson, planText } from '../../../../src/ui/plan.ts';
-import { isFull } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 import { buildLab, buildNode, converged, dataDisk, planOf, withRecord } from './model-lab.ts';
 
@@ -191,6 +191,6 @@ test('the action, the next command and the grant agree', () => {
           });
       }
     }),
-    { numRuns: isFull ? 400 : 60 },
+    { numRuns: isRelease ? 400 : 60 },
   );
 });

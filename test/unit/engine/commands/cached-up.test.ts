@@ -5,7 +5,7 @@ import { modelBudgetFile, modelTemplateRoot } from '../../../fakes/model-templat
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
 import { lab, reasonsOf, valueOf } from '../lab.ts';
 import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const steps = ['name: a, run: one', 'name: b, hosts: db, copy: conf, to: /etc'];
 const manifest = withSteps(steps);
@@ -111,7 +111,7 @@ test('no command can take the lock between the check of an unusable copy and its
   expect(history.at(-1).fence.owner).toBeNull();
 });
 
-fullTest('a prune at any point of a hit still gives a provisioned lab', async () => {
+releaseTest('a prune at any point of a hit still gives a provisioned lab', async () => {
   const results = new Set();
   for (let point = 1, isReached = true; isReached; point += 1) {
     const it = await labWithTemplate(manifest);

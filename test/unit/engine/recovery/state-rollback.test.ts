@@ -4,7 +4,7 @@ import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, oneNode } from '../lab.ts';
 import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
-import { isFull } from '../../../setup/sampling.ts';
+import { isRelease } from '../../../setup/sampling.ts';
 
 /** Creates one node with data on a persistent disk and runs the commands. */
 async function labAfter(lines: readonly string[]): Promise<ModelCli> {
@@ -43,7 +43,7 @@ test.each([
   ['recreate', ['up', 'recreate --yes'], 3],
 ])('after %s and any state rollback, stop and destroy lose no disk and leave no VM', async (_, lines, step) => {
   const { length } = (await labAfter(lines)).store.history;
-  for (let kept = 1; kept < length; kept += isFull ? step : 3 * step) {
+  for (let kept = 1; kept < length; kept += isRelease ? step : 3 * step) {
     const whole = await labAfter(lines);
     const cli = rollBackState(whole, whole.store.history.slice(0, kept));
     const disks = disksOf(whole);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { copyOf, modelCli, type ModelCli } from '../../cli/model-cli.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const manifest = (words = ''): string => `
 all:
@@ -106,7 +106,7 @@ describe('recover suggests the least destructive command that finishes the opera
   });
 });
 
-fullTest('the suggested commands finish a recreate killed at any point', async () => {
+releaseTest('the suggested commands finish a recreate killed at any point', async () => {
   const whole = await labOf();
   for (let point = 1; ; point += 3) {
     const cli = await copyOf(whole);

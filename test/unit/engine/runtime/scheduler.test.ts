@@ -7,7 +7,7 @@ import { resume, start, stop, suspend } from '../../../../src/engine/commands/no
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { bringUp, type Lab, lab, plainNodes, stateRequest, upRequest, valueOf } from '../lab.ts';
-import { fullTest } from '../../../setup/tiers.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const snapshot = (changes = {}) => ({ ...stateRequest(), name: 'base', diskOnly: false, ...changes });
 
@@ -29,7 +29,7 @@ test.each([
   expect(await widestWave(cpus, options)).toBe(expected);
 });
 
-fullTest('200 nodes go through up, a snapshot and destroy', async () => {
+releaseTest('200 nodes go through up, a snapshot and destroy', async () => {
   const { ports, host } = lab();
   const large = { ...ports, resources: { ...ports.resources, cpus: () => 64 } };
   expect(valueOf(await converge(large, upRequest(plainNodes(200)))).status).toBe('complete');

@@ -9,7 +9,7 @@ import type { LabState } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
 import { parseState } from '../../../../lab/state/parse-state.ts';
-import { fullTest, sampleRows } from '../../../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -130,7 +130,7 @@ test.each(sampleRows(8, Object.entries(damages)))(
   },
 );
 
-fullTest('recovers a lab and its disks without any state file and without stopping its VMs', async () => {
+releaseTest('recovers a lab and its disks without any state file and without stopping its VMs', async () => {
   const before = newestDocument();
   const vms = fakeLab.lab.vms();
   for (const file of stateFiles()) writeFileSync(file, '{}');
@@ -201,7 +201,7 @@ test('reads an older state format unchanged, and upgrades it with a notice on th
   expect(fakeLab.lab.vms()).toEqual(vms);
 });
 
-fullTest('restoring older state creates no duplicates, and adoption recovers newer resources', async () => {
+releaseTest('restoring older state creates no duplicates, and adoption recovers newer resources', async () => {
   const kept = newestDocument();
   const whole = stateFiles().map((file) => [file, readFileSync(file, 'utf8')] as const);
   expect((await run('destroy', '--yes')).exit).toBe(0);

@@ -5,10 +5,10 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { isReserveFile } from '../../../../../src/host/state/commit.ts';
 import { bundleScript } from '../../../../fakes/bundle-script.ts';
-import { isFull } from '../../../../setup/sampling.ts';
+import { isRelease } from '../../../../setup/sampling.ts';
 
 const run = promisify(execFile);
-const commits = isFull ? 2000 : 200;
+const commits = isRelease ? 2000 : 200;
 const fileOf = (version: number) => `${String(version).padStart(10, '0')}.json`;
 
 describe('concurrent commits', () => {
