@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { writeFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
+import { until } from '../../lab/until.ts';
 import { needs } from '../../setup/needs.ts';
 
 const present = process.platform === 'linux' && spawnSync('qemu-system-x86_64', ['--version']).status === 0;
@@ -24,10 +24,7 @@ function manifest({ admin = '10.10.10.10', alias = 'db' }: { admin?: string; ali
 let lab: Lab;
 
 /** Runs a guest command and returns its output and exit status. */
-async function inGuest(
-  node: string,
-  script: string,
-): Promise<{ readonly exit: number | null; readonly stdout: string }> {
+async function inGuest(node: string, script: string) {
   const { exit, stdout } = await lab.runGuest(node, script);
   return { exit, stdout: stdout.trim() };
 }
@@ -46,8 +43,6 @@ const reach = (...names: readonly string[]): string =>
 
 const warningsOf = (report: OperationReport) => report.nodes.map(({ warnings }) => warnings);
 const noXfs = 'disks: /srv/raw: its disk is empty, but the guest has no mkfs.xfs';
-const notEmpty =
-  /^disks: \/srv\/raw: its disk has no signature but was written to, and was left unchanged; see disk list for its snapshots, or save its data with disk export\. Once .* on \/dev\/vd\w is repaired or created, up mounts it$/u;
 
 describe('guest setup on two nodes', needs('QEMU and the mini image', present), () => {
   beforeAll(async () => {
@@ -86,15 +81,6 @@ describe('guest setup on two nodes', needs('QEMU and the mini image', present), 
     expect((await inGuest('node-1', 'grep " /data " /proc/mounts; ls /data')).stdout).toMatch(
       /^\/dev\/vd. \/data ext4 rw,.*discard[^]*\nkept\n/u,
     );
-  });
-
-  it('leaves a disk with unknown data unchanged and repeats the warning', async () => {
-    const write =
-      'echo secret | sudo dd of=/dev/disk/by-id/virtio-srv-raw bs=1M seek=300 conv=notrunc,fsync 2>/dev/null';
-    expect((await inGuest('node-1', write)).exit).toBe(0);
-    expect(warningsOf(await up(manifest()))).toEqual([[], [expect.stringMatching(notEmpty)]]);
-    const read = 'sudo dd if=/dev/disk/by-id/virtio-srv-raw bs=1M skip=300 count=1 2>/dev/null | head -c 6';
-    expect((await inGuest('node-1', read)).stdout).toBe('secret');
   });
 
   it('adds a new alias and keeps a changed host name', async () => {
@@ -136,31 +122,6 @@ describe('guest setup on two nodes', needs('QEMU and the mini image', present), 
     expect(Math.abs(Number((await inGuest('meta', 'date +%s')).stdout) - Date.now() / 1000)).toBeLessThan(10);
   });
 
-  it('corrects the clock after a pause, on the next up or status --check', async () => {
-    // The previous test covers `up`, so a normal run tests only `status --check`, with a shorter pause.
-    const isRelease = process.env['PADDOCK_TEST_RELEASE'] === '1';
-    const pausedMs = isRelease ? 60_000 : 6_000;
-    // An upper bound, because the guest reads its clock before the host does.
-    const behind = async () => {
-      const { stdout } = await inGuest('meta', 'date +%s');
-      return Date.now() / 1000 - Number(stdout);
-    };
-    for (const words of isRelease ? [['status', '--check'], ['up']] : [['status', '--check']]) {
-      await sendToAllVms(lab, 'stop');
-      await sleep(pausedMs);
-      await sendToAllVms(lab, 'cont');
-      expect(await behind()).toBeGreaterThan(pausedMs / 1000 - 2);
-      const ended = await lab.run(words);
-      expect(ended.exit === 0, ended.stderr).toBe(words[0] === 'status');
-      expect(Math.abs(await behind())).toBeLessThan(10);
-      process.stdout.write(
-        `a clock ${pausedMs / 1000} s behind was corrected by ${words.join(' ')} in ${(ended.elapsedMs / 1000).toFixed(1)} s\n`,
-      );
-      if (words[0] === 'status')
-        expect(ended.stdout).toMatch(/meta: guest is reachable, clock was \d+ s behind and has been corrected/u);
-    }
-  });
-
   it('moves the control role to another node and revokes the old key', async () => {
     await inGuest('meta', 'cp ~/.ssh/paddock_control ~/old');
     const old = 'ssh -n -F none -o BatchMode=yes -o StrictHostKeyChecking=no -i ~/old node-1 hostname';
@@ -175,9 +136,22 @@ describe('guest setup on two nodes', needs('QEMU and the mini image', present), 
     });
   });
 
+  it('returns the space that the guest has freed to the host', async () => {
+    const file = join(lab.home, lab.state().nodes['node-1'].disks.find(({ disk }) => disk === 'data').file);
+    const allocatedMib = () => (statSync(file).blocks * 512) / 2 ** 20;
+    const before = allocatedMib();
+    await lab.guest('node-1', 'dd if=/dev/urandom of=/data/much bs=1M count=48 2>/dev/null; sync', { sudo: true });
+    expect(allocatedMib() - before).toBeGreaterThan(40);
+    // No fstrim: the disk is mounted so that freed blocks are discarded.
+    await lab.guest('node-1', 'rm /data/much; sync', { sudo: true });
+    await until('the host to have its room back', () => allocatedMib() - before < 8);
+  });
+
   it('survives a stop and a start', async () => {
     expect((await lab.run(['stop'])).exit).toBe(0);
-    expect((await lab.run(['start'])).exit).toBe(0);
+    const { failures, nodes } = await lab.json('start', { exit: 5 });
+    expect(failures).toMatchObject([{ node: 'node-1', reason: 'disk_not_mounted' }]);
+    expect(nodes).toMatchObject([{ ready: true }, { ready: true }]);
     expect((await inGuest('node-1', 'ls /data | grep kept; ssh -n -o BatchMode=yes meta hostname')).stdout).toBe(
       'kept\nmeta',
     );

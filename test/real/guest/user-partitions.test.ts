@@ -21,32 +21,31 @@ withRealQemu(() => {
 
   beforeAll(async () => {
     lab = openLab({ manifest });
-    const up = await lab.run(['up']);
-    expect(up.exit, up.stderr).toBe(0);
+    await lab.check('up');
   });
 
-  afterAll(async () => {
-    await lab.close();
-  });
+  afterAll(() => lab.close());
 
   test('growing a data disk leaves user-created partitions unchanged', async () => {
     const made = await inGuest(partition);
     expect(made.exit, made.stderr).toBe(0);
     const before = await table();
     writeFileSync(lab.manifest, manifest.replace('64MiB', '96MiB'));
-    const resized = await lab.run(['resize', 'meta']);
-    expect([resized.exit, resized.stderr]).toEqual([
-      0,
-      expect.stringContaining('no whole-disk file system is mounted') as string,
-    ]);
+    // The user's partition is mounted elsewhere, so each command reports that /own is missing.
+    const unmounted = { exit: 4, json: { reason: 'disk_not_mounted' } };
+    const resized = await lab.runJson('resize meta');
+    expect(resized).toMatchObject(unmounted);
+    expect(resized.stdout).toContain('no whole-disk file system is mounted');
+    expect(await lab.guest('meta', `blockdev --getsize64 ${disk}`, { sudo: true })).toBe(`${96 * 2 ** 20}\n`);
     expect(await table()).toBe(before);
     // The next command does not repeat the warning about contents that Paddock never grows.
-    const up = await lab.run(['up']);
-    expect([up.exit, up.stderr]).toEqual([0, expect.not.stringContaining('the disk grew') as string]);
+    const up = await lab.runJson('up');
+    expect(up).toMatchObject(unmounted);
+    expect(up.stdout).not.toContain('the disk grew');
     const grown = await inGuest(`growpart ${disk} 5`);
     expect([grown.exit, grown.stderr]).toEqual([2, expect.stringContaining('not a primary MBR partition') as string]);
     expect(await table()).toBe(before);
-    expect((await lab.run(['restart', 'meta'])).exit).toBe(0);
+    expect(await lab.runJson('restart meta')).toMatchObject(unmounted);
     const read = await inGuest(`mount "${disk}5" /mine && cat /mine/file`);
     expect([read.stdout, read.stderr]).toEqual(['mine\n', '']);
   });
