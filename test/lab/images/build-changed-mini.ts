@@ -42,13 +42,6 @@ export const xfsTools: readonly RecipeChange[] = [
   },
 ];
 
-/** Adds mdadm and LVM, whose subcommands run as `lvm SUBCOMMAND`. */
-export const raidTools: readonly RecipeChange[] = [
-  { file: 'packages.sh', from: ' e2fsprogs util-linux sudo', to: ' e2fsprogs mdadm lvm2 util-linux sudo' },
-  { file: 'root.sh', from: ' resizepart; do', to: ' resizepart mdadm lvm; do' },
-  { file: 'root.sh', from: "root_modules='", to: "root_modules='raid1 " },
-];
-
 interface ChangedMini {
   readonly name: string;
   readonly changes: readonly RecipeChange[];

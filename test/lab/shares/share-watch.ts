@@ -71,16 +71,6 @@ export async function followEvents(lab: Lab, paths: string, mask = 2) {
   };
 }
 
-/** Logs the events of these paths in the guest itself, so that the watching program is part of saved memory. */
-export async function logEventsInGuest(lab: Lab, paths: string): Promise<void> {
-  const start = `: >/tmp/events; setsid ${logEvents} ${paths} >/tmp/events 2>&1 </dev/null &`;
-  await lab.guest('meta', `${start} until [ -s /tmp/events ]; do sleep 0.1; done`);
-}
-
-export async function loggedEvents(lab: Lab): Promise<GuestEvent[]> {
-  return parseEvents(await lab.guest('meta', 'cat /tmp/events'));
-}
-
 /** The pids of the watchers of all labs in the test directory. */
 export function watcherPids({ folder }: Lab): number[] {
   return readdirSync('/proc')

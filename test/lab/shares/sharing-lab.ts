@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { imageCache } from '../images/mini-image.ts';
@@ -42,9 +42,4 @@ export async function openSharingLab(host: HostOptions, suite: 'bookworm' | 'tri
   copyFileSync(image, join(lab.folder, 'image'));
   expect(await lab.run(['image', 'import', 'image', '--name', suite])).toMatchObject({ exit: 0 });
   return lab;
-}
-
-/** Adds `cache: true` to the share in the manifest. */
-export function cacheShare({ manifest }: Lab): void {
-  writeFileSync(manifest, readFileSync(manifest, 'utf8').replace('readonly: false', '$&, cache: true'));
 }

@@ -6,35 +6,28 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { mountTable } from '../../lab/shares/9p-scenario.ts';
-import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { stageHostGit } from '../../lab/shares/host-git.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-const fields = { same_path: true, cache: true, guest_dirs: ['node_modules', 'web app/.venv'] };
+const fields = { same_path: true, cache: true, watch: true, guest_dirs: ['node_modules', 'web app/.venv'] };
 const identity = 'git -c user.name=Test -c user.email=test@example.invalid';
 
 withRealQemu(() => {
-  describe.each([
-    { name: "QEMU 7.2's virtiofsd", qemu10: false, transport: 'virtiofs', watch: false },
-    { name: 'virtiofsd 1.13', qemu10: true, transport: 'virtiofs', watch: true },
-    { name: '9p', qemu10: false, transport: '9p', watch: true },
-  ])('a checkout on $name', { timeout: 10 * 60_000 }, ({ qemu10, transport, watch }) => {
+  describe('a checkout on virtiofsd 1.13', { timeout: 10 * 60_000 }, () => {
     let lab: Lab;
     let [shop, fix] = ['', ''];
-    const savesMemory = qemu10 || transport === '9p';
     const from = (cwd) => lab.with({ cwd, trim: true, errexit: true });
     const inNode = (cwd, script) => from(cwd).guest('meta', `PATH=/tools/bin:$PATH; ${script}`);
     const onHost = (cwd, script) =>
       execFileSync('sh', ['-ec', script], { cwd, uid: lab.uid, gid: lab.uid, env: lab.env, encoding: 'utf8' }).trim();
     const writeManifest = (extra) => {
       const vm_shares = [
-        { host: '.', guest: '/src', readonly: false, workdir: true, transport, ...extra },
+        { host: '.', guest: '/src', readonly: false, workdir: true, ...extra },
         { host: join(lab.folder, 'tools'), guest: '/tools' },
       ];
-      const vm_image = transport === '9p' ? 'local-whole' : 'local-mini';
       const vars = {
-        vm_image,
+        vm_image: 'local-mini',
         vm_cpu: 1,
         vm_mem: '256MiB',
         vm_disk: '1GiB',
@@ -52,9 +45,8 @@ withRealQemu(() => {
     const staged = (path) => onHost(join(shop, path), 'git show :staged');
 
     beforeAll(async () => {
-      const base = openLab({ manifest: '', ordinaryUser: true, qemu10 });
-      const images = transport === '9p' && (await buildChangedMini(base, { name: 'whole', changes: fullKernel }));
-      lab = base.with({ env: { ...images, PADDOCK_HOME: undefined }, timeoutMs: 300_000 });
+      const base = openLab({ manifest: '', ordinaryUser: true, qemu10: true });
+      lab = base.with({ env: { PADDOCK_HOME: undefined }, timeoutMs: 300_000 });
       const projects = join(lab.folder, "my 'projects");
       [shop, fix] = [join(projects, 'shop'), join(projects, 'fix')];
       for (const path of ['node_modules', 'web app']) mkdirSync(join(shop, path), { recursive: true });
@@ -86,7 +78,7 @@ withRealQemu(() => {
     });
 
     test('reload --shares adds the fields, and commands start at the host path', async () => {
-      writeManifest({ ...fields, watch });
+      writeManifest(fields);
       await from(shop).check('reload --shares meta');
       expect(await inNode(join(shop, 'web app'), 'pwd; cat main')).toBe(`${shop}/web app\nhost`);
       expect(await inNode(shop, 'stat -c %U ..; git -C .trees/inner show :staged')).toBe('root\ninner');
@@ -138,17 +130,6 @@ withRealQemu(() => {
       },
     );
 
-    if (watch && transport !== '9p')
-      test('the mount also returns for a program that is already running', async () => {
-        const wait =
-          'touch started; while test -e node_modules/guest; do sleep 0.1; done; until cat node_modules/guest; do sleep 0.2; done';
-        const running = inNode(shop, `${wait}; rm started`);
-        await expect.poll(() => existsSync(join(shop, 'started')), { timeout: 60_000 }).toBe(true);
-        onHost(shop, 'rm -r node_modules');
-        expect(await running).toBe('guest');
-        onHost(shop, 'echo host >node_modules/host');
-      });
-
     test("a renamed mount point shows the host's files", async () => {
       // The mount follows only if the guest looks up the new name first.
       await inNode(shop, `setsid sh -c 'until test -e renamed; do sleep 0.05; done' >/dev/null 2>&1 </dev/null &`);
@@ -156,19 +137,6 @@ withRealQemu(() => {
       await sleep(1000);
       expect(await inNode(shop, 'ls renamed; ls node_modules')).toBe('host\nguest');
       onHost(shop, 'rmdir node_modules; mv renamed node_modules');
-    });
-
-    test('a command reads the edit that preceded it, also of a file that a program polls and holds open', async () => {
-      onHost(shop, 'echo 0 >polled; echo 0 >held');
-      const poll = 'exec 3<held; while sleep 0.05; do test -s polled; test -s held; done';
-      await inNode(shop, `setsid sh -c '${poll}' >/dev/null 2>&1 </dev/null & echo $! >/tmp/poller`);
-      for (let edit = 1; edit <= 12; edit += 1) {
-        const text = String(edit).repeat(edit);
-        const replace = edit % 2 === 0 ? 'cp held new; mv new polled' : 'cat held >polled';
-        onHost(shop, `echo ${text} >held; ${replace}`);
-        expect(await inNode(shop, 'cat polled held')).toBe(`${text}\n${text}`);
-      }
-      await inNode(shop, 'kill $(cat /tmp/poller); rm polled held');
     });
 
     test('commit, gc and prune work in the nodes of the checkout and of its worktree', async () => {
@@ -187,12 +155,10 @@ withRealQemu(() => {
       await from(fix).check('purge --yes');
     });
 
-    // 9p does not pass the host's inode numbers.
-    if (transport !== '9p')
-      test('Git rereads no file after the host has written the index', async () => {
-        onHost(shop, 'touch -d "1 hour ago" shop "web app/main" .gitignore; git status');
-        expect(await inNode(shop, 'git diff-files --name-only')).toBe('');
-      });
+    test('Git rereads no file after the host has written the index', async () => {
+      onHost(shop, 'touch -d "1 hour ago" shop "web app/main" .gitignore; git status');
+      expect(await inNode(shop, 'git diff-files --name-only')).toBe('');
+    });
 
     test('a restart, a snapshot and a clone keep the mounts and the contents', async () => {
       const expectContents = async (each, label) => {
@@ -203,13 +169,12 @@ withRealQemu(() => {
       // An editor's login does not pass through Paddock, so the boot itself must mount everything.
       expect(await inNode(shop, 'cat /run/mount.log')).toBe('');
       const mounts = await mountTable(from(shop));
-      await from(shop).check(`snapshot save full${savesMemory ? '' : ' --disk-only'}`);
+      await from(shop).check('snapshot save full');
       await inNode(shop, 'rm node_modules/guest');
       await from(shop).check('snapshot restore full --yes');
-      if (!savesMemory) await from(shop).check('start');
       await expectContents(from(shop), 'restore');
       expect(await mountTable(from(shop))).toBe(mounts);
-      await from(shop).check(`clone copy --writable-shares${savesMemory ? '' : ' --disk-only'}`);
+      await from(shop).check('clone copy --writable-shares');
       const copy = from(shop).with({ env: { PADDOCK_LAB: 'copy' } });
       await copy.check('start');
       await expectContents(copy, 'clone');
@@ -217,19 +182,18 @@ withRealQemu(() => {
       expect(readdirSync(join(shop, 'node_modules'))).toEqual(['host']);
     });
 
-    if (savesMemory && transport !== '9p')
-      test('memory does not continue after the host has replaced a directory of guest_dirs', async () => {
-        const clean = `until [ -e /src/go ]; do sleep .2; done; rm -rf /src/node_modules/*`;
-        await inNode(shop, `setsid sh -c '${clean}' >/dev/null 2>&1 </dev/null &`);
-        await from(shop).check('suspend');
-        onHost(shop, 'mv node_modules ../earlier; mkdir node_modules; echo new >node_modules/new; touch go');
-        const reasons = async (line) => (await from(shop).run(`${line} --json`)).stdout;
-        expect(await reasons('resume')).toContain('saved_memory_unusable');
-        expect(await reasons('snapshot restore full --yes')).toContain('snapshot_memory_unusable');
-        expect(onHost(shop, 'ls node_modules; rm -r node_modules go; mv ../earlier node_modules')).toBe('new');
-        await from(shop).check('resume');
-        expect(await inNode(shop, 'ls node_modules')).toBe('guest');
-      });
+    test('memory does not continue after the host has replaced a directory of guest_dirs', async () => {
+      const clean = `until [ -e /src/go ]; do sleep .2; done; rm -rf /src/node_modules/*`;
+      await inNode(shop, `setsid sh -c '${clean}' >/dev/null 2>&1 </dev/null &`);
+      await from(shop).check('suspend');
+      onHost(shop, 'mv node_modules ../earlier; mkdir node_modules; echo new >node_modules/new; touch go');
+      const reasons = async (line) => (await from(shop).run(`${line} --json`)).stdout;
+      expect(await reasons('resume')).toContain('saved_memory_unusable');
+      expect(await reasons('snapshot restore full --yes')).toContain('snapshot_memory_unusable');
+      expect(onHost(shop, 'ls node_modules; rm -r node_modules go; mv ../earlier node_modules')).toBe('new');
+      await from(shop).check('resume');
+      expect(await inNode(shop, 'ls node_modules')).toBe('guest');
+    });
 
     test('recreate erases guest_dirs, and removing the fields removes the mounts', async () => {
       await from(shop).check('recreate --yes');

@@ -1,15 +1,21 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { openLab } from '../../lab/open-lab.ts';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 
+let lab: Lab;
+const asRoot = (script: string) => lab.guest('meta', script, { sudo: true, trim: true });
+
+beforeAll(async () => {
+  lab = openLab({ manifest: oneNode });
+  await lab.check('up');
+});
+afterAll(() => lab.close());
+
 test("a guest's fsync syncs the disk's file on the host, and the data survives a killed QEMU", async () => {
-  const lab = openLab({ manifest: oneNode });
-  onTestFinished(() => lab.close());
-  expect(await lab.run(['up'])).toMatchObject({ exit: 0 });
   const [{ pid }] = lab.vms();
   const trace = join(lab.folder, 'trace');
   const argv = ['strace', '-f', '-y', '-e', 'trace=fsync,fdatasync', '-o', trace, '-p', String(pid)];
@@ -22,4 +28,13 @@ test("a guest's fsync syncs the disk's file on the host, and the data survives a
   expect(readFileSync(trace, 'utf8')).toMatch(/sync\(\d+<[^>]*root\.qcow2>/u);
   expect(await lab.run(['up'])).toMatchObject({ exit: 0 });
   expect((await lab.run(['exec', 'meta', '--', 'cat', 'note'])).stdout).toBe('synced\n');
+});
+
+test('a boot of the mini image with a full root disk keeps the files that it would rewrite', async () => {
+  const read = () => asRoot('cat /etc/hosts /etc/hostname /etc/passwd /var/lib/cloud/data/instance-id');
+  await asRoot("echo '192.0.2.1 mine' >>/etc/hosts; echo renamed >/etc/hostname");
+  const before = await read();
+  await asRoot('fallocate -l 2G /f || :; cat /dev/zero >/g || :');
+  await lab.check('restart');
+  expect(await read()).toBe(before);
 });

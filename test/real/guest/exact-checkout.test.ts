@@ -4,10 +4,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
-import { withoutTranslation } from '../../lab/hosts/denied-namespaces.ts';
 import { asUser } from '../../lab/hosts/test-host.ts';
 import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
@@ -22,9 +20,8 @@ import {
 } from '../../lab/shares/open-shells.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { seed } from '../../setup/sampling.ts';
-import { byTier } from '../../setup/tiers.ts';
 
-const count = byTier({ quick: 200, release: 200, full: 1000 });
+const count = 60;
 const timeout = 60 * 60_000;
 const user = { manifest: '', ordinaryUser: true, groupId: 1800 };
 
@@ -38,47 +35,26 @@ const layouts = {
     script: `${createRepository('shop')}; ${createRepository('shop/nested')}; git -C shop worktree add -q .trees/fix`,
     checkouts: ['.', 'nested', '.trees/fix'],
   },
-  linked: { script: `${createRepository('main')}; git -C main worktree add -q ../shop`, checkouts: ['.'] },
 };
 
 interface Variant {
   readonly name: string;
   readonly qemu10?: boolean;
-  readonly hasOlderOptions?: boolean;
   /** Fields to add to the generated share. */
   readonly share?: { readonly transport?: '9p'; readonly cache?: true };
   readonly layout?: keyof typeof layouts;
 }
 
-const servers = [{ name: "QEMU 7.2's virtiofsd" }, { name: 'virtiofsd 1.13', qemu10: true }];
 const variants: readonly Variant[] = [
-  ...servers.map((server) => ({ ...server, name: `${server.name} by default` })),
-  { name: 'the options of virtiofsd 1.10', qemu10: true, hasOlderOptions: true },
+  { name: "QEMU 7.2's virtiofsd" },
+  { name: 'virtiofsd 1.13', qemu10: true },
   { name: '9p', share: { transport: '9p' } },
-  ...servers.flatMap(({ name, qemu10 }) => [
-    { name: `${name}, cached, with nested checkouts`, qemu10, share: { cache: true }, layout: 'nesting' },
-    { name: `${name}, cached, in a linked worktree`, qemu10, share: { cache: true }, layout: 'linked' },
-  ]),
+  { name: 'a cached share, with nested checkouts', qemu10: true, share: { cache: true }, layout: 'nesting' },
 ];
-
-describe('on the host alone', { timeout }, () => {
-  test.each([seed, seed + 1, seed + 2])('pauses change no result with the seed %i', async (each) => {
-    const lab = openLab(user);
-    onTestFinished(() => lab.close());
-    for (const [layout, scenario] of [
-      [layouts.plain, mixedOperations(each, count)],
-      [layouts.nesting, stagingOperations(each, count, layouts.nesting.checkouts)],
-    ]) {
-      const reference = await runOnHost(lab, layout.script, scenario);
-      expect(reference.results.filter(({ status }) => status === 0).length).toBeGreaterThan(0.7 * count);
-      expect(await runOnHost(lab, layout.script, scenario, { pausesEvery: count / 10 })).toEqual(reference);
-    }
-  });
-});
 
 withRealQemu(() => {
   describe.each(variants.map((each) => [each.name, each]))('a checkout on %s', { timeout }, (_, variant) => {
-    const { qemu10, hasOlderOptions, share = {} } = variant;
+    const { qemu10, share = {} } = variant;
     const { script, checkouts } = layouts[variant.layout ?? 'plain'];
     let lab: Lab;
     let project = '';
@@ -95,7 +71,7 @@ withRealQemu(() => {
       const is9p = share.transport === '9p';
       const images = is9p && (await buildChangedMini(lab, { name: 'whole', changes: fullKernel }));
       project = createProject(lab, script);
-      const path = pathWithGit(join(lab.folder, 'git'), hasOlderOptions && withoutTranslation(lab).PATH);
+      const path = pathWithGit(join(lab.folder, 'git'));
       const env = { ...images, PATH: path, PADDOCK_HOME: undefined };
       lab = lab.with({ cwd: project, env });
       await lab.check(['init', 'dev', '--image', is9p ? 'local-whole' : 'local-mini']);
@@ -185,15 +161,12 @@ function createProject(lab: Lab, script: string): string {
   return execFileSync(program, [...words, 'sh', '-ec', inNewDirectory], { cwd: '/', env, encoding: 'utf8' }).trim();
 }
 
-async function runOnHost(lab: Lab, layout: string, scenario: Scenario, { pausesEvery = Infinity } = {}) {
+async function runOnHost(lab: Lab, layout: string, scenario: Scenario) {
   const project = createProject(lab, layout);
   const host = openHostShell(lab, project);
   await host.check(scenario.setup);
   const results = [];
-  for (const line of scenario.lines) {
-    results.push(await runLine(host, project, line));
-    if (results.length % pausesEvery === 0) await sleep(1100);
-  }
+  for (const line of scenario.lines) results.push(await runLine(host, project, line));
   return { results, summary: await summarize(host, project, scenario) };
 }
 

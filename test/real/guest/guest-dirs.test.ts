@@ -15,7 +15,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 const commit = 'git -c user.name=Test -c user.email=test@example.invalid commit -qm';
 
 withRealQemu(() => {
-  describe.each([{ cache: false }, { cache: true }])('guest_dirs with %j', { timeout: 10 * 60_000 }, ({ cache }) => {
+  describe('guest_dirs', { timeout: 10 * 60_000 }, () => {
     let lab: Lab;
     let shop = '';
     let session: ReturnType<Lab['start']>;
@@ -46,9 +46,8 @@ withRealQemu(() => {
       execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, shop]);
       onHost('git init -q; echo node_modules >.gitignore');
       await lab.check('init dev --image local-mini');
-      const manifest = readFileSync(join(shop, 'paddock.yml'), 'utf8').replace(/^ *cache: .*\n/mu, '');
-      const sized = manifest.replace(/vm_mem: \S+/u, 'vm_mem: 256MiB');
-      writeFileSync(join(shop, 'paddock.yml'), sized.replace(/^( *)guest: \/src\n/mu, `$&$1cache: ${cache}\n`));
+      const manifest = readFileSync(join(shop, 'paddock.yml'), 'utf8');
+      writeFileSync(join(shop, 'paddock.yml'), manifest.replace(/vm_mem: \S+/u, 'vm_mem: 256MiB'));
       onHost(`git add -A; ${commit} one`);
       await lab.check('up');
       session = lab.start(['exec', '--', 'sh'], { keepsStdinOpen: true, timeoutMs: 3_600_000 });

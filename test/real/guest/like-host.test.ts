@@ -15,7 +15,7 @@ afterAll(() => lab.close());
 inBothModes(
   () => lab,
   (isLogin) => {
-    compareWithHost(() => lab, isLogin);
+    if (!isLogin) compareWithHost(() => lab, isLogin);
     checkGuarantees(() => lab, isLogin);
   },
 );

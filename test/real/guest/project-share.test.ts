@@ -9,13 +9,15 @@ import { needs } from '../../setup/needs.ts';
 
 const shares = 'vm_shares: [{ host: ., guest: /src, readonly: false }, { host: ../reference, guest: /reference }]';
 
+const manifest = (mib: number) => oneNode.replace('256MiB', `${mib}MiB`).replace('nodename: meta', `$&, ${shares}`);
+
 withRealQemu(() => {
   test(
     'doctor, plan and up agree about a user without subordinate IDs',
     needs('root', process.getuid?.() === 0),
     async () => {
-      const manifest = oneNode.replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src }]');
-      const lab = openLab({ manifest, ordinaryUser: true });
+      const sharing = oneNode.replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src }]');
+      const lab = openLab({ manifest: sharing, ordinaryUser: true });
       onTestFinished(() => lab.close());
       execFileSync('install', ['-d', '-o', String(lab.uid), join(lab.folder, 'src')]);
       writeFileSync(join(lab.folder, '.host', 'subuid'), '');
@@ -29,19 +31,14 @@ withRealQemu(() => {
     },
   );
 
-  test.each([
-    { name: 'an ordinary user on the host QEMU', ordinaryUser: true, qemu10: false },
-    { name: 'an ordinary user on QEMU 10', ordinaryUser: true, qemu10: true },
-    { name: 'root on the host QEMU', ordinaryUser: false, qemu10: false },
-    { name: 'root on QEMU 10', ordinaryUser: false, qemu10: true },
-  ])('$name shares the project directory', { tags: ['root'] }, async ({ ordinaryUser, qemu10 }) => {
-    const lab = openLab({ manifest: '', ordinaryUser, qemu10 });
+  test('an ordinary user shares the project directory', { tags: ['root'] }, async () => {
+    const lab = openLab({ manifest: '', ordinaryUser: true });
     onTestFinished(() => lab.close());
     const project = join(lab.folder, 'my, $project');
     const reference = join(lab.folder, 'reference');
     const sockets = join(lab.folder, 'r  un');
     for (const directory of [project, reference, sockets]) mkdirSync(directory, { mode: 0o755 });
-    writeFileSync(join(project, 'paddock.yml'), oneNode.replace('nodename: meta', `nodename: meta, ${shares}`));
+    writeFileSync(join(project, 'paddock.yml'), manifest(512));
     writeFileSync(join(project, 'notes'), 'host\n', { mode: 0o644 });
     writeFileSync(join(reference, 'private'), 'readable\n', { mode: 0o600 });
     writeFileSync(join(lab.folder, 'outside'), 'outside\n');
@@ -53,8 +50,6 @@ withRealQemu(() => {
 
     const up = await run('up', '--json');
     expect(up.exit, up.stdout + up.stderr).toBe(0);
-    // The standalone server needs one restart to adapt to a guest kernel older than Linux 6.6.
-    if (qemu10) expect((await run('restart')).exit).toBe(0);
     expect(JSON.parse((await run('status', '--json')).stdout)).toMatchObject({ nodes: [{ warnings: [] }] });
     const edited = await inGuest(
       'cd /src; echo guest >>notes; mkdir bin; echo "echo ran" >new; mv new bin/run; chmod +x bin/run; bin/run; sudo touch by-root; stat -c %U:%G notes; cat /reference/private',
@@ -69,6 +64,16 @@ withRealQemu(() => {
     const refused = await inGuest('sudo mount -o remount,rw /reference; sudo touch /reference/x || cat /src/link');
     expect(refused.stderr).toMatch(/Read-only file system.*No such file/su);
     expect(readdirSync(reference)).toEqual(['private']);
+
+    // Hotplugged memory must also be shared with the server.
+    writeFileSync(join(project, 'paddock.yml'), manifest(768));
+    expect(await run('resize', 'meta')).toMatchObject({ exit: 0 });
+    const sum = await inGuest(
+      'dd if=/dev/urandom of=/dev/shm/a bs=1M count=400 || :; cp /dev/shm/a /src; md5sum </dev/shm/a',
+    );
+    expect(execFileSync('md5sum', [join(project, 'a')], { encoding: 'utf8' }).slice(0, 32)).toBe(
+      sum.stdout.slice(0, 32),
+    );
 
     expect(hasServers()).toBe(true);
     expect((await run('purge', '--yes')).exit).toBe(0);

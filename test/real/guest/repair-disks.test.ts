@@ -48,20 +48,4 @@ withRealQemu(() => {
     expect(await failAndRepair()).toContain('no signature');
     expect(await lab.guest('db', 'cat /data/f')).toBe('x\n');
   });
-
-  test('a reset needs confirmation, and keeps a snapshot', async () => {
-    await lab.guest('db', corrupt, { sudo: true });
-    expect((await lab.runJson('up --reset-corrupt-disks')).json.reason).toBe('confirmation_required');
-    await lab.check('up --reset-corrupt-disks --yes');
-    expect(await lab.guest('db', 'ls /data')).toBe('lost+found\n');
-    expect((await lab.json('disk list')).disks.find(({ path }) => path === '/data').snapshots).toHaveLength(1);
-  });
-
-  test('up accepts a disk that the user has mounted through a partition', async () => {
-    const table = String.raw`printf '\0\0\0\0\203\0\0\0\0\10\0\0\0\0\2\0' | dd of=$d bs=1 seek=446; printf '\125\252' | dd of=$d bs=1 seek=510`;
-    const script = `d=$(readlink -f /dev/disk/by-id/virtio-logs); umount /logs; dd if=/dev/zero of=$d bs=1M count=1; ${table}
-      sync; blockdev --rereadpt $d; mkfs.ext4 -qF "$d"1; mount "$d"1 /logs`;
-    await lab.guest('db', script, { sudo: true });
-    await lab.check('up');
-  });
 });

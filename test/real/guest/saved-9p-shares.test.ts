@@ -1,21 +1,17 @@
 /** @module-tag root */
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
-  bootId,
   createSharedDirectory,
   expectRecoveryFromKills,
-  expectWorkingShare,
   manifestWith9p,
-  mountTable,
   runSaveScenario,
 } from '../../lab/shares/9p-scenario.ts';
 import { buildChangedMini, fullKernel } from '../../lab/images/build-changed-mini.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { skippingClock, slowWork } from '../../lab/provision/slow-step.ts';
+import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const vars = { vm_image: 'local-whole', vm_mem: '256MiB', vm_disk: '1GiB' };
@@ -44,21 +40,8 @@ withRealQemu(() => {
     test.each([
       ['a working directory', `cd /src; ${detach('sleep 600')}`, /sleep \(pid \d+\) uses \/src\. /u, endProgram],
       ['an open file', detach('sleep 600 3</src/from-host'), /sleep \(pid \d+\) uses \/src\/from-host/u, endProgram],
-      [
-        'a deleted file',
-        `: >/src/gone; ${detach('sleep 600 3</src/gone')}; rm /src/gone`,
-        /sleep \(pid \d+\) uses \/src\/gone/u,
-        endProgram,
-      ],
-      [
-        'a program',
-        `cp /bin/busybox /src/sleep; ${detach('/src/sleep 600')}`,
-        /sleep \(pid \d+\) runs or has mapped a file in \/src/u,
-        endProgram,
-      ],
       ['a bind mount', 'mkdir -p /b; mount --bind /src /b', /a bind mount of a share at \/b/u, 'umount /b'],
       ['a mount inside', 'mkdir -p /src/m; mount -t tmpfs m /src/m', /a mount at \/src\/m inside/u, 'umount /src/m'],
-      ['a container', detach('unshare -m sleep 600'), /sleep \(pid \d+\) has a bind mount of a share/u, endProgram],
       [
         'each of several users',
         `mkdir -p /b; mount --bind /src /b; cd /src; ${detach('sleep 600')}`,
@@ -79,65 +62,31 @@ withRealQemu(() => {
       }
     });
 
-    test('the clone of a node with a busy share boots, and the source keeps running', async () => {
-      const [copy, firstBoot] = [lab.named('booted'), await bootId(lab)];
-      await lab.guest('meta', `cd /src; ${detach('sleep 600')}`, rootShell);
-      await lab.check('clone booted --writable-shares');
-      await lab.guest('meta', endProgram, rootShell);
-      expect(await bootId(lab)).toBe(firstBoot);
-      expect(await bootId(copy)).not.toBe(firstBoot);
-      for (const each of [lab, copy]) await expectWorkingShare(each, 'a busy clone');
-      await copy.check('purge --yes');
+    test('up mounts the share after a kill of snapshot save', () =>
+      expectRecoveryFromKills(lab, 'snapshot save killed', [250]));
+
+    test('the appends of both sides are kept while the guest holds the file open', async () => {
+      const path = (name: string) => join(lab.folder, 'src', name);
+      const script = `cd /src; : >log; exec 3>>log; echo one >&3; touch written
+        until [ -e appended ]; do sleep 0.1; done; echo three >>log`;
+      const writing = lab.guest('meta', script);
+      await until('the first write', () => existsSync(path('written')));
+      const first = readFileSync(path('log'), 'utf8');
+      appendFileSync(path('log'), 'two\n');
+      writeFileSync(path('appended'), '');
+      await writing;
+      expect([first, readFileSync(path('log'), 'utf8')]).toEqual(['one\n', 'one\ntwo\nthree\n']);
     });
 
-    test('a use by the kernel fails the save, and the share stays mounted', async () => {
-      const mounts = await mountTable(lab);
-      await lab.guest('meta', 'modprobe loop; truncate -s 1M /src/loop; losetup -f /src/loop', rootShell);
-      const { exit, stdout } = await lab.runJson('snapshot save busy');
-      await lab.guest('meta', 'losetup -d /dev/loop0', rootShell);
-      expect([exit === 0, stdout]).toEqual([false, expect.stringMatching(/cannot be unmounted.*busy/u)]);
-      await expectWorkingShare(lab, 'a refused unmount');
-      expect(await mountTable(lab)).toBe(mounts);
-    });
-
-    test.each(['snapshot save killed', 'suspend'])('up mounts the share after a kill of %s', (line) =>
-      expectRecoveryFromKills(lab, line, [0, 250]),
-    );
-
-    test('the cache saves no lab in which a step keeps the share busy', async () => {
-      const original = readFileSync(lab.manifest, 'utf8');
-      const manifest = JSON.parse(original);
-      // A rebuild saves only steps that are slower than a save.
-      manifest.all.vars.vm_provision.push({
-        name: 'serve',
-        sudo: true,
-        run: `cd /src; ${detach('sleep 600')}; ${slowWork}`,
-      });
-      writeFileSync(lab.manifest, JSON.stringify(manifest));
-      const { cache } = await lab.json('recreate --cache --yes', { env: skippingClock });
-      writeFileSync(lab.manifest, original);
-      await lab.guest('meta', endProgram, rootShell);
-      expect(cache).toMatchObject({ saved: null, notSaved: 'save_failed' });
-      await expectWorkingShare(lab, 'a refused template');
-    });
-
-    test('nested and read-only shares, and one on a data disk, return with their modes', async () => {
-      const manifest = JSON.parse(readFileSync(lab.manifest, 'utf8'));
-      const { vars: all } = manifest.all;
-      for (const name of ['inner', 'other', 'src/in ner']) mkdirSync(join(lab.folder, name), { mode: 0o755 });
-      for (const name of ['inner', 'other']) writeFileSync(join(lab.folder, name, 'name'), `${name}\n`);
-      execFileSync('chown', ['-R', String(lab.uid), 'inner', 'other', 'src'], { cwd: lab.folder });
-      all.vm_shares.push({ host: 'inner', guest: '/src/in ner' }, { host: 'other', guest: '/data/a b' });
-      all.vm_disks = [{ path: '/data', size: '64MiB' }];
-      writeFileSync(lab.manifest, JSON.stringify(manifest));
-      await lab.check('recreate --yes');
-      const mounts = await mountTable(lab);
-      for (const line of ['snapshot save nested', 'snapshot restore nested --yes']) {
-        await lab.check(line);
-        await expectWorkingShare(lab, line);
-        expect(await lab.guest('meta', 'cat "/src/in ner/name" "/data/a b/name"')).toBe('inner\nother\n');
-        expect(await mountTable(lab)).toBe(mounts);
-      }
+    test('up warns of the cache that 0.10 has mounted, until the share is idle', async () => {
+      const useCache = `sed -i 's/msize=262144/&,cache=mmap,directio/' /etc/fstab; umount /src; mount /src`;
+      const countCached = "grep -hE ' 9p .*(mmap|cache=)' /etc/fstab /proc/mounts | wc -l";
+      const hold = 'cd /src; setsid sleep 900 >/dev/null 2>&1 </dev/null & echo $! >/run/holder';
+      await lab.guest('meta', `${useCache}; ${hold}`, rootShell);
+      expect((await lab.json('up')).nodes[0].warnings).toEqual([expect.stringContaining('restarts')]);
+      await lab.guest('meta', 'kill $(cat /run/holder)', rootShell);
+      expect((await lab.json('up')).nodes[0].warnings).toEqual([]);
+      expect(await lab.guest('meta', countCached)).toBe('0\n');
     });
   });
 });

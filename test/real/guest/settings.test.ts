@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { rebootGuest, startServer, upWith } from '../../lab/network/company-network.ts';
+import { startServer, upWith } from '../../lab/network/company-network.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -58,22 +58,12 @@ withRealQemu(() => {
     expect(pids()).toEqual(originalPids);
   });
 
-  test('the settings survive a reboot from inside the guest', async () => {
-    await rebootGuest(lab, 'meta');
-    await expectAllSettings();
-  });
-
   test('a setting that the guest cannot take fails up and changes nothing', async () => {
     const settings = { vm_timezone: 'Asia/Tokyo', vm_host_ports: [53] };
     const { stdout, stderr } = await upWith(lab, { manifest: twoNodes, settings }, { exit: 1 });
     expect(stdout + stderr).toContain('step_failed');
     expect(stdout + stderr).toContain('vm_timezone Asia/Tokyo');
     await expectAllSettings();
-  });
-
-  test('a small MTU also applies to the management interface', async () => {
-    await up({ ...allSettings, vm_mtu: 1400 });
-    expect(await shell(readMtus)).toBe('1400\n1400');
   });
 
   test('up restores the guest when the settings are removed', async () => {

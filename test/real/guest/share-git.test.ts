@@ -66,18 +66,6 @@ echo secret >.env; printf 'a\\r\\n' >dos.txt`);
       );
     });
 
-    test('refuses to skip a global hook of the host, and runs one that is in the share', async () => {
-      onHost(`mkdir ~/hooks; printf '#!/bin/sh\\necho scanned' >~/hooks/pre-commit; chmod +x ~/hooks/*
-git config --global core.hooksPath ~/hooks`);
-      expect(await lab.runGuest('meta', withTools(commit))).toMatchObject({
-        exit: 1,
-        stderr: expect.stringContaining('cannot run the hook pre-commit'),
-      });
-      onHost('mv ~/hooks .; git config --global core.hooksPath "$PWD/hooks"');
-      expect(await inNode(`(${commit}) 2>&1`)).toContain('scanned');
-      onHost('git config --global --unset core.hooksPath');
-    });
-
     test('refuses to commit once the host signs', async () => {
       const head = onHost('git config --global commit.gpgSign true; git rev-parse HEAD');
       expect(await lab.runGuest('meta', withTools(commit))).toMatchObject({

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Lab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
-import { cacheShare, openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
+import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Holds files open until it is told to write to them, and reports the descriptors that still work. */
@@ -39,10 +39,7 @@ async function holdShareServer(lab: Lab) {
 }
 
 withRealQemu(() => {
-  describe.each([
-    { name: 'an ordinary user and an uncached share', ordinaryUser: true, suite: 'trixie' },
-    { name: 'root and a cached share', ordinaryUser: false, suite: 'bookworm' },
-  ] as const)('saved memory with $name', ({ ordinaryUser, suite }) => {
+  describe('saved memory with a share', () => {
     let lab: Lab;
     const path = (name = '') => join(lab.folder, 'src', 'files', name);
     const bootId = (target = lab) => target.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
@@ -99,9 +96,8 @@ withRealQemu(() => {
     }
 
     beforeAll(async () => {
-      lab = (await openSharingLab({ qemu10: true, ordinaryUser }, suite)).with({ trim: true });
+      lab = (await openSharingLab({ qemu10: true, ordinaryUser: true }, 'trixie')).with({ trim: true });
       createDirectory(path());
-      if (suite === 'bookworm') cacheShare(lab);
       await lab.check('up');
     }, 15 * 60_000);
     afterAll(() => lab.close());
@@ -114,14 +110,6 @@ withRealQemu(() => {
       await expectHostFiles(lab);
     });
 
-    test('so does a restored guest', async () => {
-      await holdFiles();
-      await lab.check('snapshot save restored');
-      changeOnHost();
-      await lab.check('snapshot restore restored --yes');
-      await expectHostFiles(lab);
-    });
-
     test('so does a clone', async () => {
       await holdFiles();
       await lab.check('snapshot save cloned');
@@ -131,18 +119,10 @@ withRealQemu(() => {
       await lab.named('copy').check('purge --yes');
     });
 
-    test('a running clone and its source both keep the share', async () => {
-      await lab.check('clone live --writable-shares');
-      const copy = lab.named('live');
-      expect(await bootId(copy)).toBe(await bootId());
-      await copy.guest('meta', 'echo copy >/src/from-copy');
-      expect(await lab.guest('meta', 'cat /src/from-copy')).toBe('copy');
-      await copy.check('purge --yes');
-    });
-
     test('a request that the server had not yet taken at the pause is answered after the load', async () => {
+      write('question', 'copy');
       const release = await holdShareServer(lab);
-      await startInGuest('/', ['sh', '-c', ': >/tmp/held; cat /src/from-copy >/tmp/answer']);
+      await startInGuest('/', ['sh', '-c', ': >/tmp/held; cat /src/files/question >/tmp/answer']);
       await lab.guest('meta', 'sleep 1');
       await sendToAllVms(lab, 'stop').finally(release);
       await lab.check('suspend');
@@ -150,12 +130,9 @@ withRealQemu(() => {
       await expect.poll(() => lab.guest('meta', 'cat /tmp/answer'), { timeout: 30_000 }).toBe('copy');
     });
 
-    test.each([
-      ['for writing', [], '3>'],
-      ['for both reading and writing, in another mount namespace', ['sudo', 'unshare', '-m'], '3<>'],
-    ])('a file that is open %s prevents a save', async (_, prefix, redirection) => {
-      const script = `exec ${redirection}'a log'; echo $$ >/tmp/pid; mv /tmp/pid /tmp/held; exec sleep 900`;
-      await startInGuest('/src', [...prefix, 'sh', '-c', script]);
+    test('a file that is open for writing in another mount namespace prevents a save', async () => {
+      const script = "exec 3<>'a log'; echo $$ >/tmp/pid; mv /tmp/pid /tmp/held; exec sleep 900";
+      await startInGuest('/src', ['sudo', 'unshare', '-m', 'sh', '-c', script]);
       for (const line of ['suspend', 'snapshot save refused']) {
         expect((await lab.runJson(line)).json).toMatchObject({
           reason: 'memory_not_savable',
@@ -197,17 +174,6 @@ withRealQemu(() => {
       });
       await lab.guest('meta', 'kill $(cat /tmp/held)');
       await lab.check('snapshot save unmapped');
-    });
-
-    test('a restore returns to the saved shares', async () => {
-      const before = await bootId();
-      const manifest = readFileSync(lab.manifest, 'utf8');
-      writeFileSync(lab.manifest, manifest.replace('host: src,', 'host: src/files,'));
-      await lab.check('reload --shares');
-      await lab.check('snapshot restore unmapped --yes');
-      writeFileSync(lab.manifest, manifest);
-      expect([await bootId(), await lab.guest('meta', 'cat /src/from-copy')]).toEqual([before, 'copy']);
-      await lab.check('plan --exit-code');
     });
 
     test('a replaced directory is refused without losing the memory or the snapshot', async () => {

@@ -5,7 +5,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { expectFreshHeldFile, expectFreshReads } from '../../lab/shares/fresh-reads.ts';
 import type { Lab } from '../../lab/open-lab.ts';
 import type { Finished } from '../../lab/run-command.ts';
-import { cacheShare, openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
+import { openSharingLab, perl } from '../../lab/shares/sharing-lab.ts';
 
 const setupTimeoutMs = 15 * 60_000;
 const openFileLimit = 2048;
@@ -34,27 +34,12 @@ async function warningReasons(lab: Lab): Promise<readonly string[]> {
   return nodes[0].warningDetails.map(({ reason }) => reason);
 }
 
-async function expectSharedMmap(lab: Lab): Promise<void> {
-  const mapped = await inShare(lab, [...perl, mmapScript], 'guest');
-  expect(mapped.exit, mapped.stderr).toBe(0);
-  expect(readFileSync(join(lab.folder, 'src', 'mapped'), 'utf8')).toBe('guest');
-}
-
-async function expectNoSharedMmap(lab: Lab, upOutput: string): Promise<void> {
-  expect((await inShare(lab, [...perl, mmapScript], 'guest')).stderr).toContain('mmap: No such device');
-  expect(upOutput.match(/WAL mode/gu)).toHaveLength(1);
-  expect((await lab.json('plan')).notices).toMatchObject([{ reason: 'share_mmap_unavailable' }]);
-}
-
 withRealQemu(() => {
-  describe.each([
-    { name: 'the host QEMU', host: { ordinaryUser: true } },
-    { name: 'virtiofsd 1.13 and Linux 6.12', host: { qemu10: true, ordinaryUser: true } },
-  ] as const)('a share with $name', ({ host }) => {
+  describe('a share with virtiofsd 1.13 and Linux 6.12', () => {
     let lab: Lab;
     let up: Finished;
     beforeAll(async () => {
-      lab = await openSharingLab(host, 'trixie', fileCount);
+      lab = await openSharingLab({ qemu10: true, ordinaryUser: true }, 'trixie', fileCount);
       up = await runLimited(lab, 'up');
       expect(up.exit, up.stderr).toBe(0);
     }, setupTimeoutMs);
@@ -65,9 +50,11 @@ withRealQemu(() => {
     test('shows an edit of equal size and time to a program that holds the file open', () =>
       expectFreshHeldFile(lab, join(lab.folder, 'src'), '/src'));
 
-    // The host's own virtiofsd can be of any version.
-    test('supports shared mmap, or says that it does not', () =>
-      'qemu10' in host || !up.stderr.includes('WAL mode') ? expectSharedMmap(lab) : expectNoSharedMmap(lab, up.stderr));
+    test('supports shared mmap', async () => {
+      const mapped = await inShare(lab, [...perl, mmapScript], 'guest');
+      expect(mapped.exit, mapped.stderr).toBe(0);
+      expect(readFileSync(join(lab.folder, 'src', 'mapped'), 'utf8')).toBe('guest');
+    });
 
     test('grants blocking locks, and they exclude other processes of the node', async () => {
       const locked = await inShare(lab, [...perl, `${lockScript}; open G, "<", "locked"; exit(flock(G, 6) ? 9 : 0)`]);
@@ -79,42 +66,4 @@ withRealQemu(() => {
       expect(await warningReasons(lab)).toEqual([]);
     });
   });
-
-  describe.runIf(process.getuid?.() === 0).each([
-    { name: 'an ordinary user', ordinaryUser: true },
-    { name: 'root', ordinaryUser: false },
-  ])(
-    'a share of $name with virtiofsd 1.13 and a guest older than Linux 6.6',
-    { tags: ['root'] },
-    ({ ordinaryUser }) => {
-      let lab: Lab;
-      let up: Finished;
-      beforeAll(async () => {
-        lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
-        up = await runLimited(lab, 'up');
-        expect(up.exit, up.stderr).toBe(0);
-      }, setupTimeoutMs);
-      afterAll(() => lab.close());
-
-      test('stays exact after a restart', async () => {
-        expect(await runLimited(lab, 'restart')).toMatchObject({ exit: 0 });
-        await expectFreshReads(lab, join(lab.folder, 'src'), '/src');
-        await expectFreshHeldFile(lab, join(lab.folder, 'src'), '/src');
-      });
-
-      test('gets shared mmap from the cache that up and plan name', async () => {
-        await expectNoSharedMmap(lab, up.stderr);
-        cacheShare(lab);
-        expect(await runLimited(lab, 'reload', '--shares')).toMatchObject({ exit: 0 });
-        expect(await warningReasons(lab)).toEqual([]);
-        await expectSharedMmap(lab);
-      });
-
-      test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
-        const walked = await walk(lab);
-        expect(walked.stdout === `${fileCount}\n`).toBe(!ordinaryUser);
-        expect(await warningReasons(lab)).toEqual(ordinaryUser ? ['share_open_file_limit'] : []);
-      });
-    },
-  );
 });

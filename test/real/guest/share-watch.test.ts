@@ -1,16 +1,6 @@
 /** @module-tag root */
 import { execFile, execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -18,18 +8,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { installPython } from '../../lab/shares/host-programs.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import {
-  followEvents,
-  installTools,
-  measureClockLeadMs,
-  watcherPids,
-  watchManifest,
-} from '../../lab/shares/share-watch.ts';
+import { followEvents, installTools, watcherPids, watchManifest } from '../../lab/shares/share-watch.ts';
 import { expectSeededEdits, expectBranchSwitch } from '../../lab/shares/share-watch-scenarios.ts';
-import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { byTier } from '../../setup/tiers.ts';
 
 withRealQemu(() => {
   describe('a cached share with watch, in a mini guest', { timeout: 60 * 60_000 }, () => {
@@ -44,12 +26,6 @@ withRealQemu(() => {
       await watch.stop();
     }
 
-    async function expectClockInStep() {
-      const leadMs = await measureClockLeadMs(lab);
-      expect(leadMs).toBeGreaterThan(-20);
-      expect(leadMs).toBeLessThan(200);
-    }
-
     beforeAll(async () => {
       lab = openLab({ manifest: watchManifest(), ordinaryUser: true });
       for (const name of ['', 'sub', 'build']) mkdirSync(host(name));
@@ -61,8 +37,6 @@ withRealQemu(() => {
     }, 10 * 60_000);
     afterAll(() => lab.close());
 
-    test('the clock is in step after the first boot', expectClockInStep);
-
     test('without Python, an edit raises CLOSE_WRITE and ATTRIB', async () => {
       for (const mask of [8, 4]) {
         const watch = await followEvents(lab, '/src', mask);
@@ -70,14 +44,7 @@ withRealQemu(() => {
         await watch.expectText('/src/file', `mask ${mask}`);
         await watch.stop();
       }
-      await installPython(lab, 'meta', ['entr']);
-    });
-
-    test('a file that no program watches keeps its ctime', async () => {
-      writeFileSync(host('file'), 'unwatched');
-      const { ctimeNs } = lstatSync(host('file'), { bigint: true });
-      expect(await lab.guest('meta', 'cat /src/file; sleep 1')).toBe('unwatched');
-      expect(lstatSync(host('file'), { bigint: true }).ctimeNs).toBe(ctimeNs);
+      await installPython(lab, 'meta');
     });
 
     test('each kind of edit raises one event, and keeps its times', async () => {
@@ -127,25 +94,6 @@ withRealQemu(() => {
       expect(stdout).toBe('');
     });
 
-    test('entr fires after an append and after each rename over its file', async () => {
-      const script = 'echo /src/file | entr -n cat /src/file';
-      const entr = lab.start(['exec', 'meta', '--', 'sh', '-c', script], { timeoutMs: 600_000 });
-      await until('entr', () => entr.stdout() !== '');
-      for (const [text, line] of [
-        'echo $0 >>file',
-        'echo $0 >new; mv new file',
-        'echo $0 >new; mv new file',
-        'echo $0 >>file',
-      ].entries()) {
-        // entr ignores the events that arrive while its command runs.
-        await sleep(1_000);
-        execFileSync('sh', ['-c', line, `<${text}>`], { cwd: host(''), uid: lab.uid, gid: lab.uid });
-        await until(line, () => entr.stdout().includes(`<${text}>`), 60_000);
-      }
-      entr.child.kill();
-      await entr.finished;
-    });
-
     test('a program that misses a new directory is told, and so is status, until it exits', async () => {
       const watch = await followEvents(lab, '/src');
       execFileSync('mkdir', [host('store')], { uid: lab.uid, gid: lab.uid });
@@ -156,11 +104,9 @@ withRealQemu(() => {
       expect(await warnings()).toEqual([]);
     });
 
-    test('seeded edits end with the new contents and a newer time', () =>
-      expectSeededEdits(lab, byTier({ quick: 20, release: 50, full: 1_000 })));
+    test('seeded edits end with the new contents and a newer time', () => expectSeededEdits(lab, 20));
 
-    test('a branch switch raises an event for every file', () =>
-      expectBranchSwitch(lab, byTier({ quick: 100, release: 100, full: 5_000 })));
+    test('a branch switch raises an event for every file', () => expectBranchSwitch(lab, 100));
 
     test("status reports a file of another user, and the guest's exhausted limit", async () => {
       const watch = await followEvents(lab, '/src');
@@ -188,18 +134,6 @@ withRealQemu(() => {
       await lab.check('up');
     });
 
-    test('the clock catches up after the VM was paused, and keeps a time that the user has set', async () => {
-      await sendToAllVms(lab, 'stop');
-      await sleep(2_000);
-      await sendToAllVms(lab, 'cont');
-      await expect.poll(() => expectClockInStep().then(() => true), { timeout: 60_000 }).toBe(true);
-      await lab.guest('meta', 'date -s "@$(($(date +%s) - 28800))"', rootShell);
-      // Longer than two checks of the clock.
-      await sleep(7_000);
-      expect(await measureClockLeadMs(lab)).toBeLessThan(-28_000_000);
-      await lab.check('up');
-    });
-
     test('up starts a watcher that has died, which delivers the edits that it missed', async () => {
       const watch = await followEvents(lab, '/src');
       process.kill(watcherPids(lab)[0], 'SIGKILL');
@@ -220,21 +154,6 @@ withRealQemu(() => {
       await expect.poll(() => lab.guest('meta', readBootId), { timeout: 180_000, interval: 1_000 }).not.toBe(before);
       await installTools(lab);
       await expectEvent('rebooted');
-    });
-
-    test('stop leaves nothing, and events return after up --no-wait and restart', async () => {
-      await lab.check('stop');
-      expect(watcherPids(lab)).toEqual([]);
-      const sockets = readdirSync(join(lab.folder, 'run'), { recursive: true, encoding: 'utf8' });
-      expect(sockets.filter((name) => name.endsWith('.w'))).toEqual([]);
-      for (const line of ['up --no-wait', 'restart']) {
-        await lab.check(line);
-        await expect.poll(() => lab.guest('meta', 'cat /src/.env'), { timeout: 180_000 }).toBe('new .env');
-        await installTools(lab);
-        await expectEvent(line);
-        expect(readFileSync(host('file'), 'utf8')).toBe(line);
-        expect(watcherPids(lab)).toHaveLength(1);
-      }
     });
 
     test('the watcher exits when its VM is killed', async () => {

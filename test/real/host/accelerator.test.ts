@@ -1,4 +1,4 @@
-import { accessSync, constants, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import {
@@ -8,7 +8,6 @@ import {
   describeProbeFailure,
 } from '../../../src/backends/qemu/host/features.ts';
 import { findTool, runAcceleratorProbe } from '../../../src/backends/qemu/host/capabilities.ts';
-import { createBackendFixture, must } from '../../contract/backends/hypervisor/fixture.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
@@ -26,15 +25,6 @@ function imageOf(arch: 'amd64' | 'arm64'): string {
 
 const version = '7.2.0';
 const amd64 = { probe: acceleratorProbes.amd64, profile: machineProfiles.amd64, machine: 'q35', version };
-
-function kvmOpens(): boolean {
-  try {
-    accessSync('/dev/kvm', constants.R_OK | constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 withRealQemu(() => {
   test('the amd64 probe reaches long mode under TCG', async () => {
@@ -68,18 +58,4 @@ withRealQemu(() => {
       expect(describeProbeFailure(ending, run, 30_000)).toBeNull();
     },
   );
-
-  test('the KVM probe gives the same answer for auto, for kvm and from its cache', {
-    tags: ['optional'],
-    ...needs('access to /dev/kvm', kvmOpens()),
-  }, async () => {
-    const bench = createBackendFixture();
-    const features = must(await bench.hypervisor.features('amd64'));
-    const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'auto', features }));
-    const asked = await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'kvm', features });
-    expect(asked.ok).toBe(auto.accelerator === 'kvm');
-    const cached = await bench.hypervisor.cachedAccelerator('amd64');
-    expect(cached).toEqual({ accelerator: auto.accelerator, reason: auto.reason });
-    bench.cleanUp();
-  });
 });

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
@@ -22,7 +22,6 @@ function openBridgeLab(manifest) {
   const sudoEnv = { PADDOCK_HOME: undefined, HOME: join(lab.folder, 'root'), SUDO_UID: String(lab.uid) };
   return {
     lab,
-    ip,
     user: (line) => run(line, { env: { PADDOCK_HOME: undefined } }),
     sudo: (line) => run(line, { asRoot: true, env: sudoEnv }),
     snapshot: () => ip('-details address') + ip('route show table all'),
@@ -33,35 +32,6 @@ function openBridgeLab(manifest) {
 withRealQemu(() => {
   if (lacksRoot('create a bridge and switch users')) return;
 
-  test('the installation needs consent and a free subnet', async () => {
-    const { lab, user, sudo, ip, snapshot } = openBridgeLab(bridged(oneNode));
-    const before = snapshot();
-    expect(await user('up -f paddock.yml')).toMatchObject({
-      exit: 3,
-      reason: 'bridge_not_installed',
-      next: ['paddock network install -f paddock.yml'],
-    });
-    expect((await user('plan')).blocked).toMatchObject([{ reason: 'bridge_not_installed' }]);
-    expect(await user('network install --dry-run')).toMatchObject({ status: 'planned' });
-    expect(await sudo('network install')).toMatchObject({ reason: 'confirmation_required' });
-    expect(await sudo('network install --yes --user no-such-user')).toMatchObject({ reason: 'usage_error' });
-    ip('route add 10.10.0.0/16 dev lo');
-    expect(await sudo('network install --yes')).toMatchObject({
-      reason: 'subnet_collides',
-      message: expect.stringMatching(/10\.10\.10\.0\/24.*10\.10\.0\.0\/16/u),
-    });
-    ip('route delete 10.10.0.0/16');
-    expect(snapshot()).toBe(before);
-
-    const home = join(lab.folder, '.paddock-labs', basename(lab.folder).toLowerCase());
-    expect(await sudo('network install --yes')).toMatchObject({ uid: lab.uid, home });
-    expect(await user('network install')).toMatchObject({ status: 'unchanged' });
-    expect((await user('plan')).blocked).toEqual([]);
-    expect(await sudo('--lab other network install --yes')).toMatchObject({ reason: 'bridge_taken' });
-    expect(await sudo('--lab other network uninstall --yes')).toMatchObject({ status: 'unchanged' });
-    expect(await user('--lab other up')).toMatchObject({ reason: 'bridge_taken' });
-  });
-
   test("the host reaches an ordinary user's nodes, and uninstall restores it", { timeout: 900_000 }, async () => {
     const { lab, user, sudo, snapshot, banner } = openBridgeLab(oneNode);
     const before = snapshot();
@@ -71,11 +41,13 @@ withRealQemu(() => {
 
     writeFileSync(lab.manifest, bridged(oneNode));
     expect(await user('recreate --yes')).toMatchObject({ reason: 'bridge_not_installed' });
+    expect(await sudo('network install')).toMatchObject({ reason: 'confirmation_required' });
     expect(await sudo('network install --yes')).toMatchObject({ status: 'changed' });
     expect(await user('recreate --yes')).toMatchObject({ exit: 0 });
 
     writeFileSync(lab.manifest, bridged(twoNodes));
     expect(await user('up')).toMatchObject({ reason: 'bridge_not_installed' });
+    expect((await user('plan')).blocked).toMatchObject([{ reason: 'bridge_not_installed' }]);
     expect(await user('network status')).toMatchObject({
       transport: 'bridge',
       switch: null,

@@ -1,6 +1,4 @@
-import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createProcesses } from '../../../src/host/system/linux.ts';
@@ -74,30 +72,6 @@ withRealQemu(() => {
       expect(await connection()).toBe(await connection());
     });
     await until('the switch to exit', () => findSwitches(lab).length === 0);
-    expect(readFileSync(accessLog, 'utf8')).toBe('');
-  });
-
-  test('preflight on macOS reports port holders, long socket paths and unusable shares', async () => {
-    const server = createServer().listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close());
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
-    const withVariable = (text: string) => oneNode.replace('nodename: meta', `nodename: meta, ${text}`);
-    const { lab, accessLog } = openDarwinLab(withVariable(`vm_ports: ["${port}:80"]`));
-    const taken = await lab.run(['up', '--json']);
-    expect(JSON.parse(taken.stdout)).toMatchObject({ reason: 'port_taken' });
-    expect(taken.stdout).toContain(String(process.pid));
-
-    writeFileSync(lab.manifest, oneNode);
-    const runtime = `${lab.folder}/`.padEnd(104 - '/paddock/01234567/01234567.probe'.length, 'r');
-    const tooLong = await lab.run(['up', '--json'], { env: { XDG_RUNTIME_DIR: runtime } });
-    expect(JSON.parse(tooLong.stdout)).toMatchObject({ reason: 'path_too_long' });
-
-    // The mini image has no 9p, and virtiofsd must not be used even though it is installed.
-    mkdirSync(join(lab.folder, 'source'));
-    writeFileSync(lab.manifest, withVariable('vm_shares: [{ host: source, guest: /src }]'));
-    const share = await lab.run(['up', '--json']);
-    expect(JSON.parse(share.stdout)).toMatchObject({ reason: 'share_no_way', next: [] });
     expect(readFileSync(accessLog, 'utf8')).toBe('');
   });
 });

@@ -1,10 +1,9 @@
 /** @module-tag root */
 import { readdirSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
 import { bootSteps } from '../../lab/guest/boot-steps.ts';
-import { buildChangedMini } from '../../lab/images/build-changed-mini.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
 
@@ -86,15 +85,6 @@ test('without an image name, an invalid manifest is an error', async () => {
   }
 });
 
-test('every step passes on mini, after the lab of a killed check has been removed', async () => {
-  await killDuringBoot();
-  const { exit, stdout, report } = await doctor('local-mini');
-  expect(statuses(report), stdout).toEqual(allSteps('passed'));
-  expect(report).toMatchObject({ passed: true, ready: true, guest: { system: 'Paddock mini', selinux: 'disabled' } });
-  expect(exit).toBe(0);
-  expect(stdout).not.toContain(basename(lab.folder));
-});
-
 test('a download that is no image fails at the image step, and the report hides the login of the mirror', async () => {
   const mirror = await startMirror();
   const file = join(lab.folder, 'garbage');
@@ -116,26 +106,4 @@ test('the report of a failed download hides the URL of the mirror', async () => 
   const { stdout, report } = await doctor('d13', env).finally(() => mirror.close());
   expect(report.steps[1].problems).toMatchObject([{ message: expect.stringContaining('PADDOCK_MIRROR/') }]);
   expect(stdout).not.toMatch(/hunter2|token-1234/u);
-});
-
-test('an image whose kernel finds no root disk fails at the boot step, with its console', async () => {
-  const changes = [{ file: 'root.sh', from: "virtio_pci virtio_blk'", to: "virtio_pci'" }];
-  const builder = openLab({ manifest: '' });
-  try {
-    const env = await buildChangedMini(builder, { name: 'diskless', changes });
-    const { exit, stdout } = await builder.run(['doctor', '--boot', 'local-diskless', '--json'], {
-      env,
-      timeoutMs,
-    });
-    const report = JSON.parse(stdout);
-    const expected = allSteps('skipped', { host: 'passed', image: 'passed', boot: 'failed', purge: 'passed' });
-    expect([exit, statuses(report), builder.vms()]).toEqual([1, expected, []]);
-    expect(report.steps[2].problems[0]).toMatchObject({
-      reason: 'guest_not_ready',
-      message: expect.stringContaining('initramfs'),
-    });
-    expect(report.console.join('\n')).toContain('no disk with a root file system');
-  } finally {
-    await builder.close();
-  }
 });

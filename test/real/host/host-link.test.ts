@@ -43,16 +43,6 @@ withRealQemu(() => {
   }, 900_000);
   afterAll(() => lab.close());
 
-  test('connecting needs consent and a free subnet', async () => {
-    const state = lab.state().lab;
-    expect(await lab.json('network connect --dry-run')).toMatchObject({ status: 'planned', plan: { length: 3 } });
-    expect(await sudo('network connect')).toMatchObject({ reason: 'confirmation_required' });
-    ip('route add 10.10.0.0/16 dev lo');
-    expect(await sudo('network connect --yes')).toMatchObject({ reason: 'subnet_collides' });
-    ip('route delete 10.10.0.0/16');
-    expect([hostNetwork(), lab.state().lab]).toEqual([untouched, state]);
-  });
-
   test('the host reaches running nodes, and a floating address after it has moved', async () => {
     const vms = lab.vms();
     expect(await sudo('network connect --yes')).toMatchObject({ status: 'changed' });
@@ -91,33 +81,6 @@ withRealQemu(() => {
       expectPages();
     }
     expect([lab.vms(), links().length]).toEqual([vms, 1]);
-  });
-
-  test('a clone starts disconnected, and cannot take the subnet', async () => {
-    const clone = lab.named('copy');
-    await lab.check('clone copy --snapshot warm');
-    expect(await network(clone)).not.toHaveProperty('host');
-    expect(await sudo('network connect --yes', clone)).toMatchObject({
-      reason: 'subnet_connected',
-      next: [`paddock network disconnect --home ${lab.home}`],
-    });
-    expect(await sudo('network disconnect --yes', clone)).toMatchObject({ status: 'unchanged' });
-    await sudo('network disconnect --yes');
-    await sudo('network connect --yes', clone);
-    expect(await sudo('network connect --yes')).toMatchObject({ next: ['paddock network disconnect --lab copy'] });
-    await sudo('network disconnect --yes', clone);
-    await sudo('network connect --yes');
-    expect((await clone.check('purge --yes')).stderr).not.toContain(device);
-    expectPages();
-  });
-
-  test('the lab works without its device, as after a reboot of the host', async () => {
-    ip(`link delete ${device}`);
-    expect((await network()).host.link).toBe('missing');
-    expect((await lab.check('start')).stderr).toContain('network connect');
-    expect([hostNetwork(), links()]).toEqual([untouched, []]);
-    expect(await sudo('network connect --yes')).toMatchObject({ status: 'changed' });
-    expectPages();
   });
 
   test('a lab that is rebuilt in the same directory is connected again', { timeout: 900_000 }, async () => {

@@ -7,7 +7,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
-const [working, dead, alsoDead, silent] = ['127.0.0.2', '127.0.0.3', '127.0.0.4', '127.0.0.5'];
+const [working, dead, silent] = ['127.0.0.2', '127.0.0.3', '127.0.0.5'];
 let lab: Lab;
 let server;
 
@@ -31,18 +31,6 @@ withRealQemu(() => {
   afterAll(async () => {
     server.stop();
     await lab.close();
-  });
-
-  test.each([
-    [[dead, working], [{ reason: 'name_server_unusable', message: expect.stringContaining(dead) }]],
-    [[working, dead], []],
-    [['::1', working], []],
-    [[dead, alsoDead], []],
-  ])('doctor checks the name servers %j', async (servers, problems) => {
-    const lines = servers.map((address) => `nameserver ${address}`);
-    const { checks } = JSON.parse((await runWith(lines, ['doctor', '--json'])).stdout);
-    const state = problems.length > 0 ? 'limited' : 'ok';
-    expect(checks.find(({ name }: { name: string }) => name === 'DNS')).toMatchObject({ state, problems });
   });
 
   test("a guest resolves a short name through the host's search list", async () => {

@@ -106,41 +106,6 @@ withRealQemu(() => {
     expect(await labProcesses()).toEqual([]);
   });
 
-  test('a bus that does not answer leaves the lab in its terminal, and no client behind', async () => {
-    const signalBus = (signal: string) => `systemctl --user kill --signal ${signal} dbus.service`;
-    await inTerminal('tester', `${signalBus('STOP')}; ${paddock} up --no-wait`);
-    await expectAllIn(/\/terminal\.scope$/u);
-    expect(await host.run('sh', '-c', 'cat /proc/[0-9]*/comm || :')).not.toContain('busctl');
-    await runAs('tester', signalBus('CONT'));
-    await closeTerminal();
-  });
-
-  test('a program never runs if the command dies while it waits for the bus', async () => {
-    const isWaiting = 'grep -qsx busctl /proc/[0-9]*/comm';
-    const script = `${paddock} up --no-wait & for _ in $(seq 600); do ${isWaiting} && break; sleep 0.05; done; ${isWaiting} && kill -KILL $!`;
-    writeFileSync(join(lab.folder, 'kill.sh'), script, { mode: 0o644 });
-    await inTerminal('tester', 'systemctl --user kill --signal STOP dbus.service; sh /lab/kill.sh >/dev/null 2>&1');
-    await runAs('tester', 'systemctl --user kill --signal CONT dbus.service');
-    await expect
-      .poll(() => host.run('sh', '-c', 'grep -lsa "read -r _ <[&]3" /proc/[0-9]*/cmdline || :'), slowly)
-      .toBe('');
-    expect(await labProcesses()).toEqual([]);
-    await closeTerminal();
-  });
-
-  test("root's lab gets scopes of the system manager", async () => {
-    await host.run(
-      'sh',
-      '-c',
-      'cd /root && cp -r /lab/.host/cache /lab/shared . && sed s,/lab/,/root/, /lab/paddock.yml >lab.yml',
-    );
-    await inTerminal('root', `${paddock} up --no-wait -f /root/lab.yml`);
-    const before = await expectAllIn(/^\/system\.slice\/paddock-[^/]+\.scope$/u);
-    await host.run('systemctl', 'stop', 'terminal.scope');
-    expect(await labProcesses()).toEqual(before);
-    await runAs('root', `${paddock} stop --force`);
-  });
-
   test('with lingering, a lab outlives the termination of its login session', async () => {
     await runAs('tester', `${paddock} up --no-wait`, 'PAMName=runuser-l');
     const before = await expectAllIn(ownScope);

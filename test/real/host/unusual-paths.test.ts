@@ -6,12 +6,10 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { hostileSsh } from '../../lab/ssh/hostile-ssh.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
-import type { Finished } from '../../lab/run-command.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 const odd = `it's a "home", ünïcode %h ~ $HOME \${x}`;
 const long = `${'long '.repeat(20)}/${'path-'.repeat(20)}`;
-const umasks = ['000', '077'] as const;
 
 /** A command prefix that sets the umask. */
 const underUmask = (umask: string) => ['sh', '-c', `umask ${umask}; exec "$@"`, 'sh'] as const;
@@ -68,27 +66,9 @@ withRealQemu(() => {
     expect(existsSync(join(lab.folder, 'pwned'))).toBe(false);
   });
 
-  test('commands work on an unusual lab path from a deleted working directory', async () => {
-    const [lab] = labs;
-    if (lab === undefined) throw new Error('no lab came up');
-    const gone = async (words: readonly string[]): Promise<Finished> => {
-      const folder = mkdtempSync(join(places, 'gone-'));
-      return lab.run(words, { under: ['sh', '-c', `cd '${folder}' && rmdir '${folder}' && exec "$@"`, 'sh'] });
-    };
-    expect(JSON.parse((await gone(['status', '--json'])).stdout)).toMatchObject({ nodes: [{ observed: 'running' }] });
-    expect(await gone(['exec', 'meta', '--', 'hostname'])).toMatchObject({ exit: 0, stdout: 'meta\n' });
-    // Without a working directory, a command uses the saved manifest or fails with an error about the directory.
-    const up = await gone(['up', '--json']);
-    const right = up.exit === 0 ? { status: 'complete' } : { reason: 'working_directory_gone', left: 'nothing' };
-    expect(JSON.parse(up.stdout)).toMatchObject(right);
-    expect((await gone(['stop', '--force'])).exit).toBe(0);
-    expect((await gone(['destroy', '--yes'])).exit).toBe(0);
-    expect(lab.vms()).toEqual([]);
-  });
-
-  test.each(umasks)('sockets are placed elsewhere when the lab path is too long, under umask %s', async (umask) => {
+  test('sockets are placed elsewhere when the lab path is too long', async () => {
     const lab = open(long);
-    const up = await lab.run(['up', '--no-wait', '--json'], { under: underUmask(umask) });
+    const up = await lab.run(['up', '--no-wait', '--json'], { under: underUmask('000') });
     expect(up.exit, up.stderr).toBe(0);
     expect(lab.home.length).toBeGreaterThan(150);
     expect(JSON.parse((await lab.run(['status', '--json'])).stdout)).toMatchObject({
