@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { recordLab } from '../lab/abandoned-labs.ts';
 import { checkout, program } from '../lab/checkout.ts';
-import { checkExit, type CommandOptions } from '../lab/commands.ts';
+import type { CommandOptions } from '../lab/commands.ts';
 import { copyMiniImages, imageCache, prepareMiniImage } from '../lab/images/mini-image.ts';
 import { type RunningCommand, spawnCommand } from '../lab/run-command.ts';
 
@@ -47,7 +47,6 @@ export async function openEmulatedHost(arch: Arch) {
   for (const path of [directory, sockets]) recordLab(path);
   const port = await freePort();
   let vm: RunningCommand | undefined;
-  let groups = '--groups=kvm';
 
   const asRoot = (argv: readonly string[], options: CommandOptions = {}) => {
     const settings = [
@@ -58,8 +57,8 @@ export async function openEmulatedHost(arch: Arch) {
     const login = ['-F', '/dev/null', '-i', 'key', '-p', String(port), ...settings, 'root@127.0.0.1'];
     return spawnCommand(['ssh', ...login, `exec ${line}`], { ...options, cwd: directory, env: process.env });
   };
-  const boot = async (missingFeatures: readonly string[]) => {
-    const argv = emulatorArgv(arch, port, missingFeatures);
+  const boot = async () => {
+    const argv = emulatorArgv(arch, port);
     vm = spawnCommand(['setpriv', '--pdeathsig=KILL', ...argv], {
       cwd: directory,
       env: process.env,
@@ -72,40 +71,26 @@ export async function openEmulatedHost(arch: Arch) {
         process.stderr.write(`the emulated host ended with ${exit ?? signal}:\n${stdout}${stderr}`);
     });
   };
-  const powerOff = async () => {
+  const close = async () => {
     vm?.child.kill('SIGKILL');
     await vm?.finished;
-  };
-  const close = async () => {
-    await powerOff();
     for (const path of [directory, sockets]) rmSync(path, { recursive: true, force: true });
   };
 
   try {
     writeDisk(arch, root, directory);
-    await boot([]);
+    await boot();
   } catch (error) {
     await close();
     throw error;
   }
   return {
-    arch,
     node: '/usr/bin/node',
     program: '/opt/paddock/dist/paddock.cjs',
     spawn: (argv: readonly string[], options?: CommandOptions) => {
-      const user = ['setpriv', '--reuid=tester', '--regid=tester', groups];
+      const user = ['setpriv', '--reuid=tester', '--regid=tester', '--groups=kvm'];
       const env = ['env', '-i', '-C', home, 'PATH=/usr/bin', `HOME=${home}`, `PADDOCK_CACHE=${home}/cache`];
       return asRoot([...user, ...env, ...argv], options);
-    },
-    /** Sets whether the user is in the kvm group for later commands. */
-    allowKvm: (isAllowed: boolean) => {
-      groups = isAllowed ? '--groups=kvm' : '--clear-groups';
-    },
-    /** Boots the same disk on a CPU that lacks these features. */
-    rebootWithout: async (features: readonly string[]) => {
-      checkExit('sync', await asRoot(['sync']).finished);
-      await powerOff();
-      await boot(features);
     },
     close,
   };
@@ -145,7 +130,7 @@ function writeDisk(arch: Arch, root: string, directory: string) {
 }
 
 /** Runs QEMU 10 from the native root, so that the emulated CPU does not depend on the installed QEMU. */
-function emulatorArgv(arch: Arch, port: number, missingFeatures: readonly string[]) {
+function emulatorArgv(arch: Arch, port: number) {
   const { emulator, machine, cpu, console } = machines[arch];
   const usr = join(buildRoot(nativeArch), 'usr');
   const loader = join(usr, 'lib', machines[nativeArch].loader);
@@ -153,8 +138,7 @@ function emulatorArgv(arch: Arch, port: number, missingFeatures: readonly string
     ...[loader, '--library-path', dirname(loader), join(usr, 'bin', emulator)],
     ...['-L', join(usr, 'share/qemu'), '-L', join(usr, 'share/seabios')],
     ...['-nodefaults', '-no-user-config', '-no-reboot', '-display', 'none', '-serial', 'stdio'],
-    ...['-machine', machine, '-accel', 'tcg', '-smp', '1', '-m', '6G'],
-    ...['-cpu', [cpu, ...missingFeatures.map((feature) => `${feature}=off`)].join(',')],
+    ...['-machine', machine, '-cpu', cpu, '-accel', 'tcg', '-smp', '1', '-m', '6G'],
     // The cloud kernel has NVMe and ext4 built in, so it needs no initramfs.
     ...['-kernel', join(buildRoot(arch), 'boot/vmlinuz')],
     ...['-append', `console=${console} root=/dev/nvme0n1 rootwait rw init=/init quiet panic=-1 mitigations=off`],

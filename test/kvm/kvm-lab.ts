@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { expect } from 'vitest';
@@ -8,7 +7,7 @@ import { spawnCommand } from '../lab/run-command.ts';
 import { type Arch, type EmulatedHost, nativeArch, openEmulatedHost } from './emulated-host.ts';
 
 /** `spawn` runs a program in the home directory of an ordinary user in the kvm group. */
-export type KvmHost = Pick<EmulatedHost, 'arch' | 'node' | 'program' | 'spawn' | 'close'>;
+export type KvmHost = EmulatedHost;
 export type KvmLab = ReturnType<typeof labOn>;
 
 /** This machine if the user can run guests of that architecture under its KVM, and otherwise an emulated host. */
@@ -39,7 +38,6 @@ function openNativeHost(): KvmHost {
   const asUser = lab.enterHost.map((word) => (word === '--clear-groups' ? '--groups=kvm' : word));
   const env = { ...lab.env, PADDOCK_HOME: undefined };
   return {
-    arch: nativeArch,
     node: join(lab.folder, '.host/node'),
     program: join(lab.folder, '.host/dist/paddock.cjs'),
     spawn: (argv, options) =>
@@ -48,11 +46,9 @@ function openNativeHost(): KvmHost {
   };
 }
 
-/** The commands of the project's own lab, or of a named lab. */
-export function labOn(host: KvmHost, name?: string) {
-  const paddock = [host.node, host.program, ...(name === undefined ? [] : ['--lab', name])];
+export function labOn(host: KvmHost) {
   const defaults = { timeoutMs: 28 * 60_000, trim: true, errexit: true };
-  return commandsOf((args, options) => host.spawn([...paddock, ...args], options), defaults);
+  return commandsOf((args, options) => host.spawn([host.node, host.program, ...args], options), defaults);
 }
 
 /** Runs a shell script on the host and returns its output. */
@@ -60,37 +56,10 @@ export async function shell(host: KvmHost, script: string, stdin = '') {
   return checkExit(script, await host.spawn(['sh', '-ec', script], { stdin }).finished).stdout.trim();
 }
 
-/** Sends `query-kvm` to the VMs of all labs, in order of name. */
-export async function queryKvm(host: KvmHost) {
+/** Fails unless exactly this VM runs, and its QEMU answers `query-kvm` with yes. */
+export async function expectKvm(host: KvmHost, name: string) {
   const entryPoints = [join(import.meta.dirname, 'query-kvm.program.ts')];
   const { outputFiles } = buildSync({ entryPoints, bundle: true, platform: 'node', format: 'esm', write: false });
-  return JSON.parse(await shell(host, `${host.node} --input-type=module`, outputFiles[0]!.text));
-}
-
-/** Fails unless exactly these VMs run, and all of them use KVM. */
-export async function expectKvm(host: KvmHost, nodes: readonly string[]) {
-  expect(await queryKvm(host), 'query-kvm').toEqual(nodes.toSorted().map((name) => ({ name, kvm: true })));
-}
-
-// Direct I/O, because the page cache of a restored guest would hide a wrong disk.
-const printData = 'cat /run/data 2>/dev/null || echo lost; dd if=/var/data bs=64k iflag=direct | md5sum';
-
-/** Writes new random data to the memory and the root disk of every node. Returns the value that `readData` must give. */
-export async function writeData(lab: KvmLab) {
-  const token = randomUUID();
-  const write = `echo ${token} >/run/data; dd if=/dev/urandom of=/var/data bs=64k count=4 conv=fsync`;
-  const data = await collectData(lab, `${write}; ${printData}`);
-  expect(new Set(data.memory)).toEqual(new Set([token]));
-  return data;
-}
-
-export function readData(lab: KvmLab) {
-  return collectData(lab, printData);
-}
-
-async function collectData(lab: KvmLab, script: string) {
-  const { nodes } = await lab.json(['exec', '--all', '--', 'sudo', 'sh', '-ec', script]);
-  for (const { stderr } of nodes) expect(stderr).not.toContain('dd:');
-  const lines = nodes.map(({ stdout }) => stdout.split('\n'));
-  return { memory: lines.map(([memory]) => memory), disk: lines.map(([, disk]) => disk) };
+  const answers = await shell(host, `${host.node} --input-type=module`, outputFiles[0]!.text);
+  expect(JSON.parse(answers), 'query-kvm').toEqual([{ name, kvm: true }]);
 }
