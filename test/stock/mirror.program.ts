@@ -1,9 +1,8 @@
-// Usage: mirror.program IMAGE [FAMILY]
-// Serves the image, by default as u24, and prints the mirror's URL. Runs as a process so that it can enter a network
-// namespace.
+// Usage: mirror.program IMAGE FAMILY
+// Serves the image, and prints the mirror's URL. Runs as a process so that it can enter a network namespace.
 import { startMirror } from '../fakes/image-mirror.ts';
 
 void startMirror().then(async (mirror) => {
-  await mirror.publish(process.argv[3] ?? 'u24', { file: process.argv[2] });
+  await mirror.publish(process.argv[3], { file: process.argv[2] });
   process.stdout.write(mirror.url);
 });

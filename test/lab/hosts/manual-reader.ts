@@ -6,7 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
 import { checkout } from '../checkout.ts';
 import { imageCache } from '../images/mini-image.ts';
-import { type LabOptions, openLab } from '../open-lab.ts';
+import { openLab } from '../open-lab.ts';
 
 interface CodeBlock {
   readonly language: string;
@@ -24,7 +24,6 @@ interface ReaderOptions {
   readonly install?: string;
   /** Runs the page in a network namespace. The images are pulled first, because the mirror is outside it. */
   readonly isolateNetwork?: boolean;
-  readonly account?: Pick<LabOptions, 'userId' | 'groupId' | 'parent'>;
 }
 
 const commandTimeoutMs = 30 * 60_000;
@@ -43,11 +42,10 @@ export async function openReader({
   install,
   isolateNetwork = false,
   project = 'project',
-  account,
 }: ReaderOptions) {
   const mirror = await startMirror();
   onTestFinished(() => mirror.close());
-  const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork, ...account });
+  const lab = openLab({ manifest: '', ordinaryUser: true, isolateNetwork });
   onTestFinished(() => lab.close());
   // A manifest in the home directory would make it the project of every directory.
   rmSync(lab.manifest);

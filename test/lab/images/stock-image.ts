@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { checkout } from '../checkout.ts';
 import { imageCache } from './mini-image.ts';
 
@@ -10,23 +10,13 @@ export type StockVariant = 'debian' | 'generic' | 'debian11' | 'rocky' | 'fedora
 
 /** Returns the path of an untuned image. Building a missing or outdated image needs root. */
 export function stockImage(variant: StockVariant = 'debian'): string {
-  return cachedImage(variant, 'build-stock-image.sh', variant);
-}
-
-/** Like `stockImage`, but the NICs are named eth0, eth1 and so on. */
-export function stockImageWithKernelNames(variant: StockVariant): string {
-  const stock = stockImage(variant);
-  return cachedImage(basename(stock, '.qcow2'), 'keep-kernel-names.sh', variant, stock);
-}
-
-function cachedImage(name: string, scriptName: string, variant: StockVariant, ...inputs: string[]): string {
-  const script = join(checkout, 'test', 'lab', 'images', scriptName);
+  const script = join(checkout, 'test', 'lab', 'images', 'build-stock-image.sh');
   const version = createHash('sha256').update(readFileSync(script)).digest('hex').slice(0, 12);
-  const image = join(dirname(imageCache), 'stock', `${name}-${version}.qcow2`);
+  const image = join(dirname(imageCache), 'stock', `${variant}-${version}.qcow2`);
   if (!existsSync(image)) {
     mkdirSync(dirname(image), { recursive: true });
     // Another file may build the same image while this one waits for the lock.
-    const args = [`${image}.lock`, 'sh', '-c', '[ -e "$2" ] || exec sh "$0" "$@"', script, variant, image, ...inputs];
+    const args = [`${image}.lock`, 'sh', '-c', '[ -e "$2" ] || exec sh "$0" "$@"', script, variant, image];
     execFileSync('flock', args, { stdio: ['ignore', 'inherit', 'inherit'], timeout: 30 * 60_000 });
   }
   return image;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { recordLab } from '../abandoned-labs.ts';
 import { buildCommand } from '../build-command.ts';
 import { type Lab, openLab } from '../open-lab.ts';
-import { type StockVariant, stockImage, stockImageWithKernelNames } from './stock-image.ts';
+import { type StockVariant, stockImage } from './stock-image.ts';
 
 interface StockLabOptions {
   readonly manifest: string;
@@ -13,15 +13,13 @@ interface StockLabOptions {
   readonly boot?: 'uefi' | 'bios';
   readonly ordinaryUser?: boolean;
   readonly qemu11?: boolean;
-  /** The image names its NICs eth0, eth1 and so on. */
-  readonly kernelNames?: boolean;
 }
 
 /** Opens an isolated lab that has a stand-in as the image `local-stock`, and checks its units after each boot. */
 export async function openStockLab(options: StockLabOptions): Promise<Lab> {
   const { manifest, variant = 'debian', boot = 'uefi', ordinaryUser = false, qemu11 = false } = options;
   buildCommand();
-  const image = options.kernelNames ? stockImageWithKernelNames(variant) : stockImage(variant);
+  const image = stockImage(variant);
   const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
   recordLab(cache);
   mkdirSync(join(cache, 'images'), { mode: 0o700 });
