@@ -1,4 +1,4 @@
-// The states that need GRUB, initramfs-tools or systemd are in test/stock/failed-boots.test.ts.
+// test/unit/core/guest/boot-console.test.ts has the states that need GRUB, initramfs-tools or systemd.
 import { expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
 import { expectFailedBoot } from '../../lab/guest/failed-boot.ts';
