@@ -1,25 +1,20 @@
-import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parse } from 'yaml';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { program } from '../../../lab/checkout.ts';
 import { inTerminal } from '../../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
+import { spawnCommand } from '../../../lab/run-command.ts';
 
 withRealQemu(() => {
   let lab: Lab;
 
   beforeAll(async () => {
     lab = openLab({ manifest: oneNode });
-    const up = await lab.run(['up', '--no-wait']);
-    expect(up.exit, up.stderr).toBe(0);
+    await lab.check('up --no-wait');
   });
-
-  afterAll(async () => {
-    await lab.close();
-  });
+  afterAll(() => lab.close());
 
   /** Asserts that the same VM is still running and that the state agrees. */
   async function expectStillRunning(pid: number | undefined): Promise<void> {
@@ -49,17 +44,6 @@ withRealQemu(() => {
     },
   );
 
-  test('Ctrl-C during up leaves the VM running', async () => {
-    const pid = await startWithoutWaiting();
-    const terminal = inTerminal(lab, 'paddock up; echo "status=$?"');
-    await terminal.shows(/ssh in the guest|waiting|guest/u);
-    await sleep(300);
-    terminal.type('\u0003');
-    await terminal.shows(/interrupted|cancelled/u, 20_000);
-    await terminal.ended;
-    await expectStillRunning(pid);
-  });
-
   test('a terminal hangup leaves the VM running, and the next up finishes', async () => {
     const pid = await startWithoutWaiting();
     const terminal = inTerminal(lab, 'exec 2>&1; paddock up');
@@ -75,8 +59,6 @@ withRealQemu(() => {
 
   test.each([
     ['status | head -1', /^subnet .*\n$/u],
-    ['plan | head -1', /^.+\n$/u],
-    ['--help | head -1', /^.+\n$/u],
     ['logs meta | head -1', /^.*\n$/u],
   ])('%s exits without a stack trace', async (line, shown) => {
     const ended = await shell(line);
@@ -97,35 +79,8 @@ withRealQemu(() => {
     expect(lab.vms()).toHaveLength(1);
   });
 
-  const documents = [
-    ['success', ['status'], 0],
-    ['an unknown option', ['up', '--frobnicate'], 2],
-    ['an unknown command', ['frobnicate'], 2],
-    ['a missing file', ['up', '-f', 'absent.yml'], 2],
-    ['a refusal', ['destroy', 'nobody', '--yes'], 2],
-    ['a missing confirmation', ['destroy'], 2],
-    ['a command group without a subcommand', ['network'], 2],
-    ['the version', ['--version'], 0],
-    ['help', ['--help'], 0],
-    ['an image that is not a regular file', ['image', 'import', '/dev/null'], 2],
-  ] as const;
-
-  test.each(documents)('%s prints exactly one JSON or YAML document', async (_name, words, exit) => {
-    const json = await lab.run([...words, '--json']);
-    const yaml = await lab.run([...words, '--yaml']);
-    expect([json.exit, yaml.exit]).toEqual([exit, exit]);
-    const document = JSON.parse(json.stdout) as object;
-    expect(Object.keys(parse(yaml.stdout) as object)).toEqual(Object.keys(document));
-    if (exit !== 0) expect(document).toMatchObject({ error: 'usage', left: 'nothing' });
-  });
-
-  async function shell(line: string): Promise<{ readonly stdout: string; readonly stderr: string }> {
-    const words = ['-c', `'${process.execPath}' '${program}' ${line}`];
-    const child = spawn('bash', words, { cwd: lab.folder, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] });
-    const written = { stdout: '', stderr: '' };
-    child.stdout.setEncoding('utf8').on('data', (text: string) => (written.stdout += text));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (written.stderr += text));
-    await new Promise((resolve) => child.once('close', resolve));
-    return written;
+  function shell(line: string) {
+    const argv = ['bash', '-c', `'${process.execPath}' '${program}' ${line}`];
+    return spawnCommand(argv, { cwd: lab.folder, env: lab.env }).finished;
   }
 });

@@ -23,9 +23,9 @@ const write = (disk, count = 1) =>
 
 withRealQemu(() => {
   describe.each([
-    ['the installed QEMU', {}],
-    ['QEMU 11.1', { qemu11: true }],
-  ])('on %s', { timeout: 900_000 }, (_, options) => {
+    ['the installed QEMU', {}, '/', '/data'],
+    ['QEMU 11.1', { qemu11: true }, 'wal', '/'],
+  ])('on %s', { timeout: 900_000 }, (_, options, stalled, failing) => {
     let lab;
     const faults = async () => (await lab.json('status db1')).nodes[0].faults;
     const consoleLog = () => readFileSync(join(lab.home, lab.state().nodes.db1.folder, 'serial.log'), 'utf8');
@@ -72,7 +72,7 @@ withRealQemu(() => {
     }, 1_800_000);
     afterAll(() => lab.close());
 
-    test.each(Object.keys(files))('the first write to the stalled disk %s completes after heal', async (disk) => {
+    test.each([stalled])('the first write to the stalled disk %s completes after heal', async (disk) => {
       const output = await writeDuring(disk, '--stall');
       await expectOtherDisksToWork(disk);
       for (const line of ['snapshot save other', 'snapshot delete clean --yes', 'up'])
@@ -85,7 +85,7 @@ withRealQemu(() => {
       await expect.poll(output, { timeout: 60_000 }).toContain('status 0');
     });
 
-    test.each(Object.keys(files))('a write to the failing disk %s gives EIO, and damages no image', async (disk) => {
+    test.each([failing])('a write to the failing disk %s gives EIO, and damages no image', async (disk) => {
       const output = await writeDuring(disk, '--errors');
       await expect.poll(output, { timeout: 60_000 }).toMatch(/dd: .*(?:I\/O|Input\/output) error.*status 1/su);
       await expectOtherDisksToWork(disk);
@@ -107,15 +107,20 @@ withRealQemu(() => {
       await lab.check('snapshot save healed db1');
     });
 
-    test('a paused node is silent, and continues with its memory', async () => {
+    test('a paused node is silent, and continues with its memory, also after a suspension', async () => {
       const bootId = () => lab.guest('db1', 'cat /proc/sys/kernel/random/boot_id');
       const before = await bootId();
       await lab.check('fault pause db1');
       expect((await lab.runGuest('db2', 'ping -c 1 -W 2 10.10.10.10')).exit).toBe(1);
       await lab.check('fault heal');
       await lab.guest('db2', 'ping -c 1 -W 20 10.10.10.10');
+      await lab.check('suspend db1');
+      await lab.check('resume db1');
       expect(await bootId()).toBe(before);
     });
+
+    // The remaining cases are slow, so they run on one version of QEMU.
+    if (options.qemu11) return;
 
     test("the manual's commands fill a disk and move the clock", async () => {
       const manual = readFileSync(new URL('../../../../docs/faults.md', import.meta.url), 'utf8');

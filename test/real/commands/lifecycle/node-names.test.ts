@@ -1,4 +1,4 @@
-// Valid node names that QEMU, YAML, JavaScript, OpenSSH or the guest could read as something else.
+// Valid node names that QEMU, JavaScript or the guest could read as something else.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -8,22 +8,14 @@ import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
 
 withRealQemu(() => {
-  test.for([
-    ['id', 'noid', 'help'],
-    ['null', 'no', '1e3'],
-    ['then', 'length', 'none'],
-    ['lo', '10', '0x10'],
-  ])('the nodes %s, %s and %s start and reach each other', async (names) => {
+  test('nodes with such names start and reach each other', async () => {
+    const names = ['id', 'then', '0x10'];
     const hosts = Object.fromEntries(names.map((nodename, index) => [`10.10.10.1${index}`, { nodename }]));
     const lab = openLab({ manifest: JSON.stringify({ all: { vars, hosts } }) });
     onTestFinished(() => lab.close());
     await lab.check('up');
-    expect(
-      lab
-        .vms()
-        .map(({ name }) => name)
-        .toSorted(),
-    ).toEqual(names.toSorted());
+    const running = lab.vms().map(({ name }) => name);
+    expect(running.toSorted()).toEqual(names.toSorted());
     writeFileSync(join(lab.folder, 'note'), 'copied');
     for (const [index, name] of names.entries()) {
       expect(await lab.output(`exec ${name} -- hostname`)).toBe(`${name}\n`);

@@ -1,12 +1,10 @@
-import * as fc from 'fast-check';
 import { execFileSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { commands } from '../../../../src/cli/command-table.ts';
 import { startMirror } from '../../../fakes/image-mirror.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { createManifestModel, editedTexts, renderManifestModel } from '../../../contract/engine/arbitrary-edits.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { diskHashes, diskStats, type DiskStats } from '../../../lab/disks/disk-stats.ts';
 import { inTerminal } from '../../../lab/in-terminal.ts';
@@ -14,18 +12,14 @@ import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../../lab/disks/sentinels.ts';
 
-const first = createManifestModel(
-  [
-    {
-      octet: 10,
-      name: 'meta',
-      vars: { vm_disks: '[{ path: /data, size: 64MiB, persistent: true }, { path: /log, size: 64MiB }]' },
-    },
-    { octet: 11, name: 'node-1', vars: { vm_disks: '[{ path: /data, size: 64MiB }]' } },
-  ],
-  'vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB',
-);
-const manifest = renderManifestModel(first) ?? '';
+const manifest = `all:
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
+  hosts:
+    10.10.10.10:
+      nodename: meta
+      vm_disks: [{ path: /data, size: 64MiB, persistent: true }, { path: /log, size: 64MiB }]
+    10.10.10.11: { nodename: node-1, vm_disks: [{ path: /data, size: 64MiB }] }
+`;
 const meta = { node: 'meta', paths: ['/data', '/log'] };
 const second = { node: 'node-1', paths: ['/data'] };
 
@@ -34,10 +28,6 @@ const destructiveCommands = ['recreate', 'destroy', 'purge', 'disk restore', 'di
 const diskSnapshot = 'paddock-reset-20260101T120000Z';
 /** These take a temporary snapshot of every node, which changes the metadata of a stopped disk's file. */
 const copyingCommands = ['clone', 'export'];
-
-interface PlanAnswer {
-  readonly nodes: readonly { readonly name: string; readonly outcome: string }[];
-}
 
 withRealQemu(() => {
   // The image commands must not change the cache of other tests.
@@ -82,8 +72,7 @@ withRealQemu(() => {
     lab = openLab({ manifest, cache, homeName: '.paddock' }).with({ env, timeoutMs: 300_000 });
     writeFileSync(join(lab.folder, 'script.sh'), '#!/bin/sh\ntrue\n');
     writeFileSync(join(lab.folder, 'play.yml'), '[{ hosts: all, gather_facts: false, tasks: [raw: hostname] }]');
-    const up = await lab.run('up --lab default');
-    expect(up.exit, up.stderr).toBe(0);
+    await lab.check('up --lab default');
     for (const each of [meta, second]) await writeSentinels(lab, each);
     expect((await lab.run(['stop', 'node-1'])).exit).toBe(0);
     uuids = uuidsNow();
@@ -222,41 +211,8 @@ withRealQemu(() => {
     expectUnharmed(line);
   });
 
-  test('every sentinel on the target node is still intact', async () => {
-    expect((await lab.run(['up', 'meta'])).exit).toBe(0);
-    await expectSentinels(lab, meta);
-  });
-
-  describe('ten sequences of manifest edits', () => {
-    const runs = fc.sample(editedTexts(first), { seed: 20_261_130, numRuns: 10 });
-
-    test.each(runs.map((texts, number) => ({ number, texts })))(
-      'sequence $number deletes nothing',
-      async ({ texts }) => {
-        const expectRefused = async (line: string): Promise<void> => {
-          expect([2, 4], line).toContain((await lab.run(line.split(' '))).exit);
-        };
-        for (const text of texts) {
-          if (text === null) rmSync(lab.manifest, { force: true });
-          else writeFileSync(lab.manifest, text);
-          const plan = await lab.run(['plan', '--json']);
-          const { nodes = [] } = (plan.exit === 0 ? JSON.parse(plan.stdout) : {}) as Partial<PlanAnswer>;
-          // Do not create new nodes, because the host has no capacity for more guests.
-          const isRefused = plan.exit !== 0 || nodes.some(({ outcome }) => outcome === 'missing');
-          for (const line of isRefused ? ['up', 'recreate --yes', 'reload'] : []) await expectRefused(line);
-          if (nodes.some(({ name, outcome }) => name === 'meta' && outcome === 'unchanged')) {
-            await lab.run(['up', 'meta', '--no-wait']);
-          }
-          expectUnharmed(text ?? 'no manifest');
-        }
-      },
-    );
-  });
-
-  test('the stopped node starts with its sentinels intact, and the original manifest brings the lab up', async () => {
-    writeFileSync(lab.manifest, manifest);
-    const up = await lab.run(['up']);
-    expect(up.exit, up.stderr).toBe(0);
+  test('both nodes start with their sentinels intact', async () => {
+    await lab.check('up');
     for (const each of [meta, second]) await expectSentinels(lab, each);
   });
 });

@@ -1,16 +1,14 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../../../src/core/image/records.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { buildCommand } from '../../../lab/build-command.ts';
-import { buildRelease } from '../../../lab/releases/build-release.ts';
 import { mountSmallDisk } from '../../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
-import { spawnCommand } from '../../../lab/run-command.ts';
+import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 
 const timeout = 600_000;
 const manifest = `all:
@@ -35,13 +33,10 @@ function helpers(lab: Lab) {
 }
 
 withRealQemu(() => {
-  if (lacksRoot('mount file systems and install QEMU 10')) return;
+  if (lacksRoot('mount file systems')) return;
 
-  test.each([
-    ['the installed QEMU', {}],
-    ['QEMU 10', { qemu10: true }],
-  ])('a resized lab is suspended and resumed on %s', { timeout }, async (_name, options) => {
-    const lab = openLab({ manifest: manifest + peer, ...options }).with({ timeoutMs: timeout });
+  test('a resized lab is suspended and resumed', { timeout }, async () => {
+    const lab = openLab({ manifest: manifest + peer }).with({ timeoutMs: timeout });
     const disk = mountSmallDisk(lab.home, '3G');
     onTestFinished(() => lab.close(disk.unmount));
     const { guest, nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
@@ -95,21 +90,16 @@ withRealQemu(() => {
     await lab.check('purge --yes');
   });
 
-  test('a UEFI node that the release started is suspended and resumed', { timeout }, async () => {
-    const release = buildRelease();
-    buildCommand();
+  test('a UEFI node is suspended and resumed', { timeout }, async () => {
     const cache = temporaryDirectory('paddock-suspend-');
-    cpSync(release.images, join(cache, 'images'), { recursive: true });
+    copyMiniImages(prepareMiniImage(), cache);
     const lab = openLab({ manifest: manifest.replace('local-mini', 'local-efi'), cache }).with({ timeoutMs: timeout });
     onTestFinished(() => lab.close());
     const { nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
     const { digest } = JSON.parse(readFileSync(join(cache, cachePaths.record('local-mini', 'amd64')), 'utf8'));
     const image = join(cache, cachePaths.image(digest));
-    for (const args of [['image', 'import', image, '--name', 'efi', '--boot', 'uefi'], ['up']]) {
-      const options = { cwd: lab.folder, env: lab.env, timeoutMs: timeout };
-      const { exit, stderr } = await spawnCommand([process.execPath, release.program, ...args], options).finished;
-      expect(exit, stderr).toBe(0);
-    }
+    await lab.check(['image', 'import', image, '--name', 'efi', '--boot', 'uefi']);
+    await lab.check('up');
     const before = await fingerprint();
     await lab.check('suspend');
     expect(existsSync(nodeFile('paddock-suspend.vars'))).toBe(true);

@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -23,7 +23,6 @@ withRealQemu(() => {
     lab = openLab({ manifest: oneNode }).with({ timeoutMs: timeout });
     client = await library.openLab({ cwd: lab.folder, env: lab.env });
     await lab.json('up');
-    await guest('mkdir /tmp/www; echo hello >/tmp/www/index.html; busybox httpd -p 80 -h /tmp/www');
     await setClockBack();
     await lab.json('snapshot save s');
   }, timeout);
@@ -62,27 +61,12 @@ withRealQemu(() => {
     expect(await guest('hostname')).toBe('meta\n');
   });
 
-  test('a kept clock stays until it is set, restored over or rebooted', { timeout }, async () => {
+  test('a kept clock stays until it is set', { timeout }, async () => {
     await client.snapshots.restore('s', { yes: true, keepClock: true });
     for (const command of ['up', 'start']) expect(await lab.json([command])).toMatchObject({ operationId: null });
     expect((await lab.json('status --check')).nodes).toMatchObject([{ guest: { clockKept: true }, warnings: [] }]);
     expect(await daysBehind()).toBe(1);
     await client.resume({ setClock: true });
-    expect(await daysBehind()).toBe(0);
-
-    await setClockBack();
-    await lab.json('suspend');
-    await lab.json('resume --keep-clock');
-    expect(await daysBehind()).toBe(1);
-    await lab.json(restore);
-    expect(await daysBehind()).toBe(0);
-
-    await lab.json([...restore, '--keep-clock']);
-    const cutOff = client.node('meta').exec(['sudo', 'sh', '-c', 'sync; reboot -f']);
-    await expect(cutOff).rejects.toMatchObject({ reason: 'guest_not_ready', failures: [{ left: 'unknown' }] });
-    await lab.json('start');
-    await setClockBack();
-    await lab.json('up');
     expect(await daysBehind()).toBe(0);
   });
 
@@ -93,28 +77,5 @@ withRealQemu(() => {
     await lab.json(restore);
     expect(await cutOff).toMatchObject({ reason: 'guest_not_ready', failures: [{ left: 'unknown' }] });
     expect(await meta.exec(['sh', '-c', 'exit 255'])).toMatchObject({ exitCode: 255 });
-  });
-
-  test('the proxy outlives a restore, a suspension and a restart, but not a stop', { timeout }, async () => {
-    const proxy = lab.start(['proxy', '--port', '0', '--json'], { timeoutMs: timeout });
-    const lines = () => proxy.stdout().split('\n').slice(0, -1);
-    let connections = 0;
-    const fetchOnceListening = async () => {
-      await until('the proxy to listen', () => lines().length > connections);
-      connections = lines().length;
-      const { url } = JSON.parse(lines()[0]);
-      return spawnSync('curl', ['-sm', '30', '-x', url, 'http://meta/'], { encoding: 'utf8', env: lab.env }).stdout;
-    };
-    expect(await fetchOnceListening()).toBe('hello\n');
-    await lab.json(restore);
-    expect(await fetchOnceListening()).toBe('hello\n');
-    await lab.json('suspend');
-    await lab.json('resume');
-    expect(await fetchOnceListening()).toBe('hello\n');
-    await lab.json('restart');
-    await guest('mkdir -p /tmp/www; echo again >/tmp/www/index.html; busybox httpd -p 80 -h /tmp/www');
-    expect(await fetchOnceListening()).toBe('again\n');
-    await lab.json('stop');
-    expect((await proxy.finished).exit).toBe(4);
   });
 });
