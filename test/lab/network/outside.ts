@@ -10,7 +10,7 @@ import { until } from '../until.ts';
 const addresses = { '127.0.0.1': '10.0.2.2', '192.0.2.9': '192.0.2.9', '::1': 'fec0::2', '2001:db8::9': '2001:db8::9' };
 
 /** The addresses that QEMU would connect to the host's loopback interface. */
-export const loopbackAliases = ['10.0.2.2', '10.0.2.3', '10.0.2.4', '127.0.0.1'];
+const loopbackAliases = ['10.0.2.2', '10.0.2.3', '10.0.2.4', '127.0.0.1'];
 
 /** A timeout would not show that the guest had tried. */
 const refused = expect.stringMatching(/Connection refused|No route to host|Network is unreachable/u);

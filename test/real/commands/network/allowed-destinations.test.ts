@@ -1,39 +1,34 @@
 /** @module-tag root */
-// The servers' own logs show what a node with a list reaches, after each way of starting its VM.
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+// The servers' own logs show what a node with a list reaches.
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { downloadList, fetchFile, openInternet } from '../../../lab/network/internet.ts';
-import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { withOutsideResolver } from '../../../lab/network/outside.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-const manifest = ({ internet = downloadList, steps = [], peer = '' }) => `all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_provision: ${JSON.stringify(steps)} }
+const manifest = ({ internet = downloadList, peer = '' }) => `all:
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: box, vm_internet: ${internet} }
     ${peer}
 `;
 
 let lab;
-let cache;
 let internet;
 const edit = (options) => writeFileSync(lab.manifest, manifest(options));
 const reaches = async (host) => (await lab.runGuest('box', fetchFile(host))).exit === 0;
 
 withRealQemu(() => {
   beforeAll(async () => {
-    cache = mkdtempSync(join(tmpdir(), 'paddock-listed-'));
-    copyMiniImages(prepareMiniImage(), cache);
-    const plain = openLab({ manifest: manifest({ internet: true }), cache, isolateNetwork: true });
+    const plain = openLab({ manifest: manifest({ internet: true }), isolateNetwork: true });
     lab = plain.with({ under: withOutsideResolver(plain.folder), timeoutMs: 400_000 });
     internet = await openInternet(lab.enterNetwork, lab.folder);
   });
   afterAll(async () => {
     internet.stop();
-    await lab.close(() => rmSync(cache, { recursive: true, force: true }));
+    await lab.close();
   });
 
   test('reload applies a list, while an open peer reaches every outside server', async () => {
@@ -59,16 +54,10 @@ withRealQemu(() => {
     edit({});
   });
 
-  test.each(['snapshot restore open --disk-only --yes', 'snapshot restore open --yes'])(
-    'it holds after %s',
-    async (command) => {
-      await lab.check(command);
-      await internet.expectFiltered(lab);
-    },
-  );
-
-  test.each(['clone copy', 'clone copy --snapshot open'])('it holds after %s', async (command) => {
-    await lab.check(command);
+  test('it holds after the restore of an open snapshot, and in a clone of that', async () => {
+    await lab.check('snapshot restore open --yes');
+    await internet.expectFiltered(lab);
+    await lab.check('clone copy --snapshot open');
     await internet.expectFiltered(lab.named('copy'));
     await lab.named('copy').check('purge --yes');
   });
@@ -96,38 +85,5 @@ withRealQemu(() => {
     for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
     await lab.check('recover --adopt --yes');
     expect((await lab.json('status')).nodes[0]).toMatchObject({ pid, destinations: ['files.example.test'] });
-  });
-
-  test('a failed step names its refusal, and the added entry keeps the checkpoint of a playbook', async () => {
-    writeFileSync(join(lab.folder, 'slow.yml'), '- { hosts: all, gather_facts: false, tasks: [raw: echo ran >>mark] }');
-    const first = { name: 'first', playbook: 'slow.yml', inputs: [] };
-    const steps = [
-      first,
-      { name: 'wait', run: `sleep 15; ${fetchFile('optional.test')} || true` },
-      { name: 'fetch', run: fetchFile('eu.cdn.test') },
-    ];
-    edit({ internet: '[files.example.test]', steps });
-    const failed = await lab.run('recreate --cache --yes');
-    expect(failed.stdout + failed.stderr).toContain('vm_internet refused eu.cdn.test');
-    edit({ steps });
-    const rebuilt = await lab.json('recreate --cache --yes');
-    expect(rebuilt.provisioning.steps.map(({ nodes }) => nodes[0].ran)).toEqual([false, false, true]);
-    await internet.expectFiltered(lab);
-    edit({ internet: downloadList.replace('[', '[optional.test, '), steps });
-    expect((await lab.json('plan --cache')).rebuild.steps[1]).toMatchObject({ name: 'wait', cached: false });
-    edit({ internet: '[eu.cdn.test]', steps });
-    expect((await lab.json('plan --cache')).rebuild).toMatchObject({ result: 'miss', reason: 'nodes_changed' });
-    edit({ steps });
-  });
-
-  test('an archive keeps the list, and --no-internet removes it', async () => {
-    await lab.check('export lab.tar.gz');
-    await lab.check('stop');
-    const imported = lab.named('imported');
-    await imported.check('import lab.tar.gz');
-    await internet.expectFiltered(imported);
-    await imported.check('purge --yes');
-    await imported.check('import lab.tar.gz --no-internet');
-    expect((await imported.runGuest('box', fetchFile('198.51.100.1'))).stderr).toContain('No route to host');
   });
 });

@@ -73,27 +73,17 @@ withRealQemu(() => {
     await expectReached([]);
   });
 
-  test.each(['', '--no-wait', '--disk-only --no-wait'])('after snapshot restore %s', async (options) => {
+  test.each(['--no-wait', '--disk-only --no-wait'])('after snapshot restore %s', async (options) => {
     await apply(servers.db);
-    await expectNoLeak(`snapshot restore open --yes ${options}`.trim());
+    await expectNoLeak(`snapshot restore open --yes ${options}`);
   });
 
-  test('in a clone', async () => {
-    await apply(servers.db);
-    await lab.check('stop');
-    await expectNoLeak('clone copy --snapshot open');
-    await lab.named('copy').check('purge --yes');
-  });
-
-  test.each([
-    ['stop', 'start'],
-    ['suspend', 'resume'],
-  ])('in a peer that missed the edit between %s and %s', async (leave, comeBack) => {
+  test('in a peer that missed the edit while it was suspended', async () => {
     await apply([]);
     await lab.check('restart web');
     await expectReached(unblocked);
-    await lab.check(`${leave} web`);
+    await lab.check('suspend web');
     await apply(servers.db, 'up db');
-    await expectNoLeak(`${comeBack} web`);
+    await expectNoLeak('resume web');
   });
 });

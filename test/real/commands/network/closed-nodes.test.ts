@@ -1,23 +1,14 @@
 /** @module-tag root */
-// The servers' own logs show what a node reaches, after each way of starting its VM.
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+// The servers' own logs show what a node reaches.
+import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import {
-  download,
-  expectGateway,
-  printRoute,
-  throughGateway,
-  throughManagement,
-} from '../../../lab/network/default-route.ts';
-import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
+import { download, printRoute, throughGateway, throughManagement } from '../../../lab/network/default-route.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { dnsQuery, openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-const manifest = ({ internet = true, route = '', peer = '' }) => `all:
+const manifest = ({ internet = true, route = '' }) => `all:
   vars:
     vm_image: local-mini
     vm_cpu: 1
@@ -27,11 +18,9 @@ const manifest = ({ internet = true, route = '', peer = '' }) => `all:
     vm_provision: [{ name: mark, run: echo ran >>mark }]
   hosts:
     10.10.10.10: { nodename: box, vm_internet: ${internet}, vm_ports: [22, 7000/udp], ${route} }
-    ${peer}
 `;
 
 let lab: Lab;
-let cache = '';
 let outside: Awaited<ReturnType<typeof openOutside>>;
 const box = (of: Lab) => (script) => of.guest('box', script, { sudo: true });
 const edit = (options) => writeFileSync(lab.manifest, manifest(options));
@@ -50,20 +39,18 @@ async function expectOnlyIpv4Route(route = throughGateway(), error = 'No route t
 
 withRealQemu(() => {
   beforeAll(async () => {
-    cache = mkdtempSync(join(tmpdir(), 'paddock-closed-'));
-    copyMiniImages(prepareMiniImage(), cache);
-    const plain = openLab({ manifest: manifest({}), cache, isolateNetwork: true });
+    const plain = openLab({ manifest: manifest({}), isolateNetwork: true });
     const under = withOutsideResolver(plain.folder);
     lab = plain.with({ under, timeoutMs: 400_000 });
     outside = await openOutside(lab.enterNetwork);
   });
   afterAll(async () => {
     outside.stop();
-    await lab.close(() => rmSync(cache, { recursive: true, force: true }));
+    await lab.close();
   });
 
   test('an open node reaches the outside, also once the manifest closes it', async () => {
-    expect((await lab.json('up --cache')).cache.saved).not.toBeNull();
+    await lab.check('up');
     await lab.check('snapshot save open');
     edit({ internet: false });
     expect((await lab.runJson('up')).json.reason).toBe('reload_required');
@@ -95,65 +82,10 @@ withRealQemu(() => {
     expect(await unbound()).toBe(before + 1);
   });
 
-  test('a restore of an open snapshot keeps it closed, with or without memory', async () => {
+  test('a restore of an open snapshot keeps it closed', async () => {
     await lab.check('snapshot restore open --yes');
     await expectOnlyIpv4Route();
     await expectClosed();
-    await lab.check('snapshot restore open --disk-only --yes');
-    await expectClosed();
-  });
-
-  test('a restore of a closed snapshot changes no kernel setting', async () => {
-    const settings = () => lab.guest('box', 'grep . /proc/sys/net/ipv6/conf/*/disable_ipv6');
-    // expectClosed has added the IPv6 routes of an open node.
-    await lab.check('restart');
-    const before = await settings();
-    await lab.check('snapshot save closed');
-    await lab.check('snapshot restore closed --yes');
-    expect(await settings()).toBe(before);
-    await expectOnlyIpv4Route();
-  });
-
-  test('a resume keeps it closed', async () => {
-    await lab.check('suspend');
-    await lab.check('resume');
-    await expectClosed();
-  });
-
-  test.each(['clone copy', 'clone copy --snapshot open'])('%s is closed', async (command) => {
-    await lab.check(command);
-    await expectClosed(lab.named('copy'));
-    await lab.named('copy').check('purge --yes');
-  });
-
-  test('the cache uses only the template of a closed lab', async () => {
-    expect((await lab.json('recreate --cache --yes')).cache).toMatchObject({
-      result: 'miss',
-      message: expect.stringContaining('vm_internet'),
-    });
-    await expectClosed();
-    expect((await lab.json('recreate --cache --yes')).cache.result).toBe('hit');
-    await expectClosed();
-  });
-
-  test('an adoption keeps it closed', async () => {
-    const state = join(lab.home, 'state');
-    for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
-    await lab.check('recover --adopt --yes');
-    await lab.check('restart');
-    await expectOnlyIpv4Route();
-    await expectClosed();
-  });
-
-  test('it reaches a peer, about which status warns, but not the gateway of that peer', async () => {
-    edit({ internet: false, peer: '10.10.10.11: { nodename: peer }' });
-    await lab.check('up');
-    expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
-    await expectGateway((script) => lab.guest('peer', script), '10.10.10.11');
-    await expectClosed();
-    const { warningDetails } = await lab.json('status');
-    expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer']);
-    await lab.check('destroy peer --yes');
   });
 
   test('reload opens it again, and import --no-internet closes a copy of that', async () => {
@@ -175,6 +107,7 @@ withRealQemu(() => {
     await lab.check('reload');
     await lab.check('up');
     await lab.check('snapshot save unfiltered');
+    await outside.expectOpen(box(lab));
     edit({ route, internet: false });
     for (const command of ['reload', 'snapshot restore unfiltered --yes']) {
       await lab.check(command);

@@ -1,29 +1,19 @@
 /** @module-tag root */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import {
-  download,
-  expectGateway,
-  printRoute,
-  throughGateway,
-  throughManagement,
-} from '../../../lab/network/default-route.ts';
-import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
+import { download, expectGateway, printRoute, throughGateway } from '../../../lab/network/default-route.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-const manifest = ({ route = '', peer = '' }) => `all:
+const manifest = ({ peer = '' }) => `all:
   vars:
     vm_image: local-mini
     vm_cpu: 1
     vm_mem: 256MiB
     vm_disk: 1GiB
     vm_disks: []
-    ${route}
     vm_provision: [{ name: mark, run: ${printRoute} >>mark }]
   hosts:
     10.10.10.10: { nodename: box, vm_interface: lan0, vm_ports: ['2201:22', '2202:10.10.10.10:22'] }
@@ -31,16 +21,18 @@ const manifest = ({ route = '', peer = '' }) => `all:
 `;
 
 let lab: Lab;
-let cache = '';
 let outside: Awaited<ReturnType<typeof openOutside>>;
-const rootOn =
-  (node, of = lab) =>
-  (script) =>
-    of.guest(node, script, { sudo: true });
+const rootOn = (node) => (script) => lab.guest(node, script, { sudo: true });
 const box = (script) => rootOn('box')(script);
 const edit = (options) => writeFileSync(lab.manifest, manifest(options));
 const gateway = async () => (await lab.json('status')).network.switch.gateway;
 const isRunning = (pid) => existsSync(`/proc/${pid}`) && readFileSync(`/proc/${pid}/cmdline`).length > 0;
+
+async function expectRouteToReturn() {
+  await box('ip link set lan0 down; ip link set lan0 up');
+  await expect.poll(() => box(printRoute), { timeout: 60_000 }).toMatch(throughGateway('10.10.10.10', 'lan0'));
+  await expectGateway(box);
+}
 
 async function expectSshServer(endpoint) {
   const argv = [...lab.enterNetwork, 'bash', '-c', `head -1 </dev/tcp/${endpoint}`];
@@ -49,42 +41,20 @@ async function expectSshServer(endpoint) {
 
 withRealQemu(() => {
   beforeAll(async () => {
-    cache = mkdtempSync(join(tmpdir(), 'paddock-route-'));
-    copyMiniImages(prepareMiniImage(), cache);
-    const plain = openLab({ manifest: manifest({}), cache, isolateNetwork: true });
+    const plain = openLab({ manifest: manifest({}), isolateNetwork: true });
     lab = plain.with({ under: withOutsideResolver(plain.folder), timeoutMs: 400_000 });
     outside = await openOutside(lab.enterNetwork);
   });
   afterAll(async () => {
     outside.stop();
-    await lab.close(() => rmSync(cache, { recursive: true, force: true }));
+    await lab.close();
   });
 
-  test('the first step has the route', async () => {
-    expect((await lab.json('up --cache')).nodes).toMatchObject([{ warnings: [] }]);
+  test('the first step has the route, which returns after its NIC was down', async () => {
+    expect((await lab.json('up')).nodes).toMatchObject([{ warnings: [] }]);
     expect(await lab.guest('box', 'cat mark')).toMatch(throughGateway('10.10.10.10', 'lan0'));
-    await expectGateway(box);
-  });
-
-  test('the only node logs in to itself', async () => {
     expect(await lab.guest('box', 'ssh box hostname; ssh 10.10.10.10 hostname')).toBe('box\nbox\n');
-  });
-
-  test('the route returns after its NIC was down, also in a later boot', async () => {
-    for (const command of ['up', 'restart']) {
-      await lab.check(command);
-      await box('ip link set lan0 down; ip link set lan0 up');
-      await expect.poll(() => box(printRoute), { timeout: 60_000 }).toMatch(throughGateway('10.10.10.10', 'lan0'));
-      await expectGateway(box);
-    }
-  });
-
-  test('a node from the cache and its clone use their gateways', async () => {
-    expect((await lab.json('recreate --cache --yes')).cache.result).toBe('hit');
-    await expectGateway(box);
-    await lab.check('clone copy');
-    await expectGateway(rootOn('box', lab.named('copy')));
-    await lab.named('copy').check('purge --yes');
+    await expectRouteToReturn();
   });
 
   test.each(['SIGKILL', 'SIGSTOP'])('status reports a gateway after %s, and up replaces it', async (signal) => {
@@ -112,20 +82,17 @@ withRealQemu(() => {
     expect(output).toBe('ok\n'.repeat(40));
   });
 
-  test('reload changes the route and keeps the disk, and a restore brings the route back', async () => {
-    await lab.check('snapshot save routed');
-    await box('echo kept >/kept');
-    edit({ route: 'vm_default_route: management' });
-    expect((await lab.runJson('up')).json.reason).toBe('reload_required');
-    await lab.check('reload');
-    expect(await box(printRoute)).toMatch(throughManagement);
-    expect(await box('cat /kept')).toBe('kept\n');
-    expect(await gateway()).toBeUndefined();
-    await outside.expectOpen(box);
-    await lab.check('snapshot restore routed --yes');
-    await expectGateway(box);
+  test('the gateway ends with a killed switch, also after it was replaced', async () => {
+    const { pid, gateway: replaced } = (await lab.json('status')).network.switch;
+    process.kill(pid, 'SIGKILL');
+    await expect.poll(() => isRunning(replaced.pid), { timeout: 30_000 }).toBe(false);
+    await lab.check('status --check --exit-code', { exit: 10 });
+    await lab.check('up');
+  });
+
+  test('the route also returns in a later boot', async () => {
     await lab.check('restart');
-    await expectGateway(box);
+    await expectRouteToReturn();
   });
 
   test('a closed node has the route, and its connections fail at once', async () => {

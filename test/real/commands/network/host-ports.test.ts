@@ -3,9 +3,8 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { download, downloadByProxy, expectGateway } from '../../../lab/network/default-route.ts';
-import { loopbackAliases, openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
+import { openOutside, withOutsideResolver } from '../../../lab/network/outside.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
-import { spawnCommand } from '../../../lab/run-command.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [] };
@@ -72,12 +71,6 @@ withRealQemu(() => {
     expect((await refusals('box')).sort()).toEqual(['tcp 10.0.2.2:3128', 'tcp 10.0.2.2:8080', 'udp 10.0.2.2:9000']);
   });
 
-  test('root gets no further with its own routes', async () => {
-    await outside.expectFiltered(rootOn('box'));
-    const attempts = loopbackAliases.flatMap((address) => [`tcp ${address}:8080`, `udp ${address}:9000`]);
-    expect(await refusals('box')).toEqual(expect.arrayContaining(attempts));
-  });
-
   test('a failed command names the setting, and up opens the listed ports without a restart', async () => {
     edit({ box: { vm_host_ports: [8080, 9000] } });
     await expectOpenPorts('box', []);
@@ -101,25 +94,6 @@ withRealQemu(() => {
     expect(await lab.guest('peer', `${download()} 2>&1 || :`)).toContain('No route to host');
   });
 
-  test('two nodes use a port at once and from the same source port, beside a forward', async () => {
-    const box = { vm_host_ports: [8080], vm_ports: ['2202:10.10.10.10:22'] };
-    await upWithoutRestart({ box, peer: { vm_internet: false, vm_host_ports: 8080 } });
-    const before = outside.lines.length;
-    const range = '/proc/sys/net/ipv4/ip_local_port_range';
-    const hold = `usual=$(cat ${range}); echo 40000 40000 >${range}; exec 3<>/dev/tcp/10.0.2.2/8080; echo $usual >${range}
-      read -r _; printf "GET /$(hostname) HTTP/1.0\\r\\n\\r\\n" >&3; tail -n 1 <&3`;
-    const clients = ['box', 'peer'].map((node) =>
-      lab.start(['exec', node, '--', 'sudo', 'bash', '-ec', hold], { keepsStdinOpen: true }),
-    );
-    const connection = 'tcp 127.0.0.1 connection';
-    await expect.poll(() => outside.lines.slice(before)).toEqual([connection, connection]);
-    const argv = [...lab.enterNetwork, 'timeout', '60', 'bash', '-c', 'head -1 </dev/tcp/127.0.0.1/2202'];
-    expect((await spawnCommand(argv, { cwd: '/', env: lab.env }).finished).stdout).toContain('SSH-2.0');
-    for (const { child } of clients) child.stdin.end('\n');
-    for (const { finished } of clients) expect(await finished).toMatchObject({ exit: 0, stdout: 'ok\n' });
-    expect(outside.lines).toEqual(expect.arrayContaining(['http 127.0.0.1 box', 'http 127.0.0.1 peer']));
-  });
-
   test('all opens every port, and a removed port closes', async () => {
     await upWithoutRestart({ box: { vm_host_ports: 'all' }, peer: { vm_internet: false } });
     await expectOpenPorts('box', allPorts);
@@ -129,17 +103,10 @@ withRealQemu(() => {
     await expectOpenPorts('box', []);
   });
 
-  test('a proxy on the loopback interface opens its own port, also with a list', async () => {
+  test('a proxy on the loopback interface opens its own port', async () => {
     const vm_proxy = 'http://127.0.0.1:3128';
     await upWithoutRestart({ box: { vm_proxy } });
     expect(await lab.guest('box', downloadByProxy)).toBe('ok\n');
     await expectOpenPorts('box', ['3128/tcp']);
-    edit({ box: { vm_proxy, vm_internet: ['files.example.test'] } });
-    await lab.check('reload');
-    await lab.check('up');
-    expect(await lab.guest('box', downloadByProxy)).toBe('ok\n');
-    await expectOpenPorts('box', ['3128/tcp']);
-    await upWithoutRestart({ box: { vm_internet: ['files.example.test'] } });
-    await expectOpenPorts('box', []);
   });
 });

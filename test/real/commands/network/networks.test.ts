@@ -12,7 +12,7 @@ import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 /** `red` and `blue` use one subnet, so only the switch separates them. */
 const manifest = `all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_interface: lab0 }
   hosts:
     10.10.10.10:
       nodename: a
@@ -24,6 +24,22 @@ const manifest = `all:
       nodename: c
       vm_nics: [{ network: blue, name: blue0 }]
 `;
+
+const addresses = { a: '10.10.10.10', b: '10.10.10.11', c: '10.10.10.12' };
+const peers = { lab0: '10.10.10.11', red0: '192.168.1.2' };
+
+/** Exactly these NICs of `a` have no carrier, and its other NICs reach `b`. */
+async function expectDown(lab: Lab, ...names: string[]) {
+  const down = async () => {
+    const links = await lab.guest('a', 'ip -o link');
+    return Array.from(links.matchAll(/(\w+): <NO-CARRIER/gu), ([, name]) => name).toSorted();
+  };
+  await expect.poll(down, { timeout: 30_000 }).toEqual(names);
+  for (const [name, address] of Object.entries(peers)) {
+    const { exit } = await lab.runGuest('a', `ping -c 1 -W ${names.includes(name) ? 1 : 10} ${address}`);
+    expect(exit === 0, name).toBe(!names.includes(name));
+  }
+}
 
 withRealQemu(() => {
   let lab: Lab;
@@ -38,6 +54,25 @@ withRealQemu(() => {
     return finished;
   };
   const pings = (file: string) => decodeCapture(join(lab.folder, file), 'icmp.type == 8', 'ip.src', 'ip.dst');
+
+  async function echoesReceived(node: string): Promise<number> {
+    const [names, values] = (await lab.guest(node, 'grep ^Icmp: /proc/net/snmp'))
+      .split('\n')
+      .map((line) => line.split(' '));
+    return Number(values[names.indexOf('InEchos')]);
+  }
+
+  /** The directions in which a ping arrives, answered or not. The sender has to resolve the address anew. */
+  async function arriving(...directions: string[]): Promise<string[]> {
+    const arrived = [];
+    for (const direction of directions) {
+      const [from, to] = direction.split('>');
+      const before = await echoesReceived(to);
+      await lab.guest(from, `ip neigh flush dev lab0 && { ping -c 1 -W 3 ${addresses[to]} || true; }`);
+      if ((await echoesReceived(to)) > before) arrived.push(direction);
+    }
+    return arrived;
+  }
 
   beforeAll(async () => {
     lab = openLab({ manifest, isolateNetwork: true }).with({ ...rootShell, timeoutMs: 600_000 });
@@ -94,14 +129,6 @@ withRealQemu(() => {
     expect(times.at(-1)).toSatisfy((seconds: number) => seconds > startedSeconds && seconds < Date.now() / 1000);
   });
 
-  test('-w - streams each frame, and ends when its reader does', async () => {
-    const under = ['sh', '-c', '"$@" | tshark -n -l -i - -a packets:1 -T fields -e frame.len', 'sh'];
-    await lab.guest('a', 'ping -c 1 192.168.1.2');
-    const pipeline = await capturing(lab.start('network capture --network red -w -', { under }));
-    await lab.guest('a', 'ping -c 1 192.168.1.2');
-    expect(await pipeline.finished).toMatchObject({ exit: 0, stdout: expect.stringMatching(/^\d+\n$/u) });
-  });
-
   test('a reader that stalls loses frames, and stalls neither the lab nor Ctrl-C', async () => {
     execFileSync('mkfifo', [join(lab.folder, 'unread')]);
     const stalled = await capturing(lab.start('network capture -w unread --json'));
@@ -118,6 +145,32 @@ withRealQemu(() => {
     expect(late.dropped).toBeGreaterThan(10_000);
     expect(late.frames + late.dropped).toBeGreaterThan(20_000);
     expect(decodeCapture(join(lab.folder, 'stopped.pcap'), 'frame', 'frame.len')).toHaveLength(late.frames);
+  });
+
+  test('a cut separates only its pair, in one direction or both, until either node is healed', async () => {
+    await lab.check('network partition a --from b');
+    expect(await arriving('a>b', 'b>a', 'a>c', 'c>b')).toEqual(['a>c', 'c>b']);
+    await lab.check('network heal b');
+    await lab.check('network partition a --from b --one-way');
+    expect(await arriving('a>b', 'b>a', 'a>c')).toEqual(['b>a', 'a>c']);
+    await lab.check('network heal');
+  });
+
+  test('the state overrides the carrier in saved memory', async () => {
+    await lab.check('network partition a --network red --link-down');
+    await expectDown(lab, 'red0');
+    await lab.check('snapshot save red-down');
+    await lab.check('network heal');
+    await lab.check('network partition a --network inventory --link-down');
+    await lab.check('snapshot restore red-down --yes');
+    await expectDown(lab, 'lab0');
+    await lab.check('suspend');
+    await lab.check('network heal');
+    await lab.check('network partition a --network red --link-down');
+    await lab.check('resume');
+    await expectDown(lab, 'red0');
+    await lab.check('network heal');
+    await expectDown(lab);
   });
 
   test('a refused capture leaves the file alone', async () => {

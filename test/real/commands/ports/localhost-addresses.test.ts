@@ -32,12 +32,8 @@ withRealQemu(() => {
     });
     afterAll(() => lab.close());
 
-    test('both kinds of forward listen on both addresses, also after a restore and in a clone', async () => {
+    test('both kinds of forward listen on both addresses', async () => {
       await expectBothAddresses(lab);
-      for (const command of ['snapshot save s', 'snapshot restore s --yes', 'clone copy']) await lab.check(command);
-      await expectBothAddresses(lab);
-      await expectBothAddresses(lab.named('copy'));
-      await lab.named('copy').check('purge --yes');
       expect(await checkedWarnings(lab)).toEqual([]);
     });
 

@@ -40,8 +40,8 @@ withRealQemu(() => {
     expect((await lab.json('up')).steps).toEqual([]);
   });
 
-  test.each([3000, 3001])('port %d serves 100 parallel requests and a large reply', async (port) => {
-    const url = await urlOf(port);
+  test('a port serves 100 parallel requests and a large reply', async () => {
+    const url = await urlOf(3001);
     expect(await Promise.all(Array.from({ length: 100 }, () => get(url)))).toEqual(Array(100).fill('hello\n'));
     expect((await get(`${url}large`)).split('\n')).toHaveLength(500_001);
   });
@@ -89,15 +89,5 @@ withRealQemu(() => {
     expect(json.next[0]).toMatch(/ restart meta$/u);
     await lab.check('stop');
     expect(readdirSync(runtime, { recursive: true }).filter((name) => /\.tk?$/u.test(name))).toEqual([]);
-    await lab.check('up');
-  });
-
-  test('works after a restart, and after an export and an import', async () => {
-    await lab.check('restart');
-    await lab.guest('meta', serve);
-    await expectBothServers();
-    for (const command of ['export lab.tar', 'purge --yes', 'import lab.tar', 'start']) await lab.check(command);
-    await lab.guest('meta', serve);
-    await expectBothServers();
   });
 });

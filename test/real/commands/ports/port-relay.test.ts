@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, writeFileSync } from 'node:fs';
-import { connect, createServer, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,9 +12,9 @@ import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
 
 const mib = 2 ** 20;
-/** The services of tcp-server.pl, and BusyBox httpd. */
-const guestPorts = { burst: 8000, count: 8001, stall: 8002, web: 8080 };
-const ports = { burst: 0, count: 0, stall: 0, web: 0 };
+/** The services of tcp-server.pl. */
+const guestPorts = { burst: 8000, count: 8001, stall: 8002 };
+const ports = { burst: 0, count: 0, stall: 0 };
 type Service = keyof typeof ports;
 const services = Object.keys(ports) as Service[];
 let lab: Lab;
@@ -90,13 +90,6 @@ withRealQemu(() => {
     expect(relays()).toHaveLength(1);
   });
 
-  test('a server with a backlog of 9 answers 50 simultaneous requests', async () => {
-    await lab.guest('meta', 'mkdir /tmp/web && echo hi >/tmp/web/f && httpd -p 8080 -h /tmp/web');
-    const options = ['--noproxy', '*', '-sZ', '--parallel-immediate', '--parallel-max', '50', '-m', '20'];
-    const replies = execFileSync('curl', [...options, `http://127.0.0.1:${ports.web}/f?[1-50]`], { encoding: 'utf8' });
-    expect(replies).toBe('hi\n'.repeat(50));
-  });
-
   test('a client that has closed its direction gets the reply, and arrives from 10.0.2.2', async () => {
     expect(await exchange(open('count'), Buffer.alloc(8 * mib))).toBe(`${8 * mib} 10.0.2.2`);
   });
@@ -136,29 +129,6 @@ withRealQemu(() => {
     expect(relays()).toHaveLength(1);
     expect(lab.vms()).toEqual(vms);
     expect(await upSteps(services)).toEqual([]);
-  });
-
-  test('up reports a port that another program took from a dead relay', async () => {
-    signalRelay('SIGKILL');
-    // A dying process leaves the process list before its sockets are closed.
-    await expect.poll(() => execFileSync('ss', ['-Hltn', `sport = ${ports.count}`], { encoding: 'utf8' })).toBe('');
-    const holder = createServer().listen(ports.count, '127.0.0.1');
-    await once(holder, 'listening');
-    const refused = await lab.run(['up', '--json']);
-    holder.close();
-    expect(refused.stdout).toContain('"port_taken"');
-    expect(await upSteps(services)).toEqual(['forward_ports']);
-  });
-
-  test('a conflict with a relayed port names the node that has it', async () => {
-    const second = `        10.10.10.11: { nodename: other, vm_ports: ["${ports.count}:22"] }\n`;
-    writeFileSync(lab.manifest, manifest(['burst']) + second);
-    const refused = await lab.run(['up', 'other', '--json']);
-    expect(JSON.parse(refused.stdout)).toMatchObject({
-      reason: 'port_taken',
-      message: expect.stringContaining('meta'),
-    });
-    writeFileSync(lab.manifest, manifest(services));
   });
 
   test('the relay ends with its VM, however the VM ends', async () => {

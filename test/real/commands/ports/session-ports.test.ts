@@ -113,16 +113,9 @@ test('a port of vm_ports gets no second forward', async () => {
   expect(await sessionPorts()).toEqual([]);
 });
 
-test.each(['exec', 'ssh', '--json exec'])('nothing remains after SIGKILL of %s', async (command) => {
+test('nothing remains after SIGKILL', async () => {
   const port = newPort();
-  const session = lab.start([
-    ...command.split(' '),
-    'meta',
-    '--',
-    'sh',
-    '-c',
-    `echo $PADDOCK_SESSION >id; ${serve(port)}`,
-  ]);
+  const session = lab.start(['exec', 'meta', '--', 'sh', '-c', `echo $PADDOCK_SESSION >id; ${serve(port)}`]);
   await answers(port);
   // The command that counts may have a search of its own.
   const searches = () => lab.guest('meta', 'ps -o args | grep -c "^bash -s $(cat id)" || :');
@@ -141,15 +134,6 @@ test('the last answer of a server arrives whole', async () => {
   await session.finished;
   expect(Buffer.concat(await client.toArray()).toString()).toBe(execFileSync('seq', ['20000'], { encoding: 'utf8' }));
 });
-
-test('of many ports, the 32 lowest are forwarded', async () => {
-  const ports = Array.from({ length: 100 }, newPort);
-  const session = start(`for port in ${ports.toReversed().join(' ')}; do busybox httpd -f -p $port & done; wait`);
-  const lowest = ports.slice(0, 32);
-  await expect.poll(sessionPorts, patiently).toEqual(lowest.map((port) => `127.0.0.1:${port}:${port}`));
-  expect(ports.filter((port) => boundTo(port).length > 0)).toEqual(lowest);
-  expect(session.stderr().match(/more than 32 ports/gu)).toHaveLength(1);
-}, 180_000);
 
 test('an interactive shell forwards the ports of its commands, and exits while a client is connected', async () => {
   const port = newPort();

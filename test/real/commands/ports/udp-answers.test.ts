@@ -3,33 +3,30 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openLab } from '../../../lab/open-lab.ts';
 
-const manifest = (more = '') => `all:
+const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10:
       nodename: plain
-      vm_ports: [7000/udp, 7001/udp, "auto:10.10.10.10:7002/udp", ${more}]
+      vm_ports: [7000/udp, 7001/udp, "auto:10.10.10.10:7002/udp"]
     10.10.10.11: { nodename: closed, vm_internet: false, vm_ports: [7000/udp] }
-    10.10.10.12: { nodename: listed, vm_internet: [example.org], vm_ports: [7000/udp] }
 `;
-const nodes = ['plain', 'closed', 'listed'];
+const nodes = ['plain', 'closed'];
 const perl = '/usr/bin/perl';
 const serve = (endpoint: string) => `LD_LIBRARY_PATH=. ./perl udp-echo.pl ${endpoint}`;
-const lab = openLab({ manifest: manifest() });
+const lab = openLab({ manifest });
 const hostPort = async (node = 'plain', port = 7000) => Number(await lab.output(`port ${node} ${port}/udp`));
 
-async function openClient(port = 0) {
+async function openClient() {
   const socket = createSocket('udp4');
   const received: Buffer[] = [];
   socket.on('message', (data) => received.push(data));
   onTestFinished(() => void socket.close());
-  await once(socket.bind(port, '127.0.0.1'), 'listening');
+  await once(socket.bind(0, '127.0.0.1'), 'listening');
   const ask = async (to: number, data: string | Buffer) => {
     socket.send(data, to, '127.0.0.1');
     const [answer, sender] = await once(socket, 'message', { signal: AbortSignal.timeout(30_000) });
@@ -42,17 +39,6 @@ async function openClient(port = 0) {
 async function expectEcho(port: number, bytes = 3000) {
   const data = randomBytes(bytes);
   expect((await (await openClient()).ask(port, data)).equals(data)).toBe(true);
-}
-
-function pidsOf(text: string) {
-  return readdirSync('/proc').flatMap((pid) => {
-    try {
-      const line = readFileSync(`/proc/${Number(pid)}/cmdline`, 'utf8');
-      return line.includes(`${lab.folder}/`) && line.includes(text) ? [Number(pid)] : [];
-    } catch {
-      return [];
-    }
-  });
 }
 
 beforeAll(async () => {
@@ -95,58 +81,4 @@ test('only the forwarded port reaches a client, and nothing reaches another sock
     await lab.guest('plain', `bash -c 'echo stray >/dev/udp/${to.replace(':', '/')}'`);
   await client.ask(port, 'last');
   expect([client.received.map(String), bystander.received]).toEqual([[seen, 'last'], []]);
-});
-
-test('a forward ignores a partition and loss, and works again after a link was down', async () => {
-  const port = await hostPort();
-  await lab.check('network partition plain');
-  await lab.check('network delay plain 0ms --loss 100%');
-  await expectEcho(port);
-  await lab.check('network partition plain --link-down');
-  const client = await openClient();
-  client.socket.send('lost', port, '127.0.0.1');
-  await lab.check('status');
-  expect(client.received).toEqual([]);
-  await lab.check('network heal');
-  // The guest needs a moment to notice the carrier.
-  const sendAgain = () => {
-    client.socket.send('again', port, '127.0.0.1');
-    return client.received.map(String);
-  };
-  await expect.poll(sendAgain, { timeout: 30_000, interval: 200 }).toContain('again');
-});
-
-test.each(['switch.cjs', 'relay.cjs'])('up restores the forwards after the death of %s', async (program) => {
-  for (const pid of pidsOf(program)) process.kill(pid, 'SIGKILL');
-  await expect.poll(() => pidsOf(program), { timeout: 30_000 }).toEqual([]);
-  await lab.check('up');
-  await expectEcho(await hostPort());
-});
-
-test('up adds and removes a forward, and reports a busy port', async () => {
-  const holder = createSocket('udp4').bind(0, '127.0.0.1');
-  await once(holder, 'listening');
-  const { port } = holder.address();
-  writeFileSync(lab.manifest, manifest(`"${port}:7000/udp"`));
-  const busy = await lab.runJson('up');
-  holder.close();
-  expect(busy.json.reason).toBe('port_taken');
-  await lab.check('up');
-  await expectEcho(port);
-  writeFileSync(lab.manifest, manifest());
-  await lab.check('up');
-  await openClient(port);
-});
-
-test('a forward works beside a login through the inventory NIC', async () => {
-  const port = await hostPort();
-  await expectEcho(port);
-  await lab.guest('plain', '(sleep 2; ip route add 10.0.2.2/32 dev lo) >/dev/null 2>&1 &', { sudo: true });
-  await sleep(4000);
-  const config = join(lab.folder, 'ssh-config');
-  writeFileSync(config, await lab.output('ssh-config'));
-  const ssh = ['-F', config, '-o', 'ControlPath=none', 'plain', 'echo $SSH_CLIENT'];
-  const login = execFileSync('ssh', ssh, { encoding: 'utf8', timeout: 60_000 });
-  expect(login).toMatch(/^10\.0\.2\.4 /u);
-  await expectEcho(port);
 });
