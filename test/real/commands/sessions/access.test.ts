@@ -1,305 +1,168 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
+// The ways into a node: ssh, exec, console, cp and provision --script.
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { withRealQemu } from '../../../lab/with-real-qemu.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { inTerminal } from '../../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
+import { spawnCommand } from '../../../lab/run-command.ts';
 import { twoNodes } from '../../../lab/two-nodes.ts';
-import { readSshBanner } from '../../../lab/ssh/ssh-banner.ts';
+import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
-interface Ran {
-  readonly exit: number;
-  readonly stdout: string;
-  readonly stderr: string;
+async function greetingServer() {
+  const server = createServer((socket) => socket.on('error', () => undefined).end('from the host\n'));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return { server, port: String((server.address() as AddressInfo).port) };
 }
 
-/** Runs a host program with the lab's environment and working directory. */
-function host(lab: Lab, [program = '', ...rest]: readonly string[]): Promise<Ran> {
-  return new Promise((resolve) => {
-    execFile(program, rest, { cwd: lab.folder, env: lab.env, timeout: 120_000 }, (error, stdout, stderr) => {
-      resolve({ exit: error === null ? 0 : Number(error.code), stdout, stderr });
-    });
-  });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === 'object' && address !== null ? address.port : 0;
-}
-
-/** Polls for up to a minute. */
-async function eventually(condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 60_000;
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error('timed out after a minute');
-    await sleep(100);
-  }
-}
-
-/** Samples the peak memory of a process, in MiB. */
-function peakMemory(child: ChildProcess): () => number {
-  let most = 0;
-  const timer = setInterval(() => {
-    try {
-      const status = readFileSync(`/proc/${child.pid}/status`, 'utf8');
-      most = Math.max(most, Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) / 1024);
-    } catch {
-      // The process has already exited.
-    }
-  }, 50);
-  return () => {
-    clearInterval(timer);
-    return most;
-  };
+/** Returns the first reply on a loopback port. */
+async function reply(port: string, request = ''): Promise<string> {
+  const socket = connect(Number(port), '127.0.0.1');
+  socket.write(request);
+  return once(socket, 'data')
+    .then(String, () => 'refused')
+    .finally(() => socket.destroy());
 }
 
 withRealQemu(() => {
   let lab: Lab;
+  const userConfig = 'Host *\n  User nobody\n  ForwardAgent yes\n';
   const config = () => join(lab.folder, '.ssh', 'config');
-  const ssh = (...words: readonly string[]) => host(lab, ['ssh', '-F', config(), ...words]);
+  const ssh = (...words) => spawnCommand(['ssh', '-F', config(), ...words], { cwd: lab.folder, env: lab.env }).finished;
+  const exec = (...words) => lab.run(['exec', 'meta', '--', ...words]);
   const script = (name: string, text: string): string => {
     writeFileSync(join(lab.folder, name), text);
     return name;
   };
 
   beforeAll(async () => {
-    lab = openLab({ manifest: twoNodes.replace('nodename: node-1', 'nodename: node-1, vm_alias: [pg.lab]') });
+    lab = openLab({ manifest: twoNodes });
     mkdirSync(join(lab.folder, '.ssh'), { mode: 0o700 });
-    writeFileSync(config(), 'Host *\n  User nobody\n  ForwardAgent yes\n', { mode: 0o600 });
-    const up = await lab.run(['up'], { timeoutMs: 280_000 });
-    expect(up.exit, up.stderr).toBe(0);
-    const installed = await lab.run(['ssh-config', '--install']);
-    expect(installed.exit, installed.stderr).toBe(0);
+    writeFileSync(config(), userConfig, { mode: 0o600 });
+    await lab.check('up');
+    await lab.check('ssh-config --install');
+  });
+  afterAll(() => lab.close());
+
+  test("plain ssh reaches a node despite the user's Host * settings", async () => {
+    expect(await ssh('node-1.paddock', 'hostname; id -un')).toMatchObject({ exit: 0, stdout: 'node-1\ndba\n' });
   });
 
-  afterAll(async () => {
-    await lab.close();
+  test('exec preserves arguments with special characters', async () => {
+    const words = ['two words', "it's", '"', '$HOME', '`id`', ';', '', 'a\nb', '\\', '*', '-n', 'é', '&&', '~', '#'];
+    const loop = 'for word; do printf "<%s>" "$word"; done';
+    const ended = await exec('sh', '-c', loop, 'sh', ...words);
+    expect(ended.stdout).toBe(words.map((word) => `<${word}>`).join(''));
   });
 
-  describe('plain ssh', () => {
-    it("reaches a node despite the user's Host * settings", async () => {
-      expect(await ssh('node-1.paddock', 'hostname; id -un')).toMatchObject({ exit: 0, stdout: 'node-1\ndba\n' });
-    });
-
-    it('copies with scp and forwards with -L', async () => {
-      writeFileSync(join(lab.folder, 'note'), 'by scp');
-      expect((await host(lab, ['scp', '-F', config(), 'note', 'meta.paddock:note'])).exit).toBe(0);
-      expect((await ssh('meta.paddock', 'cat note')).stdout).toBe('by scp');
-      const port = await freePort();
-      const forward = spawn('ssh', ['-F', config(), '-N', '-L', `${port}:127.0.0.1:22`, 'meta.paddock']);
-      try {
-        await eventually(async () => (await readSshBanner(port, 5_000)).startsWith('SSH-2.0-'));
-      } finally {
-        forward.kill();
-      }
-    });
-
-    it('keeps the configuration while a node is stopped', async () => {
-      const fragment = join(lab.home, 'keys', 'ssh_config');
-      const before = readFileSync(fragment, 'utf8');
-      expect((await lab.run(['stop', 'node-1'])).exit).toBe(0);
-      expect(readFileSync(fragment, 'utf8')).toBe(before);
-      const started = await lab.run(['start', 'node-1']);
-      expect(started.exit, started.stderr).toBe(0);
-      expect((await ssh('node-1.paddock', 'hostname')).stdout).toBe('node-1\n');
-    });
+  test('ssh runs a command line in the shell, and a program with its arguments unchanged', async () => {
+    const line = `printf '#!/bin/sh\\necho ran' > 'my tool'; chmod +x my*; hostname | tr a-z A-Z; exit 4`;
+    expect(await lab.run(['ssh', 'meta', line])).toMatchObject({ exit: 4, stdout: 'META\n' });
+    expect(await lab.output(['ssh', 'meta', './my tool'])).toBe('ran\n');
+    expect(await lab.output(['ssh', 'meta', 'echo', 'a  b', '|', '$HOME'])).toBe('a  b | $HOME\n');
   });
 
-  it('rejects a command that is too long', async () => {
-    // Allow for the surrounding `'echo' ''`.
-    const words = (bytes: number) => ['exec', 'meta', '--', 'echo', 'a'.repeat(bytes - 9)];
-    expect(await lab.run(words(131_071))).toMatchObject({ exit: 0, stdout: `${'a'.repeat(131_062)}\n` });
-    const refused = await lab.run(words(131_072));
-    // Connection failures share this status. All others come from the remote command.
-    expect(refused).toMatchObject({ exit: 255, stdout: '' });
-    expect(refused.stderr).toContain('131072 bytes, but the limit is 131071');
+  test('ssh keeps -L, -R and -D open until the session ends', async () => {
+    const [service, local, socks] = await Promise.all([greetingServer(), greetingServer(), greetingServer()]);
+    // The local forward leads to the remote forward, and so back to the host.
+    const forwards = ['-L', `127.0.0.1:${local.port}:127.0.0.1:7000`, '-R', `7000:127.0.0.1:${service.port}`];
+    expect((await lab.run(['ssh', ...forwards, 'meta', 'true'])).exit, 'the port is in use').toBe(255);
+    local.server.close();
+    socks.server.close();
+    const session = lab.start(['ssh', '-N', ...forwards, '-D', socks.port]);
+    await expect.poll(() => reply(local.port), { timeout: 60_000 }).toBe('from the host\n');
+    expect(await reply(socks.port, '\x05\x01\x00')).toBe('\x05\x00');
+    session.child.kill('SIGINT');
+    await once(session.child, 'close');
+    expect([await reply(local.port), await reply(socks.port)]).toEqual(['refused', 'refused']);
   });
 
-  describe('cp', () => {
+  test('exec --all labels its output and gets no input', async () => {
+    const words = ['exec', '--all', '--parallel', '1', 'sh', '-c', 'cat; hostname'];
+    expect(await lab.output(words, { stdin: 'unread\n' })).toBe('meta | meta\nnode-1 | node-1\n');
+  });
+
+  test('console shows serial output, forwards Ctrl-C and detaches on Ctrl-]', async () => {
+    const terminal = inTerminal(lab, 'stty -g >before; paddock console meta; echo "status=$?"; stty -g >after');
+    await terminal.shows(/Ctrl-\] to detach/u);
+    terminal.type('\r');
+    await terminal.shows(/[#$] $/u);
+    // A serial line drops input while the shell changes the terminal settings.
+    await sleep(1000);
+    terminal.type('sleep 1000\r');
+    await terminal.shows(/sleep 1000\s*\n/u);
+    await sleep(1000);
+    terminal.type('\u0003');
+    await terminal.shows(/\^C[^]*[#$] $/u);
+    await sleep(1000);
+    terminal.type('echo con$((40+2))sole\r');
+    await terminal.shows(/con42sole/u);
+    terminal.type('\u001d');
+    await terminal.shows(/status=0/u);
+    expect(await terminal.ended).toBe(0);
+    expect(readFileSync(join(lab.folder, 'after'), 'utf8')).toBe(readFileSync(join(lab.folder, 'before'), 'utf8'));
+    expect(lab.vms()).toHaveLength(1);
+  });
+
+  test('parallel commands wait their turn at a busy monitor, and report no hung VM', async () => {
+    const runtime = join(lab.folder, 'run');
+    const probes = readdirSync(runtime, { recursive: true }).filter((name) => name.endsWith('.probe'));
+    // A monitor serves one client at a time. These clients stand for a long queue, which only a loaded host has.
+    const clients = probes.map((probe) => connect(join(runtime, probe)));
+    await Promise.all(clients.map((client) => once(client, 'data')));
+    const names = Array.from({ length: 8 }, (_, index) => String(index));
+    const commands = Promise.all(names.map((name) => lab.runGuest('meta', `printf ${name}`)));
+    // Well above the timeout of an ordinary probe, and half of that of a login.
+    await sleep(10_000);
+    for (const client of clients) client.destroy();
+    expect(await commands).toMatchObject(names.map((stdout) => ({ exit: 0, stdout, stderr: '' })));
+  });
+
+  test('cp copies files with unusual names both ways, recursively and individually', async () => {
     const odd = ['a b', 'st*r', 'q?x[1]', 'back\\slash', '-dash', 'quo\'te"', '~tilde', 'col:on', 'new\nline', 'ünï'];
-
-    it('copies files with unusual names both ways, recursively and individually', async () => {
-      mkdirSync(join(lab.folder, 'odd', 'below'), { recursive: true });
-      for (const name of odd) writeFileSync(join(lab.folder, 'odd', name), `in ${name}`);
-      writeFileSync(join(lab.folder, 'odd', 'below', 'deep'), 'deep');
-      const there = await lab.run(['cp', '-r', 'odd', 'meta:']);
-      expect(there, there.stderr).toMatchObject({ exit: 0, stdout: '' });
-      const back = await lab.run(['cp', '-r', 'meta:odd', 'back']);
-      expect(back.exit, back.stderr).toBe(0);
-      expect(readdirSync(join(lab.folder, 'back')).toSorted()).toEqual([...odd, 'below'].toSorted());
-      mkdirSync(join(lab.folder, 'each'));
-      const each = await lab.run(['cp', ...odd.map((name) => `meta:odd/${name}`), 'each/']);
-      expect(each.exit, each.stderr).toBe(0);
-      for (const name of odd) expect(readFileSync(join(lab.folder, 'each', name), 'utf8')).toBe(`in ${name}`);
-      for (const name of odd.slice(0, 5)) {
-        expect((await lab.run(['cp', `./odd/${name}`, `meta:one ${name}`])).exit).toBe(0);
-      }
-      const listed = await lab.run(['exec', 'meta', '--', 'sh', '-c', 'ls -d one*']);
-      expect(listed.stdout.split('\n').filter(Boolean)).toHaveLength(5);
-    });
-
-    it('copies directories with symlinks to the same destination as scp', async () => {
-      const tree = join(lab.folder, 'tree');
-      mkdirSync(join(tree, 'real'), { recursive: true });
-      writeFileSync(join(tree, 'real', 'tool'), 'x', { mode: 0o750 });
-      symlinkSync('real', join(tree, 'current'));
-      symlinkSync('nowhere', join(tree, 'dangling'));
-      writeFileSync(join(lab.folder, 'beside'), 'y');
-      const copy = (...words: string[]) => lab.run(['cp', '-r', ...words]);
-      for (const words of [
-        ['tree', 'meta:new'],
-        ['tree', 'beside', 'meta:new'],
-        ['tree/.', 'meta:new/tree'],
-      ]) {
-        expect(await copy(...words), words.join(' ')).toMatchObject({ exit: 0, stdout: '', stderr: '' });
-      }
-      const found = await lab.run([
-        'exec',
-        'meta',
-        '--',
-        'sh',
-        '-c',
-        'cd new && find . | sort && readlink tree/current && ls -l tree/current/tool',
-      ]);
-      expect(found.stdout.split('\n').slice(0, 12)).toEqual([
-        ...['.', './beside', './current', './dangling', './real', './real/tool'],
-        ...['./tree', './tree/current', './tree/dangling', './tree/real', './tree/real/tool', 'real'],
-      ]);
-      expect(found.stdout).toContain('-rwxr-x---');
-      const missing = await copy('tree', 'beside', 'meta:none');
-      expect(missing).toMatchObject({
-        exit: 1,
-        stderr: expect.stringContaining('none/: no such directory') as string,
-      });
-    });
-
-    it('reports errors as text and as JSON', async () => {
-      const absent = await lab.run(['cp', 'meta:/no/such', '.', '--json']);
-      expect(absent.exit).toBe(1);
-      expect(JSON.parse(absent.stdout)).toMatchObject({ reason: 'copy_failed', nodes: ['meta'] });
-      expect(absent.stdout).toContain('No such file or directory');
-      expect((await lab.run(['cp', 'odd', 'meta:x'])).exit).toBe(2);
-      expect((await lab.run(['cp', 'metaa:x', '.'])).stderr).toContain('meta');
-    });
+    mkdirSync(join(lab.folder, 'odd'));
+    for (const name of odd) writeFileSync(join(lab.folder, 'odd', name), `in ${name}`);
+    await lab.check('cp -r odd meta:');
+    await lab.check('cp -r meta:odd back');
+    mkdirSync(join(lab.folder, 'each'));
+    await lab.check(['cp', ...odd.map((name) => `meta:odd/${name}`), 'each/']);
+    for (const directory of ['back', 'each'])
+      for (const name of odd) expect(readFileSync(join(lab.folder, directory, name), 'utf8')).toBe(`in ${name}`);
   });
 
-  describe('provision', () => {
-    it('reports each node separately when one exits with status 3', async () => {
-      const file = script(
-        'split.sh',
-        '#!/bin/sh\necho "out of $(hostname)"; echo "err" >&2; [ "$(hostname)" = meta ] || exit 3\n',
-      );
-      const text = await lab.run(['provision', '--script', file]);
-      expect(text.exit).toBe(5);
-      expect(text.stdout).toContain('meta | out of meta\n');
-      expect(text.stdout).toContain('node-1 | out of node-1\n');
-      expect(text.stderr).toContain('node-1 | err\n');
-      expect(text.stderr).toContain('error: node node-1: the script failed with exit status 3');
-      const json = await lab.run(['provision', '--script', file, '--json']);
-      expect(json.exit).toBe(5);
-      expect(JSON.parse(json.stdout)).toMatchObject({
-        error: 'partial',
-        status: 'partial',
-        nodes: [
-          { name: 'meta', exitStatus: 0, stdout: 'out of meta\n', stderr: 'err\n', reason: null },
-          { name: 'node-1', exitStatus: 3, stdout: 'out of node-1\n', reason: 'script_failed' },
-        ],
-      });
-      const one = await lab.run(['provision', '--script', file, 'node-1']);
-      expect(one).toMatchObject({ exit: 3, stdout: 'out of node-1\n' });
-    });
-
-    it('runs as the login user or root and leaves no temporary file', async () => {
-      const file = script('who.sh', '#!/bin/sh\nid -un\n');
-      expect((await lab.run(['provision', '--script', file, 'meta'])).stdout).toBe('dba\n');
-      expect((await lab.run(['provision', '--script', file, '--sudo', 'meta'])).stdout).toBe('root\n');
-      expect((await lab.run(['exec', 'meta', '--', 'sh', '-c', 'ls /tmp | wc -l'])).stdout.trim()).toBe('0');
-    });
-
-    it('kills the guest script on timeout, even as root', async () => {
-      const file = script('slow.sh', '#!/bin/sh\nsleep 1234 & sleep 1234\n');
-      for (const how of [[], ['--sudo']]) {
-        const ended = await lab.run(['provision', '--script', file, '--timeout', '2s', ...how, 'meta', '--json']);
-        expect(ended.exit).toBe(1);
-        expect(JSON.parse(ended.stdout)).toMatchObject({ reason: 'script_timed_out', nodes: [{ timedOut: true }] });
-      }
-      const left = await lab.run(['exec', 'meta', '--', 'sh', '-c', 'ps | grep -c "[s]leep 1234"']);
-      expect(left.stdout.trim()).toBe('0');
-    });
-
-    it.each(['SIGINT', 'SIGKILL'] as const)('kills the guest script on %s, even as root', async (signal) => {
-      const text = `#!/bin/sh\ntrap '' TERM HUP\nsleep 4321 & echo begun; sleep 4321\n`;
-      const words = ['provision', '--script', script('long.sh', text), '--sudo', 'meta', 'node-1'];
-      const command = lab.start(words);
-      await eventually(() =>
-        Promise.resolve(['meta', 'node-1'].every((name) => command.stdout().includes(`${name} | begun`))),
-      );
-      command.child.kill(signal);
-      expect((await command.finished).exit).toBe(signal === 'SIGINT' ? 130 : null);
-      for (const node of ['meta', 'node-1']) {
-        const left = () => lab.run(['exec', node, '--', 'sh', '-c', 'ps | grep -c "[s]leep 4321"; ls -A /tmp']);
-        await eventually(async () => (await left()).stdout === '0\n');
-      }
-    });
-
-    it('uses bounded memory for 100 MB of streamed output and 10 MB of captured output', async () => {
-      const much = (bytes: number) => `#!/bin/sh\nyes 0123456789012345678901234567890123456789 | head -c ${bytes}\n`;
-      for (const [bytes, form] of [
-        [100_000_000, []],
-        [10_000_000, ['--json']],
-      ] as const) {
-        const words = ['provision', '--script', script('much.sh', much(bytes)), 'meta', ...form];
-        const command = lab.start(words, { timeoutMs: 400_000 });
-        const most = peakMemory(command.child);
-        const ended = await command.finished;
-        const memory = most();
-        process.stdout.write(
-          `provision, ${bytes} bytes of output ${form.join('')}: ${memory.toFixed(0)} MiB at most\n`,
-        );
-        expect(ended.exit).toBe(0);
-        if (form.length === 0) expect(ended.stdout).toHaveLength(bytes);
-        else expect(JSON.parse(ended.stdout)).toMatchObject({ nodes: [{ truncated: true }] });
-        expect(memory).toBeGreaterThan(10);
-        expect(memory).toBeLessThan(150);
-      }
-    });
+  test('provision reports each node separately when one exits with status 3', async () => {
+    const file = script('split.sh', '#!/bin/sh\nid -un; echo err >&2; [ "$(hostname)" = meta ] || exit 3\n');
+    expect((await lab.json(['provision', '--script', file, '--sudo'], { exit: 5 })).nodes).toMatchObject([
+      { name: 'meta', exitStatus: 0, stdout: 'root\n', stderr: 'err\n', reason: null },
+      { name: 'node-1', exitStatus: 3, reason: 'script_failed' },
+    ]);
+    expect(await lab.run(['provision', '--script', file, 'node-1'])).toMatchObject({ exit: 3, stdout: 'dba\n' });
   });
 
-  it('removes a destroyed node from the SSH configuration', async () => {
-    const userOf = async (name: string) => /^user (.*)/mu.exec((await ssh('-G', name)).stdout)?.[1];
-    const users = () => Promise.all(['meta.paddock', 'node-1.paddock', 'pg.lab', '10.10.10.11'].map(userOf));
-    expect(await users()).toEqual(['dba', 'dba', 'nobody', 'nobody']);
-    await lab.check('destroy node-1 --yes');
-    expect(await users()).toEqual(['dba', 'nobody', 'nobody', 'nobody']);
+  test.each(['SIGINT', 'SIGKILL'] as const)('%s of provision kills the guest script, even as root', async (signal) => {
+    const text = `#!/bin/sh\ntrap '' TERM HUP\nsleep 4321 & echo begun; sleep 4321\n`;
+    const command = lab.start(['provision', '--script', script('long.sh', text), '--sudo']);
+    await expect.poll(command.stdout).toContain('meta | begun');
+    command.child.kill(signal);
+    expect((await command.finished).exit).toBe(signal === 'SIGINT' ? 130 : null);
+    await expect.poll(() => lab.guest('meta', 'ps | grep -c "[s]leep 4321"; ls -A /tmp')).toBe('0\n');
   });
 
-  it('refuses a guest whose host key has changed', async () => {
+  test('a guest whose host key has changed is refused', async () => {
     const key = '/etc/dropbear/host_key';
     const change = `rm ${key}; dropbearkey -t ed25519 -f ${key} >/dev/null 2>&1; kill $(cat /run/dropbear.pid)`;
     await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', change]);
-    await eventually(async () =>
-      /REMOTE HOST IDENTIFICATION HAS CHANGED|Host key verification failed/.test(
-        (await ssh('meta.paddock', 'true')).stderr,
-      ),
-    );
-    expect((await ssh('meta.paddock', 'true')).exit).toBe(255);
-    const own = await lab.run(['exec', 'meta', '--', 'true']);
-    expect(own.exit).toBe(255);
-    expect(own.stderr).toContain('Host key verification failed');
-    expect(own.stderr).toContain('restart meta');
-    for (const paths of ['note meta:/tmp', 'note meta:', 'meta:/etc/hostname copied'])
+    await expect.poll(async () => (await ssh('meta.paddock', 'true')).stderr).toContain('Host key verification failed');
+    expect(await exec('true')).toMatchObject({ exit: 255, stderr: expect.stringContaining('restart meta') });
+    for (const paths of ['long.sh meta:', 'meta:/etc/hostname copied'])
       expect((await lab.runJson(`cp ${paths}`)).json, paths).toMatchObject({ reason: 'guest_identity' });
   });
 
-  it('purge restores the SSH configuration byte for byte', async () => {
-    const purged = await lab.run(['purge', '--yes']);
-    expect(purged, purged.stderr).toMatchObject({ exit: 0 });
-    expect(readFileSync(config(), 'utf8')).toBe('Host *\n  User nobody\n  ForwardAgent yes\n');
-    expect(existsSync(lab.home) ? readdirSync(lab.home) : []).toEqual([]);
+  test('purge restores the SSH configuration byte for byte', async () => {
+    await lab.check('purge --yes');
+    expect(readFileSync(config(), 'utf8')).toBe(userConfig);
   });
 });

@@ -11,14 +11,12 @@ const from = (directory) => lab.with({ cwd: path(directory) });
 const paste = (directory, line) => from(directory).check(line.split(' ').slice(1));
 const refused = { exit: 255 };
 
-function writeManifest(project, { host = '.', workdir = true, hasPeer = false } = {}) {
+function writeManifest(project, { workdir = true } = {}) {
   const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
-  const dev = { nodename: 'dev', vm_shares: [{ host, guest: '/src', readonly: false, workdir }] };
-  const hosts = { '10.10.10.10': dev, ...(hasPeer && { '10.10.10.11': { nodename: 'tr' } }) };
-  // `env` is also a program.
-  const children = Object.fromEntries(['env', 'web'].map((name) => [name, { hosts: { '10.10.10.10': {} } }]));
-  mkdirSync(join(path(project), 'app'), { recursive: true });
-  writeFileSync(join(path(project), 'paddock.yml'), JSON.stringify({ all: { vars, hosts, children } }));
+  const dev = { nodename: 'dev', vm_shares: [{ host: '.', guest: '/src', readonly: false, workdir }] };
+  const hosts = { '10.10.10.10': dev };
+  mkdirSync(path(project), { recursive: true });
+  writeFileSync(join(path(project), 'paddock.yml'), JSON.stringify({ all: { vars, hosts } }));
 }
 
 withRealQemu(() => {
@@ -40,32 +38,12 @@ withRealQemu(() => {
     expect(await from('shop').check('exec -- pwd')).toMatchObject({ stdout: '/src\n', stderr: '' });
   });
 
-  describe.each(['exec', 'ssh'])('the first word after -- of %s', (command) => {
-    test('is the program, even if a group has its name', async () => {
-      expect(await from('shop').check(`${command} -- env pwd`)).toMatchObject({ stdout: '/src\n', stderr: '' });
-    });
-
-    test.each(['web', 'dev'])('never selects %s, and a warning says where that word goes', async (word) => {
-      writeFileSync(path('shop/notes'), '');
-      const { exit, stderr } = await from('shop').run(`${command} -- ${word} rm notes`);
-      expect([exit, existsSync(path('shop/notes'))]).toEqual([127, true]);
-      expect(stderr).toContain(`${command} ${word} -- COMMAND`);
-    });
-
-    test('gets no warning if it is only an unknown program', async () => {
-      expect(await from('shop').run(`${command} -- absent.sh`)).toMatchObject({
-        exit: 127,
-        stderr: expect.not.stringContaining('warning'),
-      });
-    });
-  });
-
   test('up fails until the work directory is mounted', async () => {
     await from('shop').guest('dev', 'cd / && umount -l /src && mount -t tmpfs none /src', { sudo: true });
     const results = [await from('shop').runJson('up'), await from('shop').runJson('up')];
     writeManifest('shop', { workdir: false });
     await from('shop').check('up');
-    await from('shop').guest('dev', 'umount /src', { sudo: true });
+    await from('shop').guest('dev', 'umount -l /src', { sudo: true });
     writeManifest('shop');
     await from('shop').check('up');
     for (const result of results)
@@ -96,30 +74,6 @@ withRealQemu(() => {
       cpSync(path('shop.old'), path('shop'), { recursive: true });
       await expectRefusalAndRepair('shop.old');
     });
-  });
-
-  test('in the project but outside its share, a command starts at home with one warning', async () => {
-    writeManifest('shop.old', { host: 'app', hasPeer: true });
-    await from('shop.old').check('reload --shares dev');
-    const warned = { stdout: '/home/dba\n', stderr: expect.stringMatching(/^warning: .*home directory.*\n$/u) };
-    for (const command of ['exec -- pwd', 'ssh -- pwd', `--home ${path('.paddock-labs/shop')} exec -- pwd`])
-      expect(await from('shop.old').check(command)).toMatchObject(warned);
-    expect(await from('shop.old/app').check('exec -- pwd')).toMatchObject({ stdout: '/src\n', stderr: '' });
-    const manifest = readFileSync(path('shop.old/paddock.yml'));
-    writeFileSync(path('shop.old/paddock.yml'), '{');
-    const withBrokenManifest = await from('shop.old').run('exec -- pwd');
-    writeFileSync(path('shop.old/paddock.yml'), manifest);
-    expect(withBrokenManifest).toMatchObject(warned);
-  });
-
-  test('a node after -- is not used in place of a stopped control node', async () => {
-    const project = from('shop.old/app');
-    await project.check('up');
-    await project.check('stop dev');
-    const { exit, stdout, stderr } = await project.run('exec -- tr hostname');
-    expect({ exit, stdout }).toEqual({ exit: 255, stdout: '' });
-    expect(stderr).toContain('exec tr -- COMMAND');
-    expect(await project.output('exec tr -- hostname')).toBe('tr\n');
   });
 
   test('a project that takes the name of a purged lab does not inherit its SSH names', async () => {

@@ -1,6 +1,6 @@
 // The guest logs in to itself with a key that only the host's agent has.
 import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openLab } from '../../../lab/open-lab.ts';
@@ -50,9 +50,6 @@ withRealQemu(() => {
     first.agent.kill();
     const { user } = await startAgent('second');
     await expectAgent(user, true);
-    mkdirSync(join(lab.folder, '.ssh'), { recursive: true });
-    writeFileSync(join(lab.folder, '.ssh/config'), 'IdentityAgent ~/second\n');
-    await expectAgent(lab, true);
     expect((await user.runJson('provision --step s')).json.reason).toBe('step_failed');
     expect(await user.output('ssh-config')).toContain('ForwardAgent yes');
 

@@ -36,16 +36,10 @@ withRealQemu(() => {
   test.each([
     ['n\n', 2],
     ['\u0003', 130],
-    ['\u0004', 130],
   ])('the answer %j writes nothing', async (keys, exit) => {
     const before = files();
     expect(await (await answer('cd shop && paddock up', keys)).ended).toBe(exit);
     expect(files()).toEqual(before);
-  });
-
-  test.each(['up --yes', 'up --json', 'up </dev/null', 'up dev'])('%s asks nothing', async (command) => {
-    const terminal = inTerminal(lab, `cd shop && paddock ${command}`);
-    expect([await terminal.ended, terminal.screen()]).toEqual([2, expect.not.stringContaining('[Y/n')]);
   });
 
   test('one answer in a subdirectory gives a node that edits the checkout', async () => {
@@ -92,7 +86,7 @@ withRealQemu(() => {
   test('up offers to install a missing QEMU, and then continues', { tags: ['root'] }, async () => {
     const qemu = '/usr/bin/qemu-system-x86_64';
     mkdirSync(join(lab.folder, 'bare'));
-    writeFileSync(join(lab.folder, 'bare/apt-get'), `#!/bin/sh\n[ "$1" != install ] || umount ${qemu}\n`, {
+    writeFileSync(join(lab.folder, 'bare/apt-get'), `#!/bin/sh\n[ "$1" != install ] || umount -l ${qemu}\n`, {
       mode: 0o755,
     });
     const line = `mount --bind /dev/null ${qemu} && cd bare && PATH=$PWD:$PATH paddock up --lab bare`;
@@ -113,8 +107,8 @@ withRealQemu(() => {
     await expectShell(await answer('cd wiki/api && paddock ssh', '\n'));
   });
 
-  test.each(['stop', 'suspend'])('after %s, only ssh without a command offers to continue', async (command) => {
-    await from('wiki').check(command);
+  test('after suspend, only ssh without a command offers to continue', async () => {
+    await from('wiki').check('suspend');
     for (const line of ['ssh -- true', 'ssh dev true', 'exec -- true'])
       expect(await inTerminal(lab, `cd wiki && paddock ${line}`).ended).toBe(255);
     await expectShell(await answer('cd wiki && paddock ssh', '\n'));

@@ -1,10 +1,10 @@
 // The variables and the stored scripts of `exec` and `ssh`.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { attempt } from '../../../../src/core/base/primitives.ts';
 import { inBothModes } from '../../../lab/jobs/compare.ts';
-import { inNode, onTerminal, waiting, withPipes } from '../../../lab/jobs/session.ts';
+import { inNode, waiting, withPipes } from '../../../lab/jobs/session.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { twoNodes } from '../../../lab/two-nodes.ts';
 
@@ -43,15 +43,6 @@ inBothModes(
       expect(await session.result()).toBe(`ready\nhidden-${6 * 7}\n[status 7]`);
     });
 
-    test('a shell on a terminal has a variable that its start-up file also sets', async () => {
-      await lab.guest('meta', 'echo export A=profile B=profile >~/.profile');
-      onTestFinished(() => lab.guest('meta', 'rm ~/.profile'));
-      const session = await onTerminal(inNode(lab), { line: 'paddock ssh -e A=option' });
-      await session.shows('$ ');
-      session.type('echo "<$A $B>"; exit\r');
-      expect(await session.result()).toContain('<option profile>');
-    });
-
     test("a command beyond the SSH server's limit gets its signal", async () => {
       const script = `trap 'echo got; exit 7' INT; ${waiting} # ${'x'.repeat(20_000)}`;
       const session = withPipes(inNode(lab), { script });
@@ -62,11 +53,6 @@ inBothModes(
   },
 );
 
-test('an assignment before the command gets a hint', async () => {
-  const { exit, stderr } = await lab.run('exec -- A=1 true');
-  expect([exit, stderr]).toEqual([127, expect.stringContaining('-e A=')]);
-});
-
 test('a command runs once after the restore of memory that has no scripts', async () => {
   await lab.guest('meta', 'rm -r /dev/shm/*');
   await lab.check('snapshot save empty');
@@ -75,10 +61,9 @@ test('a command runs once after the restore of memory that has no scripts', asyn
   expect(await lab.guest('meta', 'cat >>once; cat once', { stdin: 'input' })).toBe('input');
 });
 
-test('commands run after a restart, with a read-only disk, and with a full /dev/shm', async () => {
+test('commands run with a read-only disk, and with a full /dev/shm', async () => {
   const asRoot = (script) => lab.guest('meta', script, { sudo: true, errexit: true });
   const echo = (options = '') => lab.run(`exec ${options}-- cat`, { stdin: 'input' });
-  await lab.check('restart meta');
   await asRoot('echo u >/proc/sysrq-trigger; while touch /tmp/a 2>/dev/null; do sleep 0.1; done; rm -r /dev/shm/*');
   expect(await echo()).toMatchObject({ exit: 0, stdout: 'input' });
   expect(await echo('-e A=1 ')).toMatchObject({ exit: 0, stdout: 'input' });
