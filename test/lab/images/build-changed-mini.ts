@@ -61,7 +61,7 @@ function recipeVersion(changes: readonly RecipeChange[]): string {
 }
 
 /** Returns the path of a mini image from a modified recipe. Building a missing or outdated image takes about a minute. */
-export function changedMiniImage(changes: readonly RecipeChange[], suite?: ChangedMini['suite']): string {
+function changedMiniImage(changes: readonly RecipeChange[], suite?: ChangedMini['suite']): string {
   const image = join(dirname(imageCache), 'stock', `${suite ?? 'mini'}-${recipeVersion(changes)}.qcow2`);
   if (existsSync(image)) return image;
   mkdirSync(dirname(image), { recursive: true });

@@ -11,7 +11,7 @@ const controlC = '\u0003';
 export const stubborn = `for name in INT TERM HUP; do trap "echo got $name" $name; done; ${waiting}`;
 
 /** Ends a command that ignores Ctrl-C, and returns the screen. */
-export async function interruptTwice(place: Place) {
+async function interruptTwice(place: Place) {
   const session = await onTerminal(place, { script: stubborn });
   await session.ready();
   session.type(controlC);

@@ -96,12 +96,6 @@ export async function openRemoteHosts({ packaged = false } = {}) {
           env: { PATH: '/usr/bin:/bin', HOME: homes.server },
         },
       ),
-    /** The command prefix that runs a program of the test on the server's network. */
-    enterServerNetwork: ['nsenter', '--target', String(server.pid), '--net'],
-    setServerResolver(address: string) {
-      fs.writeFileSync(join(folder, 'resolv.conf'), `nameserver ${address}\n`);
-      inSide(server, `mount --bind ${folder}/resolv.conf /etc/resolv.conf`);
-    },
     vms: () => vmProcesses(folder),
     workers: () => processesOf(server).filter(({ argv }) => argv.includes('remote-worker.cjs')),
     /** Ends every SSH connection, as a reset on the network does. */

@@ -21,7 +21,7 @@ export function createSharedDirectory({ folder, uid }: Lab): void {
   execFileSync('chown', ['-R', `${uid}:${uid}`, join(folder, 'src')]);
 }
 
-export const readBootId = 'cat /proc/sys/kernel/random/boot_id';
+const readBootId = 'cat /proc/sys/kernel/random/boot_id';
 
 export const bootId = (lab: Lab) => lab.guest('meta', readBootId);
 

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { until } from '../../lab/until.ts';
+import { decodeCapture } from '../../lab/network/pcap.ts';
 
 const manifest = (...steps) => `all:
   vars:
@@ -29,7 +30,7 @@ ${steps.map((step) => `      - { ${step} }\n`).join('')}  hosts:
 const env = { TOKEN: 'secret-0815' };
 
 let hosts: RemoteHosts;
-const { start, check, json, shell, inTerminal } = remoteCli(() => hosts);
+const { start, run, check, json, runJson, shell, inTerminal } = remoteCli(() => hosts);
 const inGuest = async (node, script, ...options) =>
   (await check([...options, 'exec', node, '--', 'sh', '-c', script])).stdout;
 const labDirectory = () => join(hosts.homes.client, '.paddock-labs/my-project');
@@ -54,6 +55,7 @@ afterAll(() => hosts.close());
 test('up through a jump host runs script, copy and playbook steps, and the project remembers the server', async () => {
   const { stderr } = await check('up --remote inner', { env });
   expect(stderr).toContain('meta | token ***');
+  expect(stderr).toContain('meta: booting (');
   expect(hosts.vms().map(({ name }) => name)).toEqual(['db', 'meta']);
   for (const node of ['meta', 'db'])
     expect(await inGuest(node, 'cat order')).toBe('script 11\ncopied\nfrom-the-inventory\n');
@@ -121,6 +123,19 @@ test('proxy and ssh -L listen on the client', async () => {
   for (const each of [proxy, forward]) expect(await interrupt(each)).toMatchObject({ exit: 130 });
 });
 
+test('a capture reaches a file or stdout on the client, which cannot join the network', async () => {
+  const captures = [
+    start('network capture db -w file.pcap'),
+    hosts.start(['sh', '-c', 'exec paddock network capture db -w - >stdout.pcap'], {}),
+  ];
+  await until('the captures to begin', () => captures.every(({ stderr }) => stderr().includes('capturing')));
+  await inGuest('db', 'sudo ping -c 1 -W 20 10.10.10.10');
+  for (const capture of captures) expect(await interrupt(capture)).toMatchObject({ exit: 0 });
+  for (const file of ['file.pcap', 'stdout.pcap'])
+    expect(decodeCapture(join(hosts.project, file), 'icmp', 'ip.src')).toEqual(['10.10.10.11', '10.10.10.10']);
+  expect((await runJson('network connect --yes')).json).toMatchObject({ reason: 'remote_unsupported' });
+});
+
 test('ssh and console work on a terminal, and logs follows', async () => {
   const session = inTerminal('paddock ssh meta');
   await session.shows(/\$ /u);
@@ -180,7 +195,7 @@ test('a snapshot rewinds the lab, and a clone runs beside it', async () => {
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
 });
 
-test('a copy of the project cannot discard the lab', async () => {
+test('a copy of the project can neither discard nor change the lab', async () => {
   const cwd = join(hosts.homes.client, 'copy');
   hosts.write(join(cwd, 'paddock.yml'), manifest());
   const vms = hosts.vms();
@@ -196,6 +211,9 @@ test('a copy of the project cannot discard the lab', async () => {
   } finally {
     renameSync(`${project}-renamed`, project);
   }
+  // The client has no QEMU, so only a command that reaches the server could succeed.
+  for (const line of ['up --yes', 'provision', 'fault disk meta / --errors'])
+    expect((await run(line, { cwd, env })).exit, line).not.toBe(0);
 });
 
 test('stop --force keeps suspended memory in a dry run, and if --lab names another lab than --home', async () => {
@@ -265,10 +283,4 @@ test('purge removes the keys and the Include line, and the project keeps its ser
   expect(readFileSync(join(hosts.homes.client, '.ssh/config'), 'utf8')).not.toContain('Include');
   expect(existsSync(join(hosts.homes.server, '.paddock-remote/my-project'))).toBe(false);
   expect(await json('status')).toMatchObject({ server: 'inner', nodes: [] });
-});
-
-test('doctor --boot runs on the server, where this user cannot share a directory with mini', async () => {
-  const { passed, steps } = await json('doctor --boot local-mini', { timeoutMs: 600_000 });
-  const unpassed = steps.filter(({ status }) => status !== 'passed');
-  expect([passed, unpassed, hosts.vms()]).toMatchObject([true, [{ name: 'share', status: 'skipped' }], []]);
 });

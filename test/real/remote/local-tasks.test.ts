@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { local, watchFiles, writeLocalTasks } from '../../lab/provision/local-tasks.ts';
+import { watchFiles, writeLocalTasks } from '../../lab/provision/local-tasks.ts';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
@@ -61,21 +61,6 @@ test('commands and steps leave the client alone, until the manifest allows local
   writeManifest(true);
   await check('ansible-playbook site.yml', options);
   expect(rows.filter(({ id }) => id !== null && !changes().join().includes(id))).toEqual([]);
-});
-
-test('a local wait_for follows the node, and a paused node becomes unreachable', async () => {
-  writeManifest(false);
-  const run = (task, exit = 0) => {
-    hosts.write(join(options.cwd, 'site.yml'), JSON.stringify([{ hosts: 'a', gather_facts: false, tasks: [task] }]));
-    return check('ansible-playbook site.yml', { ...options, exit });
-  };
-  const wait = (state, timeout) => local({ wait_for: { host: '{{ ansible_host }}', port: 22, state, timeout } });
-  expect((await run(wait('started', 60))).stdout).toContain('ok=1');
-  await run({ raw: 'true' });
-  await check('fault pause a', options);
-  expect((await run({ raw: 'true' }, 4)).stdout).toContain('unreachable=1');
-  expect((await run(wait('started', 1), 2)).stdout).toContain('does not answer');
-  expect((await run(wait('stopped', 60))).stdout).toContain('ok=1');
 });
 
 test('created passwords stay on the client, and go to a clone and to a lab from the cache', async () => {

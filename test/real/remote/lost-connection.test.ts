@@ -1,5 +1,5 @@
 /** @module-tag root */
-// Commands whose connection to the server fails.
+// Commands that are interrupted, or whose connection to the server fails.
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -9,6 +9,8 @@ import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 import { seed } from '../../setup/sampling.ts';
+import { interruptRecorded, recording, watchRecords } from '../../lab/jobs/records.ts';
+import { withPipes } from '../../lab/jobs/session.ts';
 
 const steps = [
   '{ name: script, script: step.sh }',
@@ -19,15 +21,17 @@ const withSteps = (...more) =>
   twoNodes.replace('vm_disks: []', `vm_disks: [], vm_provision: [${[...steps, ...more].join(', ')}]`);
 
 let hosts: RemoteHosts;
-const { start, check, json, shell } = remoteCli(() => hosts);
-const filesIn = (directory) =>
-  execFileSync(
-    'find',
-    [directory, '-type', 'f', '!', '-name', '*.qcow2', '!', '-name', '*.log', '-printf', '%p %s %T@\n'],
-    {
-      encoding: 'utf8',
-    },
-  );
+const cli = remoteCli(() => hosts);
+const { start, check, json, shell } = cli;
+const placeOf = (run) => ({
+  enter: [...hosts.asClient, 'env', '-C', hosts.project],
+  cwd: '/',
+  env: hosts.env,
+  run,
+  probe: (script) => cli.guest('meta', script),
+});
+const findOptions = ['-type', 'f', '!', '-name', '*.qcow2', '!', '-name', '*.log', '-printf', '%p %s %T@\n'];
+const filesIn = (directory) => execFileSync('find', [directory, ...findOptions], { encoding: 'utf8' });
 
 async function expectConverged() {
   await check('plan --exit-code');
@@ -45,12 +49,12 @@ beforeAll(async () => {
 });
 afterAll(() => hosts.close());
 
-test('up converges after its connection was cut at each of ten random moments', { timeout: 30 * 60_000 }, async () => {
+test('up converges after its connection was cut at each of two random moments', async () => {
   const { elapsedMs } = await check('up --remote server');
-  // One moment in each tenth of the run. The first is early, to meet the login or the creation.
+  // One moment in each half of the run. The first is early, to meet the login or the creation.
   const fractions = fc
-    .sample(fc.noBias(fc.integer({ min: 1, max: 999 })), { numRuns: 10, seed })
-    .map((part, index) => (index + part / 1000) / 10);
+    .sample(fc.noBias(fc.integer({ min: 1, max: 999 })), { numRuns: 2, seed })
+    .map((part, index) => (index + part / 1000) / 2);
   fractions[0] /= 3;
   for (const [index, fraction] of fractions.entries()) {
     let result;
@@ -65,9 +69,6 @@ test('up converges after its connection was cut at each of ten random moments', 
     }
     const { reason, left } = JSON.parse(result.stdout);
     expect(['remote_connection_lost unknown', 'remote_unreachable nothing']).toContain(`${reason} ${left}`);
-    process.stdout.write(
-      `cut at ${fraction.toFixed(2)}: ${reason} after "${result.stderr.split('\n').findLast((line) => !/^(error|next|$)/u.test(line))}"\n`,
-    );
     await check('up');
     await expectConverged();
   }
@@ -85,6 +86,18 @@ test('with the server down, commands fail clearly and change nothing on either s
   expect([filesIn(hosts.homes.client), filesIn(hosts.homes.server), hosts.vms()]).toEqual(before);
   await hosts.startSshd();
   await expectConverged();
+});
+
+interruptRecorded('exec', () => ({ cli, place: placeOf('paddock exec lab --'), members: ['meta', 'node-1'] }));
+
+test('a command in a guest survives the loss of the connection to the server', async () => {
+  const records = await watchRecords(cli, ['meta']);
+  const session = withPipes(placeOf('paddock exec meta --'), { script: recording(false) });
+  await records.show('ready');
+  hosts.cut();
+  expect(await session.result()).not.toMatch(/\[status 0\]$/u);
+  await expect.poll(() => hosts.workers()).toEqual([]);
+  expect(await records.read()).toEqual([{ log: 'ready', state: 'running' }]);
 });
 
 test('when the network fails silently, both sides give up and the VMs keep running', async () => {

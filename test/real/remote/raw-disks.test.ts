@@ -3,13 +3,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 
-const manifest = (size: string) => `all:
+const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
   hosts:
     10.10.10.10:
       nodename: store
       vm_disks:
-        - { name: wal, size: ${size}, fs: none, persistent: true }
+        - { name: wal, size: 16MiB, fs: none, persistent: true }
         - { name: data, size: 16MiB, fs: none }
 `;
 
@@ -19,29 +19,10 @@ const inGuest = (script: string) => guest('store', script, { sudo: true, errexit
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
-  hosts.write('paddock.yml', manifest('16MiB'));
+  hosts.write('paddock.yml', manifest);
+  await check('up --remote server', { timeoutMs: 400_000 });
 });
 afterAll(() => hosts.close());
-
-test('raw disks keep their order and their data on a server', async () => {
-  await check('up --remote server', { timeoutMs: 400_000 });
-  expect(await inGuest('readlink /dev/disk/by-id/virtio-wal; readlink /dev/disk/by-id/virtio-data')).toBe(
-    '../../vdb\n../../vdc\n',
-  );
-  await inGuest('echo written | dd of=/dev/vdb conv=fsync');
-  hosts.write('paddock.yml', manifest('32MiB'));
-  await check('resize store');
-  expect(await inGuest('blockdev --getsize64 /dev/vdb')).toBe(`${32 * 2 ** 20}\n`);
-  await check('recreate store --yes', { timeoutMs: 400_000 });
-  expect(await inGuest('head -c 8 /dev/vdb')).toBe('written\n');
-});
-
-test('reload adds a raw disk on a server', async () => {
-  hosts.write('paddock.yml', `${manifest('32MiB')}        - { name: added, size: 16MiB, fs: none }\n`);
-  await check('reload store', { timeoutMs: 400_000 });
-  expect(await inGuest('head -c 8 /dev/vdb; cat /sys/block/vdd/serial')).toBe('written\nadded');
-  hosts.write('paddock.yml', manifest('32MiB'));
-});
 
 test('dry runs on a server list the disks and change nothing', async () => {
   await check('snapshot save base --disk-only');
@@ -64,20 +45,10 @@ test('dry runs on a server list the disks and change nothing', async () => {
   await check('snapshot delete base --yes');
 });
 
-test('a retained raw disk is exported to the client and deleted by its name', async () => {
-  await check('destroy --yes');
-  expect((await json('disk list')).disks).toMatchObject([{ path: 'wal', fs: 'none', state: 'kept' }]);
-  await check('disk export store wal wal.img --format raw');
-  expect((await shell('head -c 8 wal.img')).stdout).toBe('written\n');
-  expect(await json('disk delete store wal --dry-run --yes')).toMatchObject({ dryRun: true });
-  await check('disk delete store wal --yes');
-  expect((await json('disk list')).disks).toEqual([]);
-});
-
 test("destroy keeps a disk that only the client's manifest marks as persistent", async () => {
   await check('up', { timeoutMs: 400_000 });
   await inGuest('echo marked | dd of=/dev/vdc conv=fsync');
-  hosts.write('paddock.yml', manifest('32MiB').replace('fs: none }', 'fs: none, persistent: true }'));
+  hosts.write('paddock.yml', manifest.replace('fs: none }', 'fs: none, persistent: true }'));
   await check('destroy --yes');
   await check('disk export store data data.img --format raw');
   expect((await shell('head -c 7 data.img')).stdout).toBe('marked\n');

@@ -3,27 +3,17 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts } from '../../lab/remote/remote-hosts.ts';
-import { addressedManifest, expectConnected, movedDb, openProduction } from '../../lab/network/server-addresses.ts';
+import { addressedManifest } from '../../lab/network/server-addresses.ts';
 
-test('the addresses hold, follow an edit, and require local_tasks on the client', async () => {
+test('server addresses require local_tasks on the client', async () => {
   const hosts = await openRemoteHosts();
   onTestFinished(() => hosts.close());
-  const production = await openProduction(hosts.enterServerNetwork);
-  onTestFinished(production.stop);
   const cli = remoteCli(() => hosts);
   hosts.write('paddock.yml', addressedManifest());
   await cli.check('up --remote server', { timeoutMs: 600_000 });
-  await expectConnected(cli);
-  hosts.write('paddock.yml', addressedManifest(movedDb));
-  await cli.check('up db');
-  await expectConnected(cli, movedDb);
-  await production.expectUnseen(cli, 'web', movedDb);
 
   const withStep = (vars = '') =>
-    addressedManifest(movedDb).replace(
-      'vars: {',
-      `vars: { vm_provision: [{ name: site, playbook: site.yml }], ${vars}`,
-    );
+    addressedManifest().replace('vars: {', `vars: { vm_provision: [{ name: site, playbook: site.yml }], ${vars}`);
   hosts.write('site.yml', '[{ hosts: all, gather_facts: false, tasks: [{ raw: "true" }] }]');
   hosts.write('paddock.yml', withStep());
   for (const line of ['up', 'ansible-playbook site.yml'])

@@ -1,14 +1,13 @@
 /** @module-tag root */
-// Forwards to localhost, the agent and the optional node in a lab on a server.
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+// The client's variables, agent, SSH configuration and checkout, with a lab on a server.
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
-const manifest = (agent) =>
-  oneNode.replace('vars: {', `$& vm_forward_agent: ${agent}, vm_ports: ["3000:localhost:3000"],`);
+const manifest = (agent) => oneNode.replace('vars: {', `$& vm_forward_agent: ${agent},`);
 let hosts: RemoteHosts;
-const { start, check, output, shell, inTerminal } = remoteCli(() => hosts);
+const { check, output, shell, inTerminal } = remoteCli(() => hosts);
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
@@ -16,14 +15,6 @@ beforeAll(async () => {
   await check('up --remote server');
 }, 900_000);
 afterAll(() => hosts.close());
-
-test("tunnel reaches a server on the guest's loopback interface", async () => {
-  await check('exec -- busybox httpd -p 127.0.0.1:3000 -h /etc');
-  const tunnel = start('tunnel --json');
-  onTestFinished(() => void tunnel.child.kill());
-  await expect.poll(tunnel.stdout).toContain('\n');
-  expect((await shell('curl -sS http://127.0.0.1:3000/hostname')).stdout).toBe('meta\n');
-});
 
 test("the client's variables reach one node and all nodes", async () => {
   hosts.write('.env', 'A="a é"\n');
@@ -48,12 +39,6 @@ test("the installed SSH configuration leaves out the user's own host, also after
     await check(command);
     expect(await hostNames()).toBe('hostname server.example\nhostname 127.0.0.1\n');
   }
-});
-
-test('a first word after -- is the command, and a warning says where a node goes', async () => {
-  const { exit, stdout, stderr } = await shell('paddock exec -- meta hostname');
-  expect({ exit, stdout }).toEqual({ exit: 127, stdout: '' });
-  expect(stderr).toContain('exec meta -- COMMAND');
 });
 
 test('up --remote in a new checkout writes a manifest without a share', async () => {

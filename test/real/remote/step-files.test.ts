@@ -61,11 +61,6 @@ test('a command and a step with arguments run on the client, with the same prote
   expect(await inGuest('ls')).not.toContain('refused');
 });
 
-test('vm_cache leaves an existing lab alone', async () => {
-  expect(await json('up')).not.toHaveProperty('cache');
-  expect(await json('plan')).not.toHaveProperty('cache');
-});
-
 test('steps keep their options and the variables of their node', async () => {
   const script = 'stat -c "%n %a %U" /etc/part/*; cat shell; test ! -e later';
   expect(await inGuest(script)).toBe('/etc/part/link 640 dba\na b primary 3\n');

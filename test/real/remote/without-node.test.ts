@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
 import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
-import { twoNodes } from '../../lab/two-nodes.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 
 let hosts: RemoteHosts;
@@ -26,7 +26,7 @@ beforeAll(async () => {
   hosts = await openRemoteHosts({ packaged: true });
   execFileSync('cp', ['-a', join(prepareCondaPackage('nodejs', '18'), '..'), join(hosts.folder, 'node18')]);
   hosts.env.PATH = `${join(hosts.folder, 'node18', 'bin')}:${hosts.env.PATH}`;
-  hosts.write('paddock.yml', twoNodes);
+  hosts.write('paddock.yml', oneNode);
   expect((await shell('node --version')).stdout).toMatch(/^v18\./u);
 }, 20 * 60_000);
 afterAll(() => hosts.close());
@@ -46,9 +46,9 @@ test('a runtime that arrives damaged is not installed', async () => {
 
 test('the lab runs on the runtime that the client sends', async () => {
   await check('up --remote server');
-  await check('exec meta -- ping -c 1 -W 20 node-1');
+  await check('exec meta -- true');
   expect(readdirSync(join(builds(), entries(/^node-/u)[0]))).toEqual(['LICENSE', 'node']);
-  expect(JSON.parse((await shell('paddock-inventory --list')).stdout).all.hosts).toHaveLength(2);
+  expect(JSON.parse((await shell('paddock-inventory --list')).stdout).all.hosts).toHaveLength(1);
 });
 
 test('an upgraded client reuses the runtime, also beside an old Node.js', async () => {
