@@ -6,7 +6,6 @@ import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { paddock as library } from '../../../contract/library/built-library.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
-import { until } from '../../../lab/until.ts';
 
 const timeout = 600_000;
 const restore = ['snapshot', 'restore', 's', '--yes'];
