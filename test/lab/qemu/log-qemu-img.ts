@@ -8,12 +8,8 @@ export interface LoggedQemuImg {
   readonly env: { readonly PATH: string };
   /** The qemu-img subcommands run so far. */
   readonly verbs: () => readonly string[];
-  /**
-   * Makes the next `resize` write the file `stopped`, before or after its work, and block until it is killed. Null
-   * restores normal behavior.
-   */
-  readonly stopAt: (when: 'before' | 'after' | null) => void;
-  readonly stopped: string;
+  /** Ends the effect of `slowDown`. */
+  readonly speedUp: () => void;
   /** Delays each image write from the next `resize` on. */
   readonly slowDown: () => void;
   /** The number of writes that the slowed process has begun, and its pid after the first write. */
@@ -28,17 +24,13 @@ export function logQemuImg(lab: Lab): LoggedQemuImg {
   const folder = join(lab.folder, 'tools');
   mkdirSync(folder);
   const real = execFileSync('sh', ['-c', 'command -v qemu-img'], { encoding: 'utf8' }).trim();
-  const [log, told, stopped, trace] = ['log', 'told', 'stopped', 'trace'].map((name) => join(folder, name));
-  if (log === undefined || told === undefined || stopped === undefined || trace === undefined)
-    throw new Error('no names');
+  const [log, told, trace] = ['log', 'told', 'trace'].map((name) => join(folder, name));
   writeFileSync(log, '');
   writeFileSync(told, '');
   const script = `#!/bin/sh
 echo "$1" >>'${log}'
 [ "$1" = resize ] || exec '${real}' "$@"
 case $(cat '${told}') in
-  before) echo $$ >'${stopped}'; exec sleep 600 ;;
-  after) '${real}' "$@"; echo $$ >'${stopped}'; exec sleep 600 ;;
   slow) exec strace -f -qq -o '${trace}' -e trace=pwrite64 \\
     -e inject=pwrite64:delay_exit=${microsecondsForEachWrite} '${real}' "$@" ;;
 esac
@@ -51,10 +43,7 @@ exec '${real}' "$@"
       readFileSync(log, 'utf8')
         .split('\n')
         .filter((verb) => verb !== ''),
-    stopAt: (when) => {
-      writeFileSync(told, when ?? '');
-    },
-    stopped,
+    speedUp: () => writeFileSync(told, ''),
     slowDown: () => {
       rmSync(trace, { force: true });
       writeFileSync(told, 'slow');

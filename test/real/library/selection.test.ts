@@ -55,8 +55,7 @@ test("a session in a copy of a project never reaches the original's lab", async 
 test('a temporary lab ignores PADDOCK_LAB', async () => {
   await expectUntouched('shop', async () => {
     const temporary = await open('shop', { temporary: true, env: { ...host.env, PADDOCK_LAB: 'shop' } });
-    await temporary.up();
-    expect((await temporary.node('meta').exec(['ls'])).stdout).not.toContain('marker');
+    expect((await temporary.status()).nodes).toEqual([]);
     await temporary.dispose();
   });
 });

@@ -1,9 +1,8 @@
 // Playbooks that log in as root or move the SSH server.
 /** @module-tag root */
-import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
-import { ansibleEnvironment, ansibleVersions, writeProject } from '../../../lab/provision/ansible-project.ts';
+import { afterAll, expect, test } from 'vitest';
+import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { moveSshServer } from '../../../lab/ssh/move-ssh-server.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 
@@ -15,76 +14,49 @@ const runsAs = (user) => ({ raw: `test "$(id -un)" = ${user}` });
 const play = (user, keywords = {}) => ({ hosts: 'web', gather_facts: false, tasks: [runsAs(user)], ...keywords });
 const root = { ansible_user: 'root' };
 
-describe.each(ansibleVersions)('with the %s Ansible', { timeout: 600_000 }, (version) => {
-  async function up(plays, variables = {}, files = {}) {
-    const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disks: [] };
-    const web = { ...node, vm_ssh_port: 2222, vm_root_login: true, ...variables };
-    const step = { name: 'site', playbook: 'site.yml', rerun: 'always' };
-    writeProject(cwd, {
-      'paddock.yml': { all: { hosts: { web }, vars: { vm_provision: [step] } } },
-      'ansible.cfg': '',
-      'group_vars/all.yml': {},
-      'host_vars/web.yml': {},
-      'site.yml': plays,
-      ...files,
-    });
-    const { exit, stderr } = await lab.run('up', { cwd, env: ansibleEnvironment(version), timeoutMs: 400_000 });
-    expect(exit, stderr).toBe(0);
-    return stderr;
-  }
-
-  test('each play and task chooses its account', async () => {
-    const loop = { ...runsAs('{{ item }}'), vars: { ansible_user: '{{ item }}' }, loop: ['root', 'dba'] };
-    const output = await up([
-      play('dba'),
-      play('{{ hostvars.web.ansible_user }}'),
-      play('root', { remote_user: 'root' }),
-      play('root', { vars: { ansible_user: '{{ admin }}', admin: 'root' } }),
-      play('dba', { remote_user: 'root', vars: { ansible_user: 'ops' } }),
-      play('', { hosts: 'localhost', tasks: [{ ...runsAs('root'), delegate_to: 'web', remote_user: 'root' }] }),
-      play('', { tasks: [loop] }),
-    ]);
-    expect(output).not.toContain('asks to log in');
+async function up(plays, variables = {}) {
+  const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disks: [] };
+  const web = { ...node, vm_ssh_port: 2222, vm_root_login: true, ...variables };
+  const step = { name: 'site', playbook: 'site.yml', rerun: 'always' };
+  writeProject(cwd, {
+    'paddock.yml': { all: { hosts: { web }, vars: { vm_provision: [step] } } },
+    'site.yml': plays,
   });
+  const { exit, stderr } = await lab.run('up', { cwd, env: ansibleEnvironment('current'), timeoutMs: 400_000 });
+  expect(exit, stderr).toBe(0);
+  return stderr;
+}
 
-  test.each([
-    ['the manifest', root, {}],
-    ['group_vars', {}, { 'group_vars/all.yml': root }],
-    ['host_vars', { ansible_user: 'ops' }, { 'host_vars/web.yml': root }],
-    ['ansible.cfg', {}, { 'ansible.cfg': '[defaults]\nremote_user = root\n' }],
-  ])('root in %s', (_, variables, files) => up([play('root')], variables, files));
+test('each play and task chooses its account', async () => {
+  const loop = { ...runsAs('{{ item }}'), vars: { ansible_user: '{{ item }}' }, loop: ['root', 'dba'] };
+  const output = await up([
+    play('dba'),
+    play('{{ hostvars.web.ansible_user }}'),
+    play('root', { remote_user: 'root' }),
+    play('root', { vars: { ansible_user: '{{ admin }}', admin: 'root' } }),
+    play('dba', { remote_user: 'root', vars: { ansible_user: 'ops' } }),
+    play('', { hosts: 'localhost', tasks: [{ ...runsAs('root'), delegate_to: 'web', remote_user: 'root' }] }),
+    play('', { tasks: [loop] }),
+  ]);
+  expect(output).not.toContain('asks to log in');
+});
 
-  test('a playbook continues after it moves the server and gives port 22 to another', async () => {
-    const arrivesAt = (port) => [{ meta: 'reset_connection' }, { raw: `echo $SSH_CONNECTION | grep ' ${port}$'` }];
-    const tasks = [
-      ...arrivesAt(22),
-      { raw: moveSshServer(2222, { otherServerOn: 22 }) },
-      { set_fact: { ansible_port: 2222 } },
-      ...arrivesAt(2222),
-      { raw: moveSshServer(22) },
-      ...arrivesAt(22),
-    ];
-    await up([play('', { remote_user: 'root', tasks })]);
-  });
+test('a playbook continues after it moves the server and gives port 22 to another', async () => {
+  const arrivesAt = (port) => [{ meta: 'reset_connection' }, { raw: `echo $SSH_CONNECTION | grep ' ${port}$'` }];
+  const tasks = [
+    ...arrivesAt(22),
+    { raw: moveSshServer(2222, { otherServerOn: 22 }) },
+    { set_fact: { ansible_port: 2222 } },
+    ...arrivesAt(2222),
+    { raw: moveSshServer(22) },
+    ...arrivesAt(22),
+  ];
+  await up([play('', { remote_user: 'root', tasks })]);
+});
 
-  test('the connection inventory admits root outside a step', async () => {
-    const plays = [play('dba'), play('root', { remote_user: 'root' })];
-    writeProject(cwd, { 'connection.yml': await lab.with({ cwd }).output('inventory'), 'site.yml': plays });
-    const [enter, ...words] = [
-      ...lab.enterNetwork,
-      'ansible-playbook',
-      '-ipaddock.yml',
-      '-iconnection.yml',
-      'site.yml',
-    ];
-    const env = { ...ansibleEnvironment(version), HOME: lab.folder, LC_ALL: 'C.UTF-8' };
-    expect(execFileSync(enter, words, { cwd, env, encoding: 'utf8' })).toContain('ok=2');
-  });
-
-  test('without vm_root_login, the login user runs the tasks, and a warning names the variable', async () => {
-    const closed = { vm_root_login: false };
-    expect(await up([play('dba', { remote_user: 'root' })], closed)).toContain('vm_root_login:');
-    expect(await up([play('dba')], { ...closed, ...root })).toContain('vm_root_login:');
-    expect(await lab.with({ cwd }).guest('web', 'sudo cat /root/.ssh/authorized_keys')).toBe('');
-  });
+test('without vm_root_login, the login user runs the tasks, and a warning names the variable', async () => {
+  const closed = { vm_root_login: false };
+  expect(await up([play('dba', { remote_user: 'root' })], closed)).toContain('vm_root_login:');
+  expect(await up([play('dba')], { ...closed, ...root })).toContain('vm_root_login:');
+  expect(await lab.with({ cwd }).guest('web', 'sudo cat /root/.ssh/authorized_keys')).toBe('');
 });

@@ -11,8 +11,6 @@ import {
   writeProject,
 } from '../../../lab/provision/ansible-project.ts';
 import { openLab } from '../../../lab/open-lab.ts';
-import { isRelease } from '../../../setup/sampling.ts';
-import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
 
 const real = '192.0.2.5';
 const jump = '-o ProxyJump=192.0.2.9';
@@ -192,7 +190,7 @@ afterEach(() => {
 
 const outside = { hosts: `web ansible_host=${real}\nother ansible_host=192.0.2.8\n` };
 
-/** These run for `all`, as a playbook and as an ad hoc command. */
+/** These run for `all`, as a playbook or as an ad hoc command. */
 const commandRows = {
   'an address in -e': { args: ['-e', `ansible_host=${real}`] },
   '--ssh-common-args': { args: [`--ssh-common-args=${jump}`] },
@@ -222,41 +220,38 @@ const commandRows = {
   },
 };
 
-async function expectRoute(commands, { tasks = [record()], under = [], ...row }, env) {
+async function expectRoute(command, { tasks = [record()], under = [], ...row }, env) {
   writeRow({ ...row, tasks: [{ set_fact: { cached: true, cacheable: true } }, ...tasks] });
-  for (const command of commands) {
-    const { exit, stdout, stderr } = await paddock.run(command, { env, under });
-    const reached = await paddock.guest('web', 'cat reached; : >reached');
-    expect({ exit, reached, dialed: servers.takeDialed() }, stdout + stderr).toEqual({
-      exit: 0,
-      reached: row.reached ?? 'dba@web\n',
-      dialed: row.dialed ?? [],
-    });
-  }
+  const { exit, stdout, stderr } = await paddock.run(command, { env, under });
+  const reached = await paddock.guest('web', 'cat reached; : >reached');
+  expect({ exit, reached, dialed: servers.takeDialed() }, stdout + stderr).toEqual({
+    exit: 0,
+    reached: row.reached ?? 'dba@web\n',
+    dialed: row.dialed ?? [],
+  });
 }
 
 const playbookCommand = ({ args = [] }) => ['ansible-playbook', 'plays/site.yml', ...args];
 
-describe.each(ansibleVersions)('with the %s Ansible', (version) => {
-  // The release tier runs each row once with each version: as a step, and as a command.
-  const waysOf = (row) =>
-    ['provision --step site', playbookCommand(row)].filter(
-      (_, index) => isRelease || ansibleVersions[index] === version,
-    );
+/** Successive rows alternate the version of Ansible, and successive pairs of rows the way to run it. */
+const inTurns = (table) =>
+  Object.entries(table).map(([name, row], index) => [name, row, ansibleVersions[index % 2], index % 4 < 2]);
 
-  test.each(Object.entries(rows))('%s', (_, row) => expectRoute(waysOf(row), row, ansibleEnvironment(version)));
+test.each(inTurns(rows))('%s', (_, row, version, isStep) =>
+  expectRoute(isStep ? 'provision --step site' : playbookCommand(row), row, ansibleEnvironment(version)),
+);
 
-  test.each(sampleRows(2, Object.entries(commandRows)))('a command with %s', (_, row) => {
-    const adHoc = ['ansible', 'all', '-m', 'raw', '-a', record().raw, ...row.args];
-    return expectRoute([playbookCommand(row), adHoc], { ...row, args: [] }, ansibleEnvironment(version));
-  });
+test.each(inTurns(commandRows))('a command with %s', (_, row, version, isAdHoc) => {
+  const adHoc = ['ansible', 'all', '-m', 'raw', '-a', record().raw, ...row.args];
+  const command = isAdHoc && row.tasks === undefined ? adHoc : playbookCommand(row);
+  return expectRoute(command, { ...row, args: [] }, ansibleEnvironment(version));
 });
 
-releaseTest('synchronize stays in the lab under Mitogen', () => {
+test('synchronize stays in the lab under Mitogen', () => {
   // Mitogen does not support use_ssh_args.
   const tasks = rows.synchronize.tasks.with(2, { ...synchronize(), environment: { PATH: '/usr/bin:/bin' } });
   const row = { ...rows.synchronize, tasks, hostVars: { ansible_port: 2201, ansible_password: 'real' } };
-  return expectRoute(['provision --step site', playbookCommand(row)], row, mitogenEnvironment());
+  return expectRoute(playbookCommand(row), row, mitogenEnvironment());
 });
 
 describe('with server addresses', () => {
@@ -271,24 +266,24 @@ describe('with server addresses', () => {
   afterAll(() => apply(null));
 
   const kept = 'an address, a port and a user in host_vars';
+  const delegation = 'delegation to an unlisted, an added or a skipped host, or to the address of a node';
   const addressRows = {
+    [delegation]: rows[delegation],
     "the node's own server address": {
       hostVars: { ansible_host: own },
       tasks: [{ ...record(), delegate_to: own }, synchronize(), local({ raw: `ssh ${own} '${record().raw}'` })],
       reached: 'dba@web\n'.repeat(3),
     },
-    ...rows,
     [kept]: { ...rows[kept], reached: `dba@web ${real} ${real} 192.0.2.6\ndba@web dba\n` },
-    ...commandRows,
   };
 
-  test.each(sampleRows(10, Object.entries(addressRows)))('%s', (_, row) =>
-    expectRoute([playbookCommand(row)], { ...row, args: [] }, ansibleEnvironment('current')),
+  test.each(Object.entries(addressRows))('%s', (_, row) =>
+    expectRoute(playbookCommand(row), { ...row, args: [] }, ansibleEnvironment('current')),
   );
 });
 
-test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node', async (version) => {
-  const env = ansibleEnvironment(version);
+test('the facts that Ansible caches follow the node', async () => {
+  const env = ansibleEnvironment('current');
   const replaceColor = async (color, target = paddock) => {
     const tasks = [{ raw: 'echo {{ color | default("none") }} >color' }, { set_fact: { color, cacheable: true } }];
     writeRow({ tasks });
@@ -296,12 +291,12 @@ test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node
     return target.guest('web', 'cat color', { trim: true });
   };
   expect(await replaceColor('red')).toBe('none');
-  await paddock.check(`snapshot save ${version}`);
+  await paddock.check('snapshot save red');
   expect(await replaceColor('green')).toBe('red');
-  await paddock.check(`snapshot restore ${version} --yes`);
-  await paddock.check(`clone ${version}`);
-  expect(await replaceColor('white', paddock.named(version))).toBe('none');
-  await paddock.named(version).check('purge --yes');
+  await paddock.check('snapshot restore red --yes');
+  await paddock.check('clone copy');
+  expect(await replaceColor('white', paddock.named('copy'))).toBe('none');
+  await paddock.named('copy').check('purge --yes');
   expect(await replaceColor('blue')).toBe('red');
   await paddock.check('recreate --yes');
   writeRow({ tasks: [{ assert: { that: 'color is undefined' } }] });

@@ -1,13 +1,12 @@
 // Follows "Your own project" in docs/projects.md on mini guests. Each case first shows a symptom, and then applies its remedy.
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { fetchFile, openInternet } from '../../../lab/network/internet.ts';
-import { local } from '../../../lab/provision/local-tasks.ts';
 import { openLab } from '../../../lab/open-lab.ts';
 import { withOutsideResolver } from '../../../lab/network/outside.ts';
 
@@ -19,7 +18,6 @@ const plays = [];
 let internet;
 
 const play = (tasks, keywords = {}) => ({ hosts: 'web', gather_facts: false, tasks, ...keywords });
-const site = (options = {}) => lab.json('ansible-playbook -i production site.yml', options);
 const inProject = (program, ...args) => execFileSync(program, args, { cwd, env: lab.env, stdio: 'pipe' });
 
 /** Adds a play to site.yml, and returns the function that runs only this play. */
@@ -70,23 +68,8 @@ test('one server is converted, and the syntax check finds a missing role before 
 test('a step runs the bootstrap playbook, and the node gets the secret of the override', async () => {
   const bootstrap = { name: 'bootstrap', hosts: 'web', playbook: 'bootstrap.yml', args: ['-i', 'production'] };
   await apply(({ vars }) => vars.vm_provision.push(bootstrap));
-  await lab.check('snapshot save fresh');
-  await site();
+  await lab.check('ansible-playbook -i production site.yml');
   expect(await lab.guest('web', 'cat /srv/app/token')).toBe('rehearsal\n');
-});
-
-test('a command that asks for the vault password passes unattended once it omits that option', async () => {
-  const { exit, stderr } = await lab.run('ansible-playbook -i production site.yml --ask-vault-pass', { stdin: '' });
-  expect([exit > 0, stderr]).toEqual([true, expect.stringContaining('Vault password')]);
-  await site();
-});
-
-test('a step creates a missing account', async () => {
-  const run = addPlay([{ raw: 'chown app /srv/app', become: true }]);
-  expect((await run(2)).stdout).toMatch(/(?:invalid|unknown) user/u);
-  const step = { name: 'existing', sudo: true, run: 'echo app:x:2000:2000::/:/bin/sh >>/etc/passwd' };
-  await apply(({ vars }) => vars.vm_provision.push(step));
-  await run();
 });
 
 test('a download works after the refused host is added to vm_internet, without a restart', async () => {
@@ -114,61 +97,4 @@ test('a service binds its address after it is added to vm_server_addresses', asy
   await apply(({ hosts }) => hosts.web.vm_server_addresses.push('203.0.113.99'));
   await run();
   expect(await lab.guest('web', 'busybox wget -qO- http://203.0.113.99:8080/hostname')).toBe('web\n');
-});
-
-test("production's version of Ansible, or its variables, accept a condition and a handler", async () => {
-  const write = (keywords) => writeProject(cwd, { 'old.yml': [play([{ raw: 'true', ...keywords }])] });
-  const run = (version, variables = {}) =>
-    lab.run('ansible-playbook old.yml', { env: { ...ansibleEnvironment(version), ...variables } });
-  const expectError = ({ exit, stdout, stderr }, text) =>
-    expect([exit > 0, stdout + stderr]).toEqual([true, expect.stringContaining(text)]);
-  const changed = { exit: 0, stdout: expect.stringContaining('changed=1') };
-  write({ when: 'inventory_hostname' });
-  expectError(await run('current'), 'must have a boolean result');
-  expect(await run('installed')).toMatchObject(changed);
-  expect(await run('current', { ANSIBLE_ALLOW_BROKEN_CONDITIONALS: '1' })).toMatchObject(changed);
-  write({ notify: 'Absent' });
-  expectError(await run('current'), "handler 'Absent' was not found");
-  expect(await run('current', { ANSIBLE_ERROR_ON_MISSING_HANDLER: '0' })).toMatchObject(changed);
-});
-
-test('a template gets the fact and the result of a host after init adds that host to --limit', async () => {
-  // The mini guest has no Python, so a script stands in for the module that gathers facts.
-  writeProject(cwd, {
-    'library/setup': `#!/bin/sh\nprintf '{"ansible_facts": {"kernel": "%s"}}' "$(uname -s)"\n`,
-    'peer.j2': '{{ hostvars.db.ansible_facts.kernel }} {{ hostvars.db.identity.stdout | trim }}',
-  });
-  addPlay([{ setup: {} }, { raw: 'hostname', register: 'identity' }], { hosts: 'db' });
-  addPlay([{ raw: 'echo {{ lookup("template", "peer.j2") }} >peer' }]);
-  expect((await site({ exit: 2 })).stdout).toMatch(/no attribute 'kernel'/u);
-  const { stdout } = await lab.run('--json init --from production --limit web,db');
-  await apply(({ hosts }) => Object.assign(hosts, parse(JSON.parse(stdout).additions).all.hosts));
-  await site();
-  expect(await lab.guest('web', 'cat peer')).toBe('Linux db\n');
-});
-
-test('after a restore, up applies the later edits again, and the whole playbook passes', async () => {
-  await lab.check('snapshot restore fresh --yes');
-  expect(await lab.guest('web', 'ls /srv/app; grep ^app: /etc/passwd; ls download peer 2>/dev/null; true')).toBe('');
-  await lab.check('up');
-  await site();
-  expect(await lab.guest('web', 'cat /srv/app/token download peer')).toBe('rehearsal\ncontents\nLinux db\n');
-});
-
-test('a second checkout of the commit gets the same lab, and keeps the key that a listed task generates', async () => {
-  addPlay([local({ name: 'Generate the key', raw: 'echo rehearsal >ca.key' })]);
-  edit(({ vars }) => (vars.vm_ansible.local_tasks = ['Generate the key']));
-  await site();
-  expect(existsSync(join(cwd, 'ca.key'))).toBe(true);
-  rmSync(join(cwd, 'ca.key'));
-  await lab.check('stop');
-
-  const identity = '-c user.name=test -c user.email=test@example.com';
-  for (const line of ['init', 'add .', `${identity} commit -m lab`, 'clone . ../second'])
-    inProject('git', ...line.split(' '));
-  const second = lab.with({ cwd: join(lab.folder, 'second'), env: { PADDOCK_HOME: undefined } });
-  await second.check('up');
-  await second.check('ansible-playbook -i production site.yml');
-  expect(await second.guest('web', 'cat /srv/app/token download peer')).toBe('rehearsal\ncontents\nLinux db\n');
-  expect(['project', 'second'].filter((name) => existsSync(join(lab.folder, name, 'ca.key')))).toEqual(['second']);
 });

@@ -1,10 +1,10 @@
+// The old guest of `recreate --cache`.
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { spawnCommand } from '../../../lab/run-command.ts';
-import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -32,44 +32,40 @@ async function expectWorkingForwards(): Promise<void> {
   expect((await lab.json('status')).nodes).toMatchObject([{ observed: 'running', warnings: [] }]);
 }
 
-withRealQemu(() => {
-  describe('the old guest of recreate --cache', { timeout: 600_000 }, () => {
-    beforeAll(async () => {
-      cache = mkdtempSync('/tmp/paddock-cache-');
-      copyMiniImages(prepareMiniImage(), cache);
-      lab = openLab({ manifest, cache, isolateNetwork: true }).with({ timeoutMs: 300_000, sudo: true, errexit: true });
-      await lab.check('up --cache');
-      await lab.guest('meta', 'mkdir /ram; mount -t tmpfs ram /ram; echo 0 >/proc/sys/vm/dirty_writeback_centisecs');
-    }, 600_000);
-    afterAll(() => lab.close(() => rmSync(cache, { recursive: true, force: true })));
+beforeAll(async () => {
+  cache = mkdtempSync('/tmp/paddock-cache-');
+  copyMiniImages(prepareMiniImage(), cache);
+  lab = openLab({ manifest, cache, isolateNetwork: true }).with({ timeoutMs: 300_000, sudo: true, errexit: true });
+  await lab.check('up --cache');
+  await lab.guest('meta', 'mkdir /ram; mount -t tmpfs ram /ram; echo 0 >/proc/sys/vm/dirty_writeback_centisecs');
+});
+afterAll(() => lab.close(() => rmSync(cache, { recursive: true, force: true })));
 
-    test.each([
-      ['SIGINT', 'pausing the old VM'],
-      ['SIGKILL', 'starting QEMU'],
-    ])('keeps its unsynced data and its memory after %s', async (signal, progress) => {
-      await lab.guest('meta', `echo ${signal} | tee /unsynced /ram/data`);
-      await signalRebuild(progress, signal);
-      if (signal === 'SIGKILL') await lab.check('up');
-      expect(await lab.guest('meta', 'cat /unsynced /ram/data')).toBe(`${signal}\n${signal}\n`);
-      expect([lab.vms().length, lab.state().replacements]).toEqual([1, {}]);
-      await expectWorkingForwards();
-    });
+test.each([
+  ['SIGINT', 'pausing the old VM'],
+  ['SIGKILL', 'starting QEMU'],
+])('keeps its unsynced data and its memory after %s', async (signal, progress) => {
+  await lab.guest('meta', `echo ${signal} | tee /unsynced /ram/data`);
+  await signalRebuild(progress, signal);
+  if (signal === 'SIGKILL') await lab.check('up');
+  expect(await lab.guest('meta', 'cat /unsynced /ram/data')).toBe(`${signal}\n${signal}\n`);
+  expect([lab.vms().length, lab.state().replacements]).toEqual([1, {}]);
+  await expectWorkingForwards();
+});
 
-    test('writes its unsynced data if it is stopped after a kill', async () => {
-      await lab.guest('meta', 'echo stopped >/unsynced');
-      await signalRebuild('starting QEMU', 'SIGKILL');
-      await lab.check('stop');
-      expect(lab.vms()).toEqual([]);
-      await lab.check('up');
-      expect(await lab.guest('meta', 'cat /unsynced')).toBe('stopped\n');
-    });
+test('writes its unsynced data if it is stopped after a kill', async () => {
+  await lab.guest('meta', 'echo stopped >/unsynced');
+  await signalRebuild('starting QEMU', 'SIGKILL');
+  await lab.check('stop');
+  expect(lab.vms()).toEqual([]);
+  await lab.check('up');
+  expect(await lab.guest('meta', 'cat /unsynced')).toBe('stopped\n');
+});
 
-    test('passes its ports to its replacement, and ends', async () => {
-      const { sshPort } = lab.state().nodes.meta;
-      await lab.check('recreate --cache --yes');
-      await lab.guest('meta', 'test ! -e /unsynced');
-      expect([lab.vms().length, lab.state().nodes.meta.sshPort]).toEqual([1, sshPort]);
-      await expectWorkingForwards();
-    });
-  });
+test('passes its ports to its replacement, and ends', async () => {
+  const { sshPort } = lab.state().nodes.meta;
+  await lab.check('recreate --cache --yes');
+  await lab.guest('meta', 'test ! -e /unsynced');
+  expect([lab.vms().length, lab.state().nodes.meta.sshPort]).toEqual([1, sshPort]);
+  await expectWorkingForwards();
 });

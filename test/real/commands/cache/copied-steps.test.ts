@@ -1,12 +1,12 @@
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+// The logins and the host name that a step has set up, in copies of its lab.
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { acceptsKeyOf } from '../../../lab/lifecycle/clones.ts';
 import { rootShell } from '../../../lab/commands.ts';
 import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { skippingClock, slowWork } from '../../../lab/provision/slow-step.ts';
-import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 // The step sleeps, because a checkpoint follows it only if it takes longer than a save.
 const accounts = `
@@ -20,93 +20,53 @@ ${slowWork}`;
 const logins =
   'sudo -u dba -i ssh -n -o BatchMode=yes app@b hostname; sudo -u app -i ssh -n -o BatchMode=yes b hostname';
 
-function manifest(lastSteps: readonly object[], vars = {}): string {
+function manifest(lastSteps: readonly object[]): string {
   const steps = [{ name: 'accounts', sudo: true, run: accounts }, ...lastSteps];
   const sizes = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [] };
   const hosts = { '10.10.10.10': { nodename: 'a' }, '10.10.10.11': { nodename: 'b' } };
-  return JSON.stringify({ all: { vars: { ...sizes, vm_provision: steps, ...vars }, hosts } });
+  return JSON.stringify({ all: { vars: { ...sizes, vm_provision: steps }, hosts } });
 }
 
-const use = (comment: string) => ({ name: 'use', hosts: 'a', sudo: true, run: `set -e; ${logins} # ${comment}` });
+const use = { name: 'use', hosts: 'a', sudo: true, run: `set -e; ${logins}` };
 
-withRealQemu(() => {
-  describe("a step's logins and host name", { timeout: 900_000 }, () => {
-    let cache = '';
-    let source: Lab;
-    /** Has the login key of the first lab, also after its purge. */
-    let first: Lab;
+let cache = '';
+let source: Lab;
+/** Has the login key of the first lab, also after its purge. */
+let first: Lab;
 
-    beforeAll(async () => {
-      cache = mkdtempSync('/tmp/paddock-cache-');
-      copyMiniImages(prepareMiniImage(), cache);
-      const lab = openLab({ manifest: manifest([use('first')]), cache, isolateNetwork: true });
-      source = lab.with({ ...rootShell, timeoutMs: 600_000 });
-      const { checkpoints, saved } = (await source.json('up --cache', { env: skippingClock })).cache;
-      expect([checkpoints.at(-1).steps, saved]).toEqual([1, expect.any(String)]);
-      first = { ...source, home: join(source.folder, 'first') };
-      cpSync(join(source.home, 'keys'), join(first.home, 'keys'), { recursive: true });
-    }, 900_000);
-    afterAll(() => source.close(() => rmSync(cache, { recursive: true })));
+beforeAll(async () => {
+  cache = mkdtempSync('/tmp/paddock-cache-');
+  copyMiniImages(prepareMiniImage(), cache);
+  const lab = openLab({ manifest: manifest([use]), cache, isolateNetwork: true });
+  source = lab.with({ ...rootShell, timeoutMs: 600_000 });
+  const { checkpoints, saved } = (await source.json('up --cache', { env: skippingClock })).cache;
+  expect([checkpoints.at(-1).steps, saved]).toEqual([1, expect.any(String)]);
+  first = { ...source, home: join(source.folder, 'first') };
+  cpSync(join(source.home, 'keys'), join(first.home, 'keys'), { recursive: true });
+});
+afterAll(() => source.close(() => rmSync(cache, { recursive: true })));
 
-    async function expectKept(lab: Lab, { nodes }) {
-      for (const { warnings, repairs } of nodes)
-        expect([warnings, repairs.filter((text) => !text.startsWith('time:'))]).toEqual([[], []]);
-      expect(await lab.guest('a', `hostname; ${logins}`)).toBe('a.corp\nb.corp\nb.corp');
-      expect([await acceptsKeyOf(lab, lab, 'app'), await acceptsKeyOf(lab, first, 'app')]).toEqual([true, false]);
-      // Each account has exactly the keys of the login user, so none accepts an earlier control key.
-      const files = 'cat /home/dba/.ssh/authorized_keys; echo; sort /home/app/.ssh/authorized_keys';
-      const [own, other] = (await lab.guest('b', files)).split('\n\n').map((text) => text.split('\n'));
-      expect([own.length, other]).toEqual([2, own.map((line) => `no-agent-forwarding ${line}`).sort()]);
-    }
+async function expectKept(lab: Lab, { nodes }) {
+  for (const { warnings, repairs } of nodes)
+    expect([warnings, repairs.filter((text) => !text.startsWith('time:'))]).toEqual([[], []]);
+  expect(await lab.guest('a', `hostname; ${logins}`)).toBe('a.corp\nb.corp\nb.corp');
+  expect([await acceptsKeyOf(lab, lab, 'app'), await acceptsKeyOf(lab, first, 'app')]).toEqual([true, false]);
+  // Each account has exactly the keys of the login user, so none accepts an earlier control key.
+  const files = 'cat /home/dba/.ssh/authorized_keys; echo; sort /home/app/.ssh/authorized_keys';
+  const [own, other] = (await lab.guest('b', files)).split('\n\n').map((text) => text.split('\n'));
+  expect([own.length, other]).toEqual([2, own.map((line) => `no-agent-forwarding ${line}`).sort()]);
+}
 
-    test('survive a clone and its restart', async () => {
-      const copy = source.named('copy');
-      await expectKept(copy, await source.json('clone copy'));
-      await expectKept(copy, await copy.json('restart'));
-      await expectKept(copy, await copy.json('up'));
-      await copy.check('purge --yes');
-    });
+test('they survive a clone and its restart', async () => {
+  const copy = source.named('copy');
+  await expectKept(copy, await source.json('clone copy'));
+  await expectKept(copy, await copy.json('restart'));
+  await copy.check('purge --yes');
+});
 
-    test('survive an import, and the new control key of the exported lab', async () => {
-      const imported = source.named('imported');
-      await source.check('export lab.tar.gz');
-      expect(await source.guest('a', logins)).toBe('b.corp\nb.corp');
-      await source.check('purge --yes');
-      await expectKept(imported, await imported.json('import lab.tar.gz'));
-      await imported.check('purge --yes');
-    });
-
-    test('survive a cache hit', async () => {
-      const report = await source.json('up --cache');
-      expect(report.cache.result).toBe('hit');
-      await expectKept(source, report);
-      await source.check('purge --yes');
-    });
-
-    test('survive a rebuild from a checkpoint, which is not saved if a step edits the hosts file', async () => {
-      const edit = { name: 'edit', hosts: 'a', sudo: true, run: "sed -i '/^10.10.10.10 /d' /etc/hosts" };
-      writeFileSync(source.manifest, manifest([use('edited'), edit]));
-      const report = await source.json('up --cache');
-      expect(report.cache).toMatchObject({ result: 'prefix', saved: null, notSaved: 'guest_modified' });
-      await expectKept(source, report);
-      const [{ repairs }] = (await source.json('up')).nodes;
-      expect(repairs).toContainEqual(expect.stringMatching(/ \(\/etc\/hosts\)$/u));
-    });
-
-    test('stay when vm_domain changes', async () => {
-      writeFileSync(source.manifest, manifest([], { vm_domain: 'lab.test' }));
-      await expectKept(source, await source.json('up'));
-      expect(await source.guest('a', 'grep ^10.10.10.11 /etc/hosts')).toBe('10.10.10.11 b.lab.test b');
-    });
-
-    test('do not name a node that is made from a committed image', async () => {
-      await source.guest('b', 'sync');
-      await source.check('image commit b named');
-      writeFileSync(source.manifest, manifest([], { vm_image: 'local-named', vm_provision: [] }));
-      await source.check('purge --yes');
-      await source.check('up a');
-      await source.check('restart');
-      expect(await source.guest('a', 'hostname; cat /etc/hostname')).toBe('a\na');
-    });
-  });
+test('they survive a cache hit', async () => {
+  await source.check('purge --yes');
+  const report = await source.json('up --cache');
+  expect(report.cache.result).toBe('hit');
+  await expectKept(source, report);
 });

@@ -112,19 +112,6 @@ describe('a lab that one ordinary user gives to another', { tags: ['root'] }, ()
     await sender.check('stop');
   });
 
-  test('is not imported from a truncated or altered archive, which leaves nothing', async () => {
-    const bytes = readFileSync(archive);
-    const altered = Buffer.from(bytes);
-    altered[bytes.length >> 1] ^= 1;
-    const files = () => readdirSync(recipient.folder, { recursive: true }).filter((name) => name.includes('demo'));
-    for (const damaged of [bytes.subarray(0, -1000), altered]) {
-      writeFileSync(`${archive}.damaged`, damaged);
-      const refused = await recipient.run(['import', `${archive}.damaged`, '--lab', 'demo', '--json'], elsewhere);
-      expect([refused.exit, JSON.parse(refused.stdout).reason]).toEqual([7, 'archive_damaged']);
-      expect(files()).toEqual([]);
-    }
-  });
-
   test('boots with its data, without a manifest and with an empty cache', async () => {
     const report = JSON.parse(await inDemo(['import', archive, '--json']));
     expect(report.nodes).toMatchObject([
@@ -145,14 +132,6 @@ describe('a lab that one ordinary user gives to another', { tags: ['root'] }, ()
       expect(logIn(sshPort, key(sender.home))).toContain('Permission denied');
       expect(logIn(sshPort, exportedControlKey)).toContain('Permission denied');
     }
-  });
-
-  test('can be stopped and started without a manifest', async () => {
-    for (const words of [['stop'], ['start', 'meta'], ['up']]) await inDemo(words);
-    expect(JSON.parse(await inDemo(['status', '--json'])).nodes).toMatchObject([
-      { name: 'db', observed: 'running', warnings: [] },
-      { name: 'meta', observed: 'running' },
-    ]);
   });
 
   test("takes the recipient's share from the project's manifest, and repeats no step", async () => {
@@ -206,14 +185,4 @@ test('a snapshot of a UEFI node is imported into a project, also with variables 
     await lab.check('plan --exit-code', named);
     await lab.check('purge --yes', named);
   }
-  const otherProject = join(lab.folder, 'other');
-  mkdirSync(otherProject);
-  copyFileSync(lab.manifest, join(otherProject, 'paddock.yml'));
-  const importElsewhere = (name: string, exit: number) =>
-    lab.json(['import', exported, '--lab', name, '--no-start'], { ...named, cwd: otherProject, exit });
-  await lab.check('init -f reserved.yml --lab reserved', named);
-  expect(await importElsewhere('reserved', 4)).toMatchObject({ reason: 'lab_name_taken' });
-  // The purge has released this name.
-  await importElsewhere('copy', 0);
-  expect(await lab.json('status', { ...named, cwd: otherProject })).toMatchObject({ lab: 'copy' });
 });

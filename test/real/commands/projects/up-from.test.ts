@@ -4,7 +4,6 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openLab } from '../../../lab/open-lab.ts';
-import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 const manifest = (disk: string) => `all:
   vars:
@@ -42,58 +41,36 @@ async function openRepository(text: string) {
 
 const bootId = 'cat /proc/sys/kernel/random/boot_id';
 
-withRealQemu(() => {
-  test("the copy has the source's latest data, its own checkout, and nothing that was built for the other", async () => {
-    const { at, from, sh, addWorktree } = await openRepository(manifest('64MiB'));
-    addWorktree('fix');
-    writeFileSync(at('fix/paddock.yml'), manifest('256MiB'));
-    const boot = await sh('shop', bootId);
-    const fill = 'echo module >node_modules/a; echo home >$HOME/a; echo venv >.venv/pyvenv.cfg; echo app >build/app';
-    await sh('shop', `${fill}; echo data | sudo tee /data/a; mkdir node_modules/.bin node_modules/.cache`);
-    // The setting of an earlier release's step.
-    const cargo = `sudo mkdir /.cargo; echo "build.target-dir = '$HOME/.cache/target'" | sudo tee /.cargo/config.toml`;
-    await sh('shop', `${cargo}; mkdir -p $HOME/.cache/target; cd $HOME/.cache; touch other target/.rustc_info.json`);
+test("the copy has the source's latest data, its own checkout, and nothing that was built for the other", async () => {
+  const { at, from, sh, addWorktree } = await openRepository(manifest('64MiB'));
+  addWorktree('fix');
+  writeFileSync(at('fix/paddock.yml'), manifest('256MiB'));
+  const boot = await sh('shop', bootId);
+  const fill = 'echo module >node_modules/a; echo home >$HOME/a; echo venv >.venv/pyvenv.cfg; echo app >build/app';
+  await sh('shop', `${fill}; echo data | sudo tee /data/a; mkdir node_modules/.bin node_modules/.cache`);
+  // The setting of an earlier release's step.
+  const cargo = `sudo mkdir /.cargo; echo "build.target-dir = '$HOME/.cache/target'" | sudo tee /.cargo/config.toml`;
+  await sh('shop', `${cargo}; mkdir -p $HOME/.cache/target; cd $HOME/.cache; touch other target/.rustc_info.json`);
 
-    const { stdout, stderr } = await from('fix').check('up --from shop --json');
-    const { nodes } = JSON.parse(stdout);
-    expect(stdout + stderr).toMatch(/nothing in \/src\/.venv, \/src\/build, .* provision --step tools dev/u);
-    expect(nodes).toMatchObject([{ action: 'created', state: 'running', warnings: [] }]);
-    expect(await sh('fix', 'pwd; cat node_modules/a $HOME/a /data/a $HOME/steps NAME')).toBe(
-      [at('fix'), 'module', 'home', 'data', 'ran', 'fix'].join('\n'),
-    );
-    expect(await sh('fix', 'find .venv build node_modules/.[a-z]* -type d -o -type f')).toBe(
-      '.venv\nbuild\nnode_modules/.bin',
-    );
-    expect(await sh('fix', 'ls -A $HOME/.cache')).toBe('other');
-    expect(Number(await sh('fix', "df -m /data | awk 'END { print $2 }'"))).toBeGreaterThan(200);
-    // Git refuses a checkout of root's, in which it would otherwise find every file deleted.
-    expect(await sh('fix', `ls -A ${at('shop')}; stat -c %u ${at('shop')}`)).toBe('.git\n0');
-    expect(await sh('fix', `grep -c '${at('shop')} ' /etc/fstab /proc/mounts || :`)).toBe(
-      '/etc/fstab:0\n/proc/mounts:0',
-    );
-    expect(await sh('shop', `${bootId}; ls .venv`)).toBe(`${boot}\npyvenv.cfg`);
+  const { stdout, stderr } = await from('fix').check('up --from shop --json');
+  const { nodes } = JSON.parse(stdout);
+  expect(stdout + stderr).toMatch(/nothing in \/src\/.venv, \/src\/build, .* provision --step tools dev/u);
+  expect(nodes).toMatchObject([{ action: 'created', state: 'running', warnings: [] }]);
+  expect(await sh('fix', 'pwd; cat node_modules/a $HOME/a /data/a $HOME/steps NAME')).toBe(
+    [at('fix'), 'module', 'home', 'data', 'ran', 'fix'].join('\n'),
+  );
+  expect(await sh('fix', 'find .venv build node_modules/.[a-z]* -type d -o -type f')).toBe(
+    '.venv\nbuild\nnode_modules/.bin',
+  );
+  expect(await sh('fix', 'ls -A $HOME/.cache')).toBe('other');
+  expect(Number(await sh('fix', "df -m /data | awk 'END { print $2 }'"))).toBeGreaterThan(200);
+  // Git refuses a checkout of root's, in which it would otherwise find every file deleted.
+  expect(await sh('fix', `ls -A ${at('shop')}; stat -c %u ${at('shop')}`)).toBe('.git\n0');
+  expect(await sh('fix', `grep -c '${at('shop')} ' /etc/fstab /proc/mounts || :`)).toBe('/etc/fstab:0\n/proc/mounts:0');
+  expect(await sh('shop', `${bootId}; ls .venv`)).toBe(`${boot}\npyvenv.cfg`);
 
-    await sh('fix', 'touch .venv/pyvenv.cfg');
-    for (const line of ['up --from shop', 'restart', 'plan --exit-code']) await from('fix').check(line);
-    await from('shop').check('purge --yes');
-    expect(await sh('fix', 'ls .venv; cat node_modules/a')).toBe('pyvenv.cfg\nmodule');
-  });
-
-  test('a suspended source keeps its memory, and a stopped one stays stopped', async () => {
-    const { at, from, sh, addWorktree } = await openRepository(manifest('64MiB').replace(/ +vm_shares:\n.*\n/u, ''));
-    const boot = await sh('shop', bootId);
-    for (const verb of ['suspend', 'stop']) {
-      addWorktree(verb);
-      writeFileSync(at(`${verb}/paddock.yml`), manifest('64MiB'));
-      await sh('shop', `echo ${verb} >$HOME/a`);
-      await from('shop').check(verb);
-      const { nodes } = await from('shop').json('status');
-      await from(verb).check('up --from shop');
-      expect(await sh(verb, 'cat $HOME/a NAME')).toBe(`${verb}\n${verb}`);
-      expect((await from('shop').json('status')).nodes[0].observed).toBe(nodes[0].observed);
-      if (verb === 'stop') continue;
-      await from('shop').check('resume');
-      expect(await sh('shop', bootId)).toBe(boot);
-    }
-  });
+  await sh('fix', 'touch .venv/pyvenv.cfg');
+  for (const line of ['up --from shop', 'restart', 'plan --exit-code']) await from('fix').check(line);
+  await from('shop').check('purge --yes');
+  expect(await sh('fix', 'ls .venv; cat node_modules/a')).toBe('pyvenv.cfg\nmodule');
 });

@@ -3,7 +3,6 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { until } from '../../../lab/until.ts';
-import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 
 const manifest = (names: readonly string[]) => `all:
   vars:
@@ -37,95 +36,93 @@ echo dnf $verb "$@" >>calls
   rpm: '[ -e "/fake/has-$4" ]',
 };
 
-withRealQemu(() => {
-  let lab: Lab;
-  const inGuest = (script: string) => lab.guest('a', script, { sudo: true, trim: true });
-  const declare = (...names: string[]) => writeFileSync(lab.manifest, manifest(names));
-  const takeCalls = async () => (await inGuest('cat /fake/calls; : >/fake/calls')).split('\n');
-  const failedUp = () => lab.json('up', { exit: 1 });
+let lab: Lab;
+const inGuest = (script: string) => lab.guest('a', script, { sudo: true, trim: true });
+const declare = (...names: string[]) => writeFileSync(lab.manifest, manifest(names));
+const takeCalls = async () => (await inGuest('cat /fake/calls; : >/fake/calls')).split('\n');
+const failedUp = () => lab.json('up', { exit: 1 });
 
-  async function addPrograms(programs: Record<string, string>) {
-    for (const [name, text] of Object.entries(programs)) {
-      const script = `mkdir -p /fake && rm -f /bin/${name} && cat >/usr/bin/${name} && chmod 755 /usr/bin/${name}`;
-      await lab.guest('a', script, { sudo: true, stdin: `#!/bin/sh\n${text}\n` });
-    }
+async function addPrograms(programs: Record<string, string>) {
+  for (const [name, text] of Object.entries(programs)) {
+    const script = `mkdir -p /fake && rm -f /bin/${name} && cat >/usr/bin/${name} && chmod 755 /usr/bin/${name}`;
+    await lab.guest('a', script, { sudo: true, stdin: `#!/bin/sh\n${text}\n` });
   }
+}
 
-  beforeAll(() => {
-    lab = openLab({ manifest: manifest(['git']) });
-  });
-  afterAll(() => lab.close());
+beforeAll(() => {
+  lab = openLab({ manifest: manifest(['git']) });
+});
+afterAll(() => lab.close());
 
-  test('a guest without a package manager runs no step until the list is empty', async () => {
-    expect(await failedUp()).toMatchObject({ reason: 'package_manager_missing' });
-    declare();
-    await lab.check('up');
-    await lab.check('plan --exit-code');
-  });
+test('a guest without a package manager runs no step until the list is empty', async () => {
+  expect(await failedUp()).toMatchObject({ reason: 'package_manager_missing' });
+  declare();
+  await lab.check('up');
+  await lab.check('plan --exit-code');
+});
 
-  test('up installs an addition through the proxy, once the lock is free', async () => {
-    await addPrograms(apt);
-    // The shell of BusyBox would prefer its own dpkg and rpm to the stand-ins.
-    await inGuest('ln -sf "$(which bash)" /bin/sh; touch /fake/locked');
-    declare('git', 'g++');
-    expect((await lab.run('plan --exit-code')).exit).not.toBe(0);
-    expect((await lab.json('plan')).steps[1].nodes[0].packages).toEqual({ added: ['g++', 'git'], removed: [] });
-    const up = lab.start('up');
-    await until('the wait for the lock', () => up.stderr().includes('held by process 7'));
-    await inGuest('rm /fake/locked');
-    expect(await up.finished).toMatchObject({ exit: 0 });
-    const proxy = 'http://proxy.test:3128';
-    expect(await takeCalls()).toEqual([`apt-get update ${proxy}`, `apt-get install git g++ ${proxy}`]);
-    await lab.check('plan --exit-code');
-  });
+test('up installs an addition through the proxy, once the lock is free', async () => {
+  await addPrograms(apt);
+  // The shell of BusyBox would prefer its own dpkg and rpm to the stand-ins.
+  await inGuest('ln -sf "$(which bash)" /bin/sh; touch /fake/locked');
+  declare('git', 'g++');
+  expect((await lab.run('plan --exit-code')).exit).not.toBe(0);
+  expect((await lab.json('plan')).steps[1].nodes[0].packages).toEqual({ added: ['g++', 'git'], removed: [] });
+  const up = lab.start('up');
+  await until('the wait for the lock', () => up.stderr().includes('held by process 7'));
+  await inGuest('rm /fake/locked');
+  expect(await up.finished).toMatchObject({ exit: 0 });
+  const proxy = 'http://proxy.test:3128';
+  expect(await takeCalls()).toEqual([`apt-get update ${proxy}`, `apt-get install git g++ ${proxy}`]);
+  await lab.check('plan --exit-code');
+});
 
-  test('a removal uninstalls and downloads nothing', async () => {
-    declare('git');
-    expect(await lab.output('plan')).toContain('- a: g++ (removing a name uninstalls nothing)');
-    await lab.check('up');
-    expect(await takeCalls()).toEqual([expect.stringMatching(/^apt-get install git http/u)]);
-  });
+test('a removal uninstalls and downloads nothing', async () => {
+  declare('git');
+  expect(await lab.output('plan')).toContain('- a: g++ (removing a name uninstalls nothing)');
+  await lab.check('up');
+  expect(await takeCalls()).toEqual([expect.stringMatching(/^apt-get install git http/u)]);
+});
 
-  test('a name is unknown only if the lists could be read', async () => {
-    declare('git', 'nosuch');
-    const message = expect.stringMatching(/paddock\.yml:3:24: .* nosuch /u);
-    expect(await failedUp()).toMatchObject({ reason: 'package_unknown', message });
-    await inGuest('touch /fake/offline');
-    expect(await failedUp()).toMatchObject({ reason: 'step_failed' });
-    await inGuest('rm /fake/offline /fake/calls');
-  });
+test('a name is unknown only if the lists could be read', async () => {
+  declare('git', 'nosuch');
+  const message = expect.stringMatching(/paddock\.yml:3:24: .* nosuch /u);
+  expect(await failedUp()).toMatchObject({ reason: 'package_unknown', message });
+  await inGuest('touch /fake/offline');
+  expect(await failedUp()).toMatchObject({ reason: 'step_failed' });
+  await inGuest('rm /fake/offline /fake/calls');
+});
 
-  test('up repairs an installation that Ctrl-C has interrupted', async () => {
-    await inGuest('touch /fake/slow');
-    declare('git', 'make');
-    const up = lab.start('up');
-    await until('the installation', () => up.stderr().includes('unpacking'));
-    up.child.kill('SIGINT');
-    expect(await up.finished).toMatchObject({ exit: 130 });
-    await inGuest('rm /fake/slow');
-    await lab.check('up');
-    expect(await inGuest('ls /fake')).toBe('calls\nhas-g++\nhas-git\nhas-make');
-  });
+test('up repairs an installation that Ctrl-C has interrupted', async () => {
+  await inGuest('touch /fake/slow');
+  declare('git', 'make');
+  const up = lab.start('up');
+  await until('the installation', () => up.stderr().includes('unpacking'));
+  up.child.kill('SIGINT');
+  expect(await up.finished).toMatchObject({ exit: 130 });
+  await inGuest('rm /fake/slow');
+  await lab.check('up');
+  expect(await inGuest('ls /fake')).toBe('calls\nhas-g++\nhas-git\nhas-make');
+});
 
-  test('dnf gets only the missing names', async () => {
-    await inGuest('rm /usr/bin/apt-get /fake/calls');
-    await addPrograms(dnf);
-    declare('git', 'jq', 'make', 'tree');
-    await lab.check('up');
-    expect(await takeCalls()).toEqual(['dnf install jq tree']);
-  });
+test('dnf gets only the missing names', async () => {
+  await inGuest('rm /usr/bin/apt-get /fake/calls');
+  await addPrograms(dnf);
+  declare('git', 'jq', 'make', 'tree');
+  await lab.check('up');
+  expect(await takeCalls()).toEqual(['dnf install jq tree']);
+});
 
-  test.each([
-    ['Error: Unable to find a match: jq nosuch', 'package_unknown'],
-    ['No match for argument: nosuch', 'package_unknown'],
-    ['Ignoring repositories: extras\nError: Unable to find a match: nosuch', 'step_failed'],
-  ])('dnf fails with %j', async (message, reason) => {
-    await inGuest(`echo '${message}' >/fake/message`);
-    declare('nosuch');
-    expect(await failedUp()).toMatchObject({ reason });
-  });
+test.each([
+  ['Error: Unable to find a match: jq nosuch', 'package_unknown'],
+  ['No match for argument: nosuch', 'package_unknown'],
+  ['Ignoring repositories: extras\nError: Unable to find a match: nosuch', 'step_failed'],
+])('dnf fails with %j', async (message, reason) => {
+  await inGuest(`echo '${message}' >/fake/message`);
+  declare('nosuch');
+  expect(await failedUp()).toMatchObject({ reason });
+});
 
-  test("none of this has repeated the user's step", async () => {
-    expect(await inGuest('cat /tmp/mine')).toBe('run');
-  });
+test("none of this has repeated the user's step", async () => {
+  expect(await inGuest('cat /tmp/mine')).toBe('run');
 });

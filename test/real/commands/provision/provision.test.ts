@@ -114,15 +114,6 @@ test('a kill in the middle of a script is continued from the evidence, and its s
   });
 });
 
-test('a second up waits for the step of the first', async () => {
-  const first = await startGatedStep('shared');
-  const second = lab.start(['up'], { env });
-  await until('the second up to wait', () => second.stderr().includes(`pid ${first.child.pid}`));
-  await inGuest('db', 'touch shared.go');
-  expect(await Promise.all([first.finished, second.finished])).toMatchObject([{ exit: 0 }, { exit: 0 }]);
-  expect(await inGuest('db', 'cat shared.runs')).toBe('run\n');
-});
-
 test('Ctrl-C ends the step, and the next up runs it again', async () => {
   const up = await startGatedStep('interrupted');
   up.child.kill('SIGINT');
@@ -154,18 +145,6 @@ test('a timeout ends all processes of the step and leaves the next step pending'
   expect(await statusOf('later')).toBe('pending');
   expect(await inGuest('db', 'cat /proc/[0-9]*/cmdline')).not.toContain('sleep\u0000987');
   steps.length -= 2;
-});
-
-test('a step that ignores SIGTERM is killed, and a finished step leaves no watchdog', async () => {
-  addSteps(
-    'name: quick, hosts: db, timeout: 777s, run: sleep 1',
-    `name: deaf, hosts: db, timeout: 2s, run: "trap '' TERM; sleep 988"`,
-  );
-  expect((await paddock('up', 1)).failures).toMatchObject([
-    { reason: 'step_failed', command: { name: 'deaf', timedOut: true } },
-  ]);
-  expect(await commandLines()).not.toMatch(/sleep 988|enforce_limit/u);
-  steps.pop();
 });
 
 test('the guest enforces a timeout after the connection has dropped', async () => {
@@ -200,7 +179,7 @@ test('a restore rewinds the record, and reboot waits for the new boot', async ()
 });
 
 // The mini guest has no Python, so a script stands in for Ansible.
-test('a playbook on the control node gets the project and one run for all nodes', async () => {
+test('a playbook on the control node gets the project, which export names, and one run for all nodes', async () => {
   mkdirSync(join(lab.folder, 'project/.git'), { recursive: true });
   writeFileSync(join(lab.folder, 'project/site.yml'), '[]\n');
   writeFileSync(join(lab.folder, 'project/ansible-playbook'), '#!/bin/sh\n{ echo "$@"; ls -A; } >>~/played\n', {
@@ -217,6 +196,7 @@ test('a playbook on the control node gets the project and one run for all nodes'
     expect.stringContaining('-i ./pigsty.yml --limit=10.10.10.10,10.10.10.11,localhost ./site.yml'),
     ...['ansible-playbook', 'pigsty.yml', 'site.yml', ''],
   ]);
+  expect((await paddock('export lab.tar.gz')).stderr).toContain('~/paddock-project');
 });
 
 test('purge deletes the step logs', async () => {

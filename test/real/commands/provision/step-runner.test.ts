@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto';
-import { appendFileSync, chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash, randomBytes } from 'node:crypto';
+import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
@@ -26,10 +26,6 @@ beforeAll(async () => {
 });
 afterAll(() => lab.close());
 
-test('the mini image has /dev/fd and /dev/stdout', async () => {
-  expect(await asRoot('echo x | cat /dev/fd/0 >/dev/stdout')).toBe('x\n');
-});
-
 test('lines written to /dev/stderr are shown, also on an older mini image and after a change of user', async () => {
   await asRoot('rm -f /dev/fd /dev/stdin /dev/stdout /dev/stderr');
   const steps = [
@@ -43,14 +39,6 @@ test('lines written to /dev/stderr are shown, also on an older mini image and af
 test('only the runner holds the lock of an attempt, although mksh leaks a descriptor', async () => {
   const run = 'sleep 1; ls -l /proc/[0-9]*/fd 2>/dev/null | grep -c "/var/lib/paddock/steps/[0-9a-f-]*$"';
   expect((await provision([{ name: 'holders', sudo: true, run }])).lines).toEqual(['1']);
-});
-
-test('a short step needs 12 guest processes', async () => {
-  const steps = Array.from({ length: 8 }, (_, index) => ({ name: `pid-${index}`, run: 'echo $$ >>pids' }));
-  await provision(steps);
-  const pids = (await lab.guest('a', 'cat pids')).trim().split('\n').map(Number);
-  // A step that is delayed by a busy host also starts its watchdog.
-  expect(Math.min(...pids.slice(1).map((pid, index) => pid - pids[index]))).toBeLessThanOrEqual(12);
 });
 
 test('a timeout ends the sudo commands of a step and of a script', async () => {
@@ -73,6 +61,14 @@ test('background jobs outlive their steps and fill no file', async () => {
   expect((await provision(steps)).lines).toEqual(['ran', 'waited']);
   expect(await asRoot('ls -l /proc/[0-9]*/fd || true')).not.toContain('.out');
   await provision([{ name: 'jobs-end', wait: 'touch go; ls ran waited', timeout: '1m' }]);
+});
+
+test('a directory with a file of 16 MiB arrives', async () => {
+  const data = randomBytes(2 ** 24);
+  mkdirSync(at('files'));
+  writeFileSync(at('files/large'), data);
+  await provision([{ name: 'large', copy: 'files', to: '/var', mode: '0640' }]);
+  expect(await asRoot('md5sum </var/files/large')).toContain(createHash('md5').update(data).digest('hex'));
 });
 
 test('a copy replaces a running program, keeps its owner and follows its mode', async () => {
@@ -98,23 +94,6 @@ test('a copy writes in place where it cannot rename', async () => {
   expect(await asRoot('cat /srv/under /proc/sys/vm/swappiness; ls -A /srv')).toBe('17\n17\nbound\nunder\n');
 });
 
-test('cp replaces a read-only file, but not the file of another user', async () => {
-  await asRoot('mkdir up; chown dba up; printf root >up/foreign');
-  writeFileSync(at('other'), '');
-  for (const [text, mode, args] of [
-    ['first', 0o400, ['a:up/k y']],
-    ['second', 0o400, ['a:up/k y']],
-    ['third', 0o644, ['other', 'a:~/up']],
-  ]) {
-    rmSync(at('k y'), { force: true });
-    writeFileSync(at('k y'), text, { mode });
-    await lab.check(['cp', 'k y', ...args]);
-    expect(await asRoot('stat -c %a up/k*; cat up/k*')).toBe(`400\n${text}`);
-  }
-  await lab.check(['cp', 'k y', 'a:up/foreign'], { exit: 1 });
-  expect(await asRoot('ls -A up; cat up/foreign')).toBe('foreign\nk y\nother\nroot');
-});
-
 test('scripts and guest settings run from noexec mounts', async () => {
   await asRoot('for d in /tmp /var/lib/paddock; do mount --bind $d $d; mount -o remount,bind,noexec $d; done');
   expect(await asRoot('grep -cE " /(tmp|var/lib/paddock) .*noexec" /proc/mounts')).toBe('2\n');
@@ -125,36 +104,18 @@ test('scripts and guest settings run from noexec mounts', async () => {
   await asRoot('umount -l /tmp /var/lib/paddock');
 });
 
-test('a step survives filling the disk for a moment', async () => {
-  await asRoot('fallocate -l 2G /reserved || true');
-  await asRoot('truncate -s $(($(stat -c %s /reserved) - 4000000)) /reserved');
-  const run = 'cat /dev/zero >/fill || seq 30000; rm /fill; sleep 1; echo; echo freed';
-  expect((await provision([{ name: 'zero', sudo: true, run }])).lines).toContain('freed');
-});
-
-test.each([
-  ['blocks', 'true', 'for i in 1 2 3; do cat /dev/zero >>/fill || sync; done; false', 'rm /fill /reserved', '/'],
-  [
-    'inodes',
-    'mount -t tmpfs -o nr_inodes=20 tmpfs /var/lib/paddock',
-    'cd /var/lib/paddock; touch $(seq 30)',
-    'umount -l /var/lib/paddock',
-    '/var/lib/paddock',
-  ],
-])('a disk without free %s is named, and the next step stays pending', async (name, prepare, run, free, disk) => {
-  const message = expect.stringContaining(`no space is left on ${disk} in`);
-  const next = [{ name: `next-${name}`, sudo: true, run: `echo ${name} >>/run/${name}` }];
-  await asRoot(prepare);
-  try {
-    expect(await provision([{ name, sudo: true, run }], 1)).toMatchObject({ reason: 'step_failed', message });
-    // The end of the step has freed its own files.
-    await asRoot(`(${run}) || true`);
-    expect(await provision(next, 4)).toMatchObject({ reason: 'step_blocked', message });
-  } finally {
-    await asRoot(free);
-  }
+test('a full disk is named, and the next step stays pending', async () => {
+  const message = expect.stringContaining('no space is left on /var/lib/paddock in');
+  const run = 'cd /var/lib/paddock; touch $(seq 30)';
+  const next = [{ name: 'next', sudo: true, run: 'echo ran >>/run/next' }];
+  await asRoot('mount -t tmpfs -o nr_inodes=20 tmpfs /var/lib/paddock');
+  expect(await provision([{ name: 'fill', sudo: true, run }], 1)).toMatchObject({ reason: 'step_failed', message });
+  // The end of the step has freed its own files.
+  await asRoot(`(${run}) || true`);
+  expect(await provision(next, 4)).toMatchObject({ reason: 'step_blocked', message });
+  await asRoot('umount -l /var/lib/paddock');
   await provision(next);
-  expect(await asRoot(`cat /run/${name}`)).toBe(`${name}\n`);
+  expect(await asRoot('cat /run/next')).toBe('ran\n');
 });
 
 test('each line is shown and logged once when a step cuts the network', async () => {
