@@ -15,7 +15,8 @@ test('a file of 400 MiB reaches a slow guest without being held in memory', asyn
   onTestFinished(close);
   const redirect = `s,/var/lib/,${folder}/var/,g; s,/run/,${folder}/run/,g`;
   program('ssh', `for last; do :; done; sleep 2; exec sh -c "$(printf %s "$last" | sed '${redirect}')"`);
-  const relay = (request) => createPrograms().relay({ ...request, executable: join(folder, 'bin/ssh') });
+  const env = { PATH: `${folder}/bin:${process.env['PATH']}`, HOME: folder };
+  const relay = (request) => createPrograms().relay({ ...request, executable: join(folder, 'bin/ssh'), env });
   const deps = { ...world, programs: { ...world.programs, relay }, scriptsDirectory: shippedScripts };
   const path = join(folder, 'large');
   writeFileSync(path, '');
