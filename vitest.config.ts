@@ -12,7 +12,7 @@ const minute = 60_000;
 const offline = { NODE_EXTRA_CA_CERTS: '' };
 
 /**
- * A suite is the directory of that name in `test/`. The last one runs first. The full tier of `verify` starts each long
+ * A suite is the directory of that name in `test/`. The last one runs first. The release tier of `verify` starts each long
  * file on its own, by the weights in scripts/verify/weights.mjs.
  */
 const suites = [

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Usage: setup.sh [--no-image | --tests | --full-tests]
+# Usage: setup.sh [--no-image | --tests | --release-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
-# --tests adds the tools of the tests, and --full-tests also adds those of the higher tiers, and builds the debian image.
+# --tests adds the tools of the tests, and --release-tests also adds those of the release tier, and builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -28,7 +28,7 @@ need_packages() {
   missing=''
   need_system_packages
   [ "$wanted" != tests ] || need_test_packages
-  [ "$option" != --full-tests ] || need_full_test_packages
+  [ "$option" != --release-tests ] || need_release_test_packages
 }
 
 need_system_packages() {
@@ -92,7 +92,7 @@ need_test_packages() {
   need debian-archive-keyring /usr/share/keyrings/debian-archive-keyring.gpg
 }
 
-need_full_test_packages() {
+need_release_test_packages() {
   need tshark tshark
   need dpkg-dev dpkg-shlibdeps
   need lintian lintian
@@ -171,8 +171,8 @@ option=${1:-}
 case $option in
   '') wanted=image ;;
   --no-image) wanted='built command' ;;
-  --tests | --full-tests) wanted=tests ;;
-  *) die "unknown option $1; use --no-image, --tests or --full-tests" ;;
+  --tests | --release-tests) wanted=tests ;;
+  *) die "unknown option $1; use --no-image, --tests or --release-tests" ;;
 esac
 check_node
 if has_apt; then
@@ -187,5 +187,5 @@ if ! has_apt; then
   check_host
 elif [ "$wanted" != 'built command' ]; then
   build_image mini 'about a minute'
-  [ "$option" != --full-tests ] || build_image debian 'a few minutes'
+  [ "$option" != --release-tests ] || build_image debian 'a few minutes'
 fi

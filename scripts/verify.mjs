@@ -4,7 +4,8 @@ import { availableParallelism, constants } from 'node:os';
 import { join } from 'node:path';
 import { cache, root } from './lib/checkout.mjs';
 import { run } from './lib/run.mjs';
-import { durationsFile, elapsedSeconds, formatSeconds, saveDurations } from './verify/durations.mjs';
+import { costOf, formatCoreHours } from './verify/budget.mjs';
+import { durationsFile, elapsedSeconds, formatSeconds, measure, saveDurations } from './verify/durations.mjs';
 import { parseOptions, usage, UsageError } from './verify/options.mjs';
 import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
@@ -48,7 +49,7 @@ async function stage(name, work) {
 
 async function setUp(suites) {
   print('\n=== setup');
-  const wanted = suites.some(({ needsFullSetup }) => needsFullSetup) ? '--full-tests' : '--tests';
+  const wanted = suites.some(({ isSlow }) => isSlow) ? '--release-tests' : '--tests';
   const options = { env, cwd: root, timeoutMs: 45 * 60_000, usesTerminal: true };
   const { status } = await run([join(root, 'scripts', 'setup.sh'), wanted], options);
   return status === 0 ? { passed: 1 } : { failed: 1 };
@@ -56,13 +57,15 @@ async function setUp(suites) {
 
 async function test(selected, context) {
   print('\n=== tests');
-  // The higher tiers also need the user's micromamba.
-  const envOf = ({ tier }) => (tier === 'default' ? env : { ...env, PATH: `${env.PATH}:${process.env.PATH}` });
+  // The release tier also needs the user's micromamba.
+  const envOf = ({ tier }) => (tier === 'quick' ? env : { ...env, PATH: `${env.PATH}:${process.env.PATH}` });
   const suites = await runTests(selected, { ...context, envOf, print, signal, cores: availableParallelism() });
-  for (const suite of suites) record(`tests: ${suite.name}`, elapsedSeconds(suite.results), suite);
-  for (const job of new Set(selected.filter(({ tier }) => tier === 'full').map(({ job }) => job))) {
-    const results = suites.filter((suite) => suite.job === job).flatMap((suite) => suite.results);
-    summary.push(`Job ${job}: ${formatSeconds(elapsedSeconds(results))}, files: ${results.length}`);
+  const results = openResults(resultDirectory(root, context.revision, 'release', env));
+  for (const [index, suite] of suites.entries()) {
+    const seconds = elapsedSeconds(suite.results);
+    const isWhole = selected[index].tier === 'release' && suite.failed + suite.left === 0;
+    const cost = isWhole ? `, ${formatCoreHours(costOf(selected[index], measure(selected[index], results)))}` : '';
+    record(`tests: ${suite.name}${cost}`, seconds, suite);
   }
   if (signal.aborted || totals.failed > 0) await removeAbandonedLabs();
 }
@@ -92,10 +95,10 @@ async function verify(options) {
 
 function updateDurations(options) {
   const { revision } = findEarlierRun(root, options.durationsFrom);
-  const files = selectSuites(options).suites.flatMap((suite) => (suite.hasLongFiles ? suite.files : []));
-  const count = saveDurations(files, openResults(resultDirectory(root, revision, 'full', env)));
-  if (count === 0) throw new UsageError(`the commit ${revision} has no durations; run the full tier first`);
-  print(`Recorded ${count} of ${files.length} files in ${durationsFile}.`);
+  const results = openResults(resultDirectory(root, revision, 'release', env));
+  const count = saveDurations(selectSuites(options).suites, results);
+  if (count === 0) throw new UsageError(`the commit ${revision} has no durations; run the release tier first`);
+  print(`Updated ${count} records in ${durationsFile}.`);
 }
 
 // Each running task listens for both.

@@ -1,5 +1,6 @@
 // The times of test files: the checked-in seconds of each file, and the totals of a run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { root } from '../lib/checkout.mjs';
 import { hasPassed } from './results.mjs';
@@ -9,17 +10,21 @@ const checkedIn = join(root, durationsFile);
 
 export const readDurations = (path = checkedIn) => JSON.parse(readFileSync(path, 'utf8'));
 
-/** Updates the files that have passed, and drops those that no longer exist. Returns the number of updated files. */
-export function saveDurations(files, results, path = checkedIn) {
-  const durations = readDurations(path);
-  const passed = files
-    .map((file) => ({ file, result: results.read(file) }))
-    .filter(({ result }) => isWholePass(result) && isTimed(result));
-  if (passed.length === 0) return 0;
-  for (const { file, result } of passed) durations[file] = Math.ceil(elapsedSeconds([result]));
+/** Updates the records of the passed files, and drops those of deleted files. Returns the number of updated records. */
+export function saveDurations(suites, results, path = checkedIn) {
+  const measured = Object.assign({}, ...suites.map((suite) => measure(suite, results)));
+  const durations = { ...readDurations(path), ...measured };
   const kept = Object.keys(durations).filter((file) => existsSync(join(root, file)));
-  writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
-  return passed.length;
+  if (Object.keys(measured).length > 0) writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
+  return Object.keys(measured).length;
+}
+
+/** The seconds of each passed file. Files that share a process have one record, which is in core-seconds. */
+export function measure({ name, files, hasShortFiles }, results) {
+  const passed = files.filter((file) => isWholePass(results.read(file)) && isTimed(results.read(file)));
+  const secondsOf = (some) => Math.ceil(elapsedSeconds(some.map(results.read)));
+  if (!hasShortFiles) return Object.fromEntries(passed.map((file) => [file, secondsOf([file])]));
+  return passed.length === files.length ? { [`test/${name}`]: secondsOf(files) * availableParallelism() } : {};
 }
 
 /** The time during which at least one of these files ran. It excludes the pauses between resumed runs. */

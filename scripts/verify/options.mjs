@@ -4,20 +4,17 @@ import { parseArgs } from 'node:util';
 import { root } from '../lib/checkout.mjs';
 import { allSuites } from './tiers.mjs';
 
-const jobNames = [...new Set(allSuites.map(({ job }) => job))];
 const suiteNames = ['static', ...allSuites.map(({ name }) => name)];
 
 export const usage = `Usage: npm run verify -- [OPTION...] [PATH...]
 
-  --release             Run the release tier: more cases, and real guests for each area
-  --full                Run the full tier: every suite, with every case
-  --job NAME            Run one job of the full tier: platforms (stock and kvm), or main (everything else)
+  --release             Run the release tier: every case of every file
   --suite NAME[,NAME]   Run only these: ${suiteNames.join(', ')}
   --shard K/N           Run part K of N of the selected files; part 1 has the static checks
   --resume              Skip the files that have passed with this commit and these uncommitted changes
   --resume-from COMMIT  Also skip the unchanged files that passed with an earlier commit
   --save-durations COMMIT
-                        Run nothing, and update scripts/verify/durations.json from that commit's full tier
+                        Run nothing, and update scripts/verify/durations.json from that commit's release tier
   PATH                  Run only these test files or directories`;
 
 export class UsageError extends Error {}
@@ -29,17 +26,8 @@ export function parseOptions(args) {
   if (unknown !== undefined) throw new UsageError(`unknown suite "${unknown}"; choose from ${suiteNames.join(', ')}`);
   const [index, count] = /^(\d+)\/(\d+)$/u.exec(values.shard)?.slice(1).map(Number) ?? [0, 0];
   if (index < 1 || index > count) throw new UsageError(`invalid shard "${values.shard}"; write 2/3 for part 2 of 3`);
-  const { job, help, 'resume-from': resumeFrom, 'save-durations': durationsFrom } = values;
-  if (job !== undefined && !jobNames.includes(job))
-    throw new UsageError(`unknown job "${job}"; choose from ${jobNames.join(', ')}`);
-  if (job !== undefined && suites.length + positionals.length > 0)
-    throw new UsageError('--job selects whole suites; to select suites or paths, use --full instead');
-  if (job === 'main') suites.push('static');
-  for (const suite of allSuites) if (suite.job === job) suites.push(suite.name);
-  const full = values.full || job !== undefined || durationsFrom !== undefined;
-  if (full && values.release) throw new UsageError('--release conflicts with --full, --job and --save-durations');
-  let tier = values.release ? 'release' : 'default';
-  if (full) tier = 'full';
+  const { help, 'resume-from': resumeFrom, 'save-durations': durationsFrom } = values;
+  const tier = values.release || durationsFrom !== undefined ? 'release' : 'quick';
   const resume = values.resume || resumeFrom !== undefined;
   const paths = positionals.map((path) => relative(root, resolve(root, path)));
   return { tier, help, suites, shard: { index, count }, resume, resumeFrom, durationsFrom, paths };
@@ -48,9 +36,7 @@ export function parseOptions(args) {
 function parseFlags(args) {
   const flag = { type: 'boolean', default: false };
   const options = {
-    full: flag,
     help: { ...flag, short: 'h' },
-    job: { type: 'string' },
     release: flag,
     resume: flag,
     'resume-from': { type: 'string' },

@@ -5,17 +5,14 @@ import { root } from '../lib/checkout.mjs';
 import { readDurations } from './durations.mjs';
 import { UsageError } from './options.mjs';
 import { allSuites, isInTier } from './tiers.mjs';
-import { weightOf } from './weights.mjs';
-
-/** The cores of the smallest hosted runner. All machines must agree on the shards, so this host's cores do not count. */
-const shardCores = 2;
+import { coreSecondsOf } from './weights.mjs';
 
 export function selectSuites({ tier: requested, suites, shard, paths }) {
   const isUnfiltered = suites.length === 0 && paths.length === 0;
   const unmatched = new Set(paths);
   const selected = [];
   for (const suite of allSuites) {
-    const tier = requested === 'default' && suite.isSlow && !isUnfiltered ? 'full' : requested;
+    const tier = suite.isSlow && !isUnfiltered ? 'release' : requested;
     const isWhole = isUnfiltered || suites.includes(suite.name);
     const files = [];
     for (const file of listTestFiles(suite.name)) {
@@ -23,7 +20,7 @@ export function selectSuites({ tier: requested, suites, shard, paths }) {
       for (const path of matches) unmatched.delete(path);
       if (matches.length > 0 || (isWhole && isInTier(tier, suite, file))) files.push(file);
     }
-    const hasLongFiles = tier === 'full' ? !suite.hasShortFiles : suite.isSlow === true;
+    const hasLongFiles = tier === 'release' && !suite.hasShortFiles;
     selected.push({ ...suite, files, tier, hasLongFiles });
   }
   if (unmatched.size > 0) throw new UsageError(`no test file at ${[...unmatched].join(', ')}`);
@@ -38,10 +35,7 @@ export function selectSuites({ tier: requested, suites, shard, paths }) {
 /** Gives each file, the most expensive first, to the shard with the least work. */
 function filesOfShard(files, { index, count }) {
   const durations = readDurations();
-  const costs = files.map((file) => {
-    const { seconds, cores } = weightOf(file, durations);
-    return { file, coreSeconds: seconds * Math.min(cores, shardCores) };
-  });
+  const costs = files.map((file) => ({ file, coreSeconds: coreSecondsOf(file, durations) }));
   const loads = Array(Math.min(count, files.length)).fill(0);
   const own = new Set();
   for (const { file, coreSeconds } of costs.sort((a, b) => b.coreSeconds - a.coreSeconds)) {

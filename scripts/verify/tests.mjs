@@ -16,7 +16,7 @@ export async function runTests(selected, context) {
   const suites = selected.map((suite) => openSuite(suite, context));
   const durations = readDurations();
   const tasks = suites.flatMap((suite) => tasksOf(suite, durations));
-  await runQueue(tasks, context, (task) => (task.suite.tier === 'default' ? runVitest : runWithLog)(task, context));
+  await runQueue(tasks, context, (task) => (task.suite.tier === 'quick' ? runVitest : runWithLog)(task, context));
   return suites.map((suite) => summarize(suite, context.signal.aborted));
 }
 
@@ -88,7 +88,7 @@ async function runVitest({ suite, name, files }, { checkout, signal, into, print
   if (files.every((file) => hasPassed(results.read(file)))) for (const file of files) results.remove(file);
 }
 
-function summarize({ name, job, files, due, unstarted, results }, isInterrupted) {
+function summarize({ name, files, due, unstarted, results }, isInterrupted) {
   const left = isInterrupted ? due.filter((file) => unstarted.has(file) || results.read(file) === null) : [];
   const ended = files.filter((file) => !left.includes(file));
   const notes = [];
@@ -96,7 +96,6 @@ function summarize({ name, job, files, due, unstarted, results }, isInterrupted)
   if (left.length > 0) notes.push(`${left.length} of ${files.length} files are left`);
   const summary = {
     name,
-    job,
     passed: 0,
     failed: 0,
     skipped: 0,

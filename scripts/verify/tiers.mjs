@@ -1,25 +1,22 @@
-// The suites, and the files of each tier. Within a file, test/setup/tiers.ts leaves cases to the higher tiers.
+// The suites, and the files of each tier. Within a file, test/setup/tiers.ts leaves cases to the release tier.
 
 const minute = 60_000;
 
 /** A run is ended when no test has finished for `stallMs`, which is several times the duration of its longest test. */
 export const tiers = {
-  default: { env: { PADDOCK_TEST_FULL: '0', PADDOCK_TEST_RELEASE: '0' }, stallMs: 20 * minute },
-  release: { env: { PADDOCK_TEST_FULL: '0', PADDOCK_TEST_RELEASE: '1' }, stallMs: 90 * minute },
-  full: { env: { PADDOCK_TEST_FULL: '1' }, stallMs: 240 * minute },
+  quick: { env: { PADDOCK_TEST_RELEASE: '0' }, stallMs: 20 * minute },
+  release: { env: { PADDOCK_TEST_RELEASE: '1' }, stallMs: 90 * minute },
 };
 
-/** The directories of `test/`, cheapest first. The default tier has no file of a slow suite. */
+/** The directories of `test/`, cheapest first. The release tier has every file, and the quick tier none of a slow suite. */
 export const allSuites = [
-  ...['unit', 'compat', 'contract'].map((name) => ({ name, job: 'main', hasShortFiles: true })),
-  ...['sequence', 'crash', 'smoke'].map((name) => ({ name, job: 'main' })),
-  ...['real', 'wide'].map((name) => ({ name, job: 'main', isSlow: true, needsFullSetup: true })),
-  { name: 'stock', job: 'platforms', isSlow: true, needsFullSetup: true },
-  { name: 'kvm', job: 'platforms', isSlow: true },
+  ...['unit', 'compat', 'contract'].map((name) => ({ name, hasShortFiles: true })),
+  ...['sequence', 'crash', 'smoke'].map((name) => ({ name })),
+  ...['real', 'wide', 'stock', 'kvm'].map((name) => ({ name, isSlow: true })),
 ];
 
-/** The default tier omits these files of its suites. Each comment names the tests that cover the area there. */
-const furtherCases = [
+/** The quick tier omits these files of its suites. Each comment names the tests that cover the area there. */
+export const releaseOnly = [
   // sequence/plans and unit/engine/recovery/suggestions
   'unit/cli/suggestion-order',
   'sequence/advice',
@@ -126,59 +123,8 @@ const furtherCases = [
   'crash/takeover/races',
   // compat/interface and smoke/commands/lifecycle
   'smoke/compat/guests',
-];
-
-/** Real guests for each area. */
-const guestTests = [
-  'real/commands/copies/archive',
-  'real/commands/cache/cache',
-  'real/commands/provision/changes',
-  'real/commands/sessions/checkout-sessions',
-  'real/commands/copies/clone',
-  'real/commands/network/allowed-destinations',
-  'real/commands/network/blocked-addresses',
-  'real/commands/ansible/ansible-commands',
-  'real/commands/ansible/converted-inventory',
-  'real/commands/ports/localhost-addresses',
-  'real/commands/ports/loopback-forwards',
-  'real/commands/ports/session-ports',
-  'real/commands/network/networks',
-  'real/commands/lifecycle/non-destructive',
-  'real/commands/sessions/offers',
-  'real/commands/ansible/playbook-routes',
-  'real/commands/ansible/project-remedies',
-  'real/commands/provision/packages',
-  'real/commands/provision/provision',
-  'real/commands/reconfigure/reload-disks',
-  'real/commands/reconfigure/resize',
-  'real/commands/faults/vm-faults',
-  'real/commands/projects/worktrees',
-  'real/compat/copies',
-  'real/guest/cancellation',
-  'real/guest/clock',
-  'real/guest/exact-checkout',
-  'real/guest/like-host',
-  'real/guest/login-fallback',
-  'real/guest/guest-dirs',
-  'real/guest/private-checkout',
-  'real/guest/share-watch',
-  'real/guest/shares',
-  'real/library/clone',
-  'real/manual',
-  'real/package/archive',
-  'real/recovery/crash-points',
-  'real/remote/changes',
-  'real/remote/lab',
-  'real/remote/private-checkout',
-  'real/upgrade-0.11',
-  'wide/debian/settings',
-  'stock/closed-node',
-];
-
-/** The files that the release tier has and the default tier lacks. */
-export const releaseAdditions = [...furtherCases, ...guestTests].map((name) => `test/${name}.test.ts`);
+].map((name) => `test/${name}.test.ts`);
 
 export function isInTier(tier, suite, file) {
-  if (releaseAdditions.includes(file)) return tier !== 'default';
-  return tier === 'full' || !suite.isSlow;
+  return tier === 'release' || !(suite.isSlow || releaseOnly.includes(file));
 }

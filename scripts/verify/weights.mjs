@@ -45,3 +45,9 @@ export function weightOf(file, durations) {
   for (const [prefix, row] of Object.entries(weights)) if (file.startsWith(prefix)) Object.assign(weight, row);
   return { ...weight, seconds: durations[file] ?? weight.seconds };
 }
+
+/** The durations are those of a host with two cores. All machines must agree on the shards, so this host's do not count. */
+export function coreSecondsOf(file, durations) {
+  const { seconds, cores } = weightOf(file, durations);
+  return seconds * Math.min(cores, 2);
+}

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { elapsedSeconds, readDurations, saveDurations } from '../../../scripts/verify/durations.mjs';
@@ -37,7 +38,7 @@ function project(sources) {
   const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
   execFileSync('sh', ['-c', commit], { cwd: checkout });
   const files = Object.keys(sources).map((name) => `${name}.test.mjs`);
-  const resume = async ({ tier = 'default', earlier = null, interrupts = false, ...more } = {}) => {
+  const resume = async ({ tier = 'quick', earlier = null, interrupts = false, ...more } = {}) => {
     write('log', '');
     const lines = [];
     const interruption = new AbortController();
@@ -47,7 +48,7 @@ function project(sources) {
     };
     const envOf = () => ({ PATH: process.env.PATH, NO_COLOR: '1' });
     const context = { checkout, envOf, print, revision: currentRevision(checkout), into: 'ignore', cores: 2 };
-    const suite = { name: 'all', files, tier, hasLongFiles: tier === 'full', ...more };
+    const suite = { name: 'all', files, tier, hasLongFiles: tier === 'release', ...more };
     const [counts] = await runTests([suite], { ...context, resume: true, earlier, signal: interruption.signal });
     return { ...counts, lines, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
   };
@@ -67,7 +68,7 @@ releaseTest('a resumed suite repeats every kind of failure, and no passed file',
   const { checkout, resume } = project({ good: passes, ...failing });
   const first = await resume();
   expect(first).toMatchObject({ failed: 5, ran: expect.arrayContaining(['good']) });
-  const results = openResults(resultDirectory(checkout, currentRevision(checkout), 'default', {}));
+  const results = openResults(resultDirectory(checkout, currentRevision(checkout), 'quick', {}));
   expect(results.read('differs.test.mjs').errors).toEqual([expect.stringMatching(/differs\.test\.mjs.*"stopped"/su)]);
   expect(results.read('hook.test.mjs').errors).toEqual([expect.stringContaining('cleanup')]);
   expect(await resume()).toMatchObject({ passed: first.passed, failed: 5, ran: Object.keys(failing).sort() });
@@ -79,7 +80,7 @@ releaseTest('a result counts for another revision only on request, and never for
   writeTest('edited', passes.repeat(2));
   const earlier = findEarlierRun(checkout, 'HEAD');
   expect(await resume({ earlier })).toMatchObject({ passed: 3, failed: 0, ran: ['edited'] });
-  expect(await resume({ tier: 'full' })).toMatchObject({ ran: ['edited', 'same'] });
+  expect(await resume({ tier: 'release' })).toMatchObject({ ran: ['edited', 'same'] });
   writeTest('edited', passes.repeat(3));
   expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
 });
@@ -98,9 +99,9 @@ releaseTest('the summary says why tests were skipped, and a skip without a reaso
   });
 });
 
-releaseTest('the full tier prints one line for each file, and keeps the output of a failure', async () => {
+releaseTest('the release tier prints one line for each file, and keeps the output of a failure', async () => {
   const { checkout, resume } = project({ good: passes, bad: "console.log('evidence'); throw new Error('broken');" });
-  const lines = (await resume({ tier: 'full' })).lines.sort();
+  const lines = (await resume({ tier: 'release' })).lines.sort();
   expect(lines).toEqual([expect.stringMatching(/^FAILED bad/u), expect.stringMatching(/^ok +good/u)]);
   expect(readFileSync(join(checkout, lines[0].split(' ').at(-1)), 'utf8')).toMatch(/^evidence$.*Error: broken/msu);
 });
@@ -110,10 +111,10 @@ test.each(sampleRows(2, [true, false]))(
   async (hasLongFiles) => {
     const slow = "test('waits', () => fs.existsSync('.cache/go') || new Promise(() => {}), 600_000);";
     const { checkout, resume } = project({ good: passes, slow });
-    const first = await resume({ tier: 'full', hasLongFiles, interrupts: true });
+    const first = await resume({ tier: 'release', hasLongFiles, interrupts: true });
     expect(first).toMatchObject({ passed: 1, failed: 0, left: 1 });
     writeFileSync(join(checkout, '.cache/go'), '');
-    const second = await resume({ tier: 'full', hasLongFiles });
+    const second = await resume({ tier: 'release', hasLongFiles });
     expect(second).toMatchObject({ passed: 2, left: 0, ran: ['slow'] });
     expect(elapsedSeconds(second.results)).toBeGreaterThan(elapsedSeconds(first.results));
   },
@@ -152,6 +153,12 @@ test('saved durations come only from passed files, and drop deleted files', () =
   results.write('README.md', pass);
   results.write('SECURITY.md', { ...pass, takenFrom: 'earlier' });
   results.write('LICENSE', { failures: ['boots'], startedMs: 1000, endedMs: 9000 });
-  expect(saveDurations(['README.md', 'LICENSE', 'SECURITY.md', 'package.json'], results, path)).toBe(2);
-  expect(readDurations(path)).toEqual({ 'README.md': 8, 'SECURITY.md': 8, LICENSE: 2 });
+  const suites = [
+    { name: 'real', files: ['README.md', 'LICENSE', 'SECURITY.md', 'package.json'] },
+    { name: 'unit', files: ['README.md', 'SECURITY.md'], hasShortFiles: true },
+    { name: 'compat', files: ['README.md', 'LICENSE'], hasShortFiles: true },
+  ];
+  expect(saveDurations(suites, results, path)).toBe(3);
+  const unit = { 'test/unit': 8 * availableParallelism() };
+  expect(readDurations(path)).toEqual({ 'README.md': 8, 'SECURITY.md': 8, LICENSE: 2, ...unit });
 });

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { openSystemPath } from '../../../scripts/verify/system-path.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
-test("the default tier finds this Node.js and the system's programs, and none of the user's", () => {
+test("the quick tier finds this Node.js and the system's programs, and none of the user's", () => {
   const own = temporaryDirectory('paddock-own-');
   for (const name of ['node', 'uname', 'own-tool'])
     writeFileSync(join(own, name), '#!/bin/sh\necho own\n', { mode: 0o755 });

@@ -9,7 +9,7 @@ import { selectSuites } from '../../../scripts/verify/selection.mjs';
 import { weightOf, weights } from '../../../scripts/verify/weights.mjs';
 import { checkout } from '../../lab/checkout.ts';
 
-const { suites: allSuites } = selectSuites(parseOptions(['--full']));
+const { suites: allSuites } = selectSuites(parseOptions(['--release']));
 const files = allSuites.flatMap((suite) => (suite.hasShortFiles ? [] : suite.files));
 const task = (seconds, weight = {}) => ({ seconds, cores: 1, debianGuests: 0, ...weight });
 
@@ -63,19 +63,19 @@ test.each([1, 2, 4, 64])('on %i cores, every file runs within the limits', async
   }
 });
 
-test.each(['main', 'platforms'])('on two cores, each weekly shard of %s leaves an hour for the setup', async (job) => {
-  const { full } = parse(readFileSync(join(checkout, '.github/workflows/full.yml'), 'utf8')).jobs;
-  const { SHARD } = full.steps.find(({ env }) => env?.SHARD).env;
-  const shards = full.strategy.matrix.shard.map((index) => SHARD.replace('${{ matrix.shard }}', index));
+test('on two cores, each weekly shard leaves an hour for the setup', async () => {
+  const { tests } = parse(readFileSync(join(checkout, '.github/workflows/release-tier.yml'), 'utf8')).jobs;
+  const { SHARD } = tests.steps.find(({ env }) => env?.SHARD).env;
+  const shards = tests.strategy.matrix.shard.map((index) => SHARD.replace('${{ matrix.shard }}', index));
   expect(shards).toEqual(shards.map((_, index) => `${index + 1}/${shards.length}`));
   const durations = readDurations();
   for (const shard of shards) {
-    const { suites } = selectSuites(parseOptions(['--job', job, '--shard', shard]));
+    const { suites } = selectSuites(parseOptions(['--release', '--shard', shard]));
     const { end } = await simulate(
       suites.flatMap((suite) => suite.files.map((file) => weightOf(file, durations))),
       2,
     );
-    expect(end / 60, shard).toBeLessThan(full['timeout-minutes'] - 60);
+    expect(end / 60, shard).toBeLessThan(tests['timeout-minutes'] - 60);
   }
 });
 

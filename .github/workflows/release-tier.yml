@@ -1,4 +1,4 @@
-name: full
+name: release-tier
 
 on:
   schedule:
@@ -9,14 +9,13 @@ permissions:
   contents: read
 
 jobs:
-  full:
+  tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        job: [main, platforms]
-        shard: [1, 2, 3, 4, 5, 6]
+        shard: [1, 2, 3]
     # The tests need Debian's packages, and root to create namespaces and mount file systems.
     container:
       image: node:24-bookworm
@@ -32,13 +31,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/run --job "$JOB" --shard "$SHARD"
+      - run: .ci/run --release --shard "$SHARD"
         env:
-          JOB: ${{ matrix.job }}
-          SHARD: ${{ matrix.shard }}/6
+          SHARD: ${{ matrix.shard }}/3
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v6
         with:
-          name: full-${{ matrix.job }}-${{ matrix.shard }}
+          name: results-${{ matrix.shard }}
           path: .cache/verify/
           include-hidden-files: true
