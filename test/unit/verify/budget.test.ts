@@ -16,8 +16,8 @@ test('the recorded durations of the release tier fit its budget', () => {
 });
 
 test('a file counts with its cores, and with an estimate until it has a record', () => {
-  const files = ['test/wide/recorded.test.ts', 'test/real/new.test.ts'];
-  expect(costOf({ name: 'real', files }, { [files[0]]: 10 })).toBe(2 * 10 + 120);
+  const files = ['test/wide/commands/recorded.test.ts', 'test/real/new.test.ts'];
+  expect(costOf({ name: 'real', files }, { [files[0]]: 10 })).toBe(2 * 10 + 70);
   expect(costOf({ name: 'unit', files }, { 'test/unit': 7 })).toBe(7);
 });
 
