@@ -33,15 +33,14 @@ withRealQemu(() => {
     writeFileSync(lab.manifest, manifest.replace('64MiB', '96MiB'));
     // The user's partition is mounted elsewhere, so each command reports that /own is missing.
     const unmounted = { exit: 4, json: { reason: 'disk_not_mounted' } };
-    const resized = await lab.runJson('resize meta');
-    expect(resized).toMatchObject(unmounted);
-    expect(resized.stdout).toContain('no whole-disk file system is mounted');
+    const resized = await lab.check('resize meta', { exit: 4 });
+    expect(resized.stderr).toContain('no whole-disk file system is mounted');
     expect(await lab.guest('meta', `blockdev --getsize64 ${disk}`, { sudo: true })).toBe(`${96 * 2 ** 20}\n`);
     expect(await table()).toBe(before);
     // The next command does not repeat the warning about contents that Paddock never grows.
     const up = await lab.runJson('up');
     expect(up).toMatchObject(unmounted);
-    expect(up.stdout).not.toContain('the disk grew');
+    expect(up.stdout + up.stderr).not.toContain('the disk grew');
     const grown = await inGuest(`growpart ${disk} 5`);
     expect([grown.exit, grown.stderr]).toEqual([2, expect.stringContaining('not a primary MBR partition') as string]);
     expect(await table()).toBe(before);
