@@ -10,10 +10,8 @@ import { resolved } from './resolve-text.ts';
 
 const examples = new URL('../../../../examples/', import.meta.url);
 
-const manifests = readdirSync(examples).flatMap((folder) =>
-  readdirSync(new URL(`${folder}/`, examples))
-    .filter((name) => ['paddock.yml', 'pigsty.yml'].includes(name))
-    .map((name) => `${folder}/${name}`),
+const manifests = readdirSync(examples, { recursive: true, encoding: 'utf8' }).filter((path) =>
+  /(?:^|\/)(?:paddock|pigsty)\.yml$/u.test(path),
 );
 
 const texts = [
