@@ -82,7 +82,6 @@ need_test_packages() {
   need entr entr
   need openssh-sftp-server /usr/lib/openssh/sftp-server
   need btrfs-progs mkfs.btrfs
-  need postgresql-client psql
   # Debian 12 and Ubuntu 22.04 include virtiofsd in QEMU's packages.
   if apt-cache show virtiofsd 2>/dev/null | grep -q '^Package:'; then
     [ -e /usr/lib/qemu/virtiofsd ] || need virtiofsd /usr/libexec/virtiofsd
@@ -102,8 +101,6 @@ need_release_test_packages() {
   need direnv direnv
   need rsync rsync
   need ansible-mitogen /usr/lib/python3/dist-packages/ansible_mitogen
-  need python3-pytest /usr/lib/python3/dist-packages/pytest
-  need python3-testinfra /usr/lib/python3/dist-packages/testinfra
   # The tests load Vagrant as a library of Debian's Ruby.
   need vagrant /usr/bin/vagrant
 }

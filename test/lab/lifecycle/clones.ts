@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Lab } from '../open-lab.ts';
 
-export function publicLoginKey({ home }: Lab) {
+function publicLoginKey({ home }: Lab) {
   return readFileSync(join(home, 'keys', 'login.pub'), 'utf8').trim();
 }
 

@@ -1,33 +1,19 @@
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../checkout.ts';
 import { prepareDebianImage } from '../images/debian-image.ts';
 import { copyImages } from '../images/mini-image.ts';
 import { type Lab, openLab } from '../open-lab.ts';
-import { spawnCommand } from '../run-command.ts';
 import { packageSourceUserData, startPackageProxy } from './package-proxy.ts';
 
 /** Copies an example into an isolated lab. The lab has its own image cache, so it starts without templates. */
-export function copyExample(example: string): Lab {
+function copyExample(example: string): Lab {
   const source = prepareDebianImage();
   const cache = mkdtempSync('/tmp/paddock-cache-');
   copyImages(source, cache, 'local-debian');
   const lab = openLab({ manifest: '', cache, isolateNetwork: true });
   cpSync(join(checkout, 'examples', example), lab.folder, { recursive: true });
   return { ...lab, close: () => lab.close(() => rmSync(cache, { recursive: true, force: true })) };
-}
-
-/** Installs this checkout and Vitest in the lab's folder. Returns a function that runs a program there, as npx does. */
-export function installPackages(lab: Lab) {
-  const modules = join(lab.folder, 'node_modules');
-  const bin = join(modules, '.bin');
-  mkdirSync(bin, { recursive: true });
-  symlinkSync(checkout, join(modules, 'paddock'));
-  symlinkSync(join(checkout, 'node_modules', 'vitest'), join(modules, 'vitest'));
-  symlinkSync('../paddock/dist/paddock.cjs', join(bin, 'paddock'));
-  symlinkSync('../vitest/vitest.mjs', join(bin, 'vitest'));
-  const env = { ...lab.env, PATH: `${bin}:${lab.env.PATH}`, TMPDIR: lab.folder, NO_COLOR: '1' };
-  return (argv, timeoutMs) => spawnCommand([...lab.enterNetwork, ...argv], { cwd: lab.folder, env, timeoutMs });
 }
 
 /** Opens an example unchanged. Only the image, the apt source and the proxy are overridden. */

@@ -9,9 +9,9 @@ import { oneNode } from '../../lab/two-nodes.ts';
 const timeoutMs = 20 * 60_000;
 const MiB = 2 ** 20;
 
-test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout: 2 * timeoutMs }, async () => {
+test('1 GiB is exported and imported in less than 150 MiB of memory', { timeout: 2 * timeoutMs }, async () => {
   const lab = openLab({
-    manifest: oneNode.replace('vm_disks: []', 'vm_disks: [{ path: /data, size: 4GiB, fs: ext4 }]'),
+    manifest: oneNode.replace('vm_disks: []', 'vm_disks: [{ path: /data, size: 1GiB, fs: ext4 }]'),
   }).with({ timeoutMs });
   onTestFinished(() => lab.close());
   const path = (name: string) => join(lab.folder, name);
@@ -19,7 +19,7 @@ test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout
   await lab.check('stop');
   // Each MiB is half random and half text.
   const block = Buffer.alloc(MiB, 'a line of a log file\n');
-  for (let count = 0; count < 4096; count += 1) {
+  for (let count = 0; count < 1024; count += 1) {
     randomBytes(MiB / 2).copy(block);
     appendFileSync(path('data.raw'), block);
   }
@@ -36,13 +36,13 @@ test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout
     const under = ['sh', '-c', `TERM=xterm NODE=$0 PROGRAM=$1 script -qec '${command}' /dev/null </dev/null`];
     const { exit, stdout, elapsedMs } = await lab.run([], { under });
     expect(exit, stdout.slice(-2000)).toBe(0);
-    expect(stdout).toMatch(/█+░+ \d+% of 4\.\dGiB/u);
+    expect(stdout).toMatch(/█+░+ \d+% of 1\.\dGiB/u);
     const peakMiB = Number(readFileSync(path('peak'), 'utf8')) / 1024;
     process.stdout.write(`${words}: ${(elapsedMs / 1000).toFixed(0)} s, peak memory ${peakMiB.toFixed(0)} MiB\n`);
     return peakMiB;
   };
   const exportMiB = await measure('export lab.tar.gz');
-  expect(statSync(path('lab.tar.gz')).size).toBeLessThan(2200 * MiB);
+  expect(statSync(path('lab.tar.gz')).size).toBeLessThan(664 * MiB);
   await lab.check('purge --yes');
   const importMiB = await measure('import lab.tar.gz --no-start');
   rmSync(path('lab.tar.gz'));

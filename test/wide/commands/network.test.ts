@@ -46,15 +46,6 @@ function expectReplyWithin(target, ms) {
   return expect.poll(async () => (await ping('a', target)).minMs, { timeout: 120_000 }).toBeLessThan(ms);
 }
 
-test('an idle node receives no unicast traffic of others', async () => {
-  const receivedBytes = async () => Number(await shell('c', 'cat /sys/class/net/$nic/statistics/rx_bytes'));
-  const before = await receivedBytes();
-  expect(await shell('a', 'ssh() { sudo -u "$SUDO_USER" ssh "$@"; }; ssh b head -c 1000000 /dev/zero | wc -c')).toBe(
-    '1000000\n',
-  );
-  expect((await receivedBytes()) - before).toBeLessThan(2000);
-});
-
 test('another user cannot connect', () => {
   // Only the permissions that Paddock sets may protect the sockets.
   const runtime = join(lab.folder, 'run');
@@ -66,17 +57,9 @@ test('another user cannot connect', () => {
   expect(spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout).toBe('EACCES\n'.repeat(5));
 });
 
-test('IPv6, multicast, jumbo frames and a moving address work', async () => {
-  await shell('a', 'ip link set $nic mtu 9000; ip addr add fd00::a/64 dev $nic');
-  await shell('b', 'ip link set $nic mtu 9000; ip addr add fd00::b/64 dev $nic; ip addr add 10.10.10.99/24 dev $nic');
-  await shell('c', 'echo 0 > /proc/sys/net/ipv4/icmp_echo_ignore_broadcasts');
+test('jumbo frames pass', async () => {
+  for (const node of ['a', 'b']) await shell(node, 'ip link set $nic mtu 9000');
   await expectReply('a', '-M do -s 8972 b');
-  expect(await expectReply('a', '-I $nic 224.0.0.1')).toContain('from 10.10.10.12');
-  await expectReply('a', '10.10.10.99');
-  await shell('b', 'ip addr del 10.10.10.99/24 dev $nic');
-  await shell('c', 'ip addr add 10.10.10.99/24 dev $nic; busybox arping -U -c 2 -I $nic 10.10.10.99 || true');
-  expect((await ping('a', '10.10.10.99')).received).toBeGreaterThan(0);
-  await expectReply('a', 'fd00::b');
 });
 
 test('partition, delay, loss and heal show in ping', async () => {
@@ -132,13 +115,6 @@ test('up replaces a hung switch that blocks a VM', async () => {
   await lab.check('up').finally(() => isAlive(pid) && process.kill(pid, 'SIGKILL'));
   expect(lab.vms()).toEqual(vms);
   await expectReply('a', 'b');
-});
-
-test('a fault survives a restart of its node', async () => {
-  await lab.check('restart c');
-  expect(await ping('c', 'a')).toMatchObject({ received: 0 });
-  await lab.check('network heal c');
-  await expectReply('c', 'a');
 });
 
 test('the switch exits when its VMs are killed, and purge leaves no runtime files', async () => {

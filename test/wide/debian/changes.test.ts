@@ -37,7 +37,6 @@ test('installing nginx takes at most 15 lines', async () => {
   await lab.check('changes --save plain');
   await install('nginx');
   const report = await lab.output('changes', { trim: true });
-  process.stdout.write(`${report}\n`);
   expect(report).toMatch(/\+ nginx \d.*\+ nginx\.service, running.*\+ tcp \*:80/su);
   expect(report.split('\n').length).toBeLessThanOrEqual(15);
 });

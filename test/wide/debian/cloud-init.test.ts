@@ -1,10 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { debianSkipReason, prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
-import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeout = 40 * 60_000;
 const manifest = `all:
@@ -43,66 +42,56 @@ systemctl enable --now ${wanted}
 apt-get -o 'DPkg::Pre-Invoke::=touch /run/locked; until [ -e /tmp/release ]; do sleep 3; done; false' -y remove acl
 `;
 
-withRealQemu(() => {
-  if (debianSkipReason !== null) {
-    test.skip(debianSkipReason, () => undefined);
-    return;
-  }
+let lab: Lab;
+beforeAll(() => {
+  lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+  const parts = [
+    { type: 'text/cloud-boothook', filename: 'timers', content: stockTimers },
+    { type: 'text/x-shellscript', filename: 'slow', content: slowScript },
+  ];
+  writeFileSync(join(lab.folder, 'user-data'), `#cloud-config-archive\n${JSON.stringify(parts)}\n`);
+}, timeout);
+afterAll(() => lab.close());
 
-  let lab: Lab;
-  beforeAll(() => {
-    lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
-    const parts = [
-      { type: 'text/cloud-boothook', filename: 'timers', content: stockTimers },
-      { type: 'text/x-shellscript', filename: 'slow', content: slowScript },
-    ];
-    writeFileSync(join(lab.folder, 'user-data'), `#cloud-config-archive\n${JSON.stringify(parts)}\n`);
-  }, timeout);
-  afterAll(() => lab.close());
+const guest = async (script: string) =>
+  (await lab.guest('meta', script, { timeoutMs: 10 * 60_000, sudo: true, trim: true })).split('\n');
 
-  const guest = async (script: string) =>
-    (await lab.guest('meta', script, { timeoutMs: 10 * 60_000, sudo: true, trim: true })).split('\n');
+test('a step waits for user data that holds the package lock for longer than guest setup', { timeout }, async () => {
+  const up = lab.start(['up'], { timeoutMs: timeout });
+  const line = 'waiting for cloud-init';
+  await until(line, () => up.stderr().includes(line) || up.child.exitCode !== null, timeout);
+  expect(up.stderr()).toContain(line);
+  await guest('until [ -e /run/locked ]; do sleep 2; done');
+  expect(await guest('apt-get install -y sudo >&2; echo $?')).toEqual(['100']);
+  expect(lab.state().nodes['meta'].provisioning).toBeUndefined();
 
-  test('a step waits for user data that holds the package lock for longer than guest setup', { timeout }, async () => {
-    const up = lab.start(['up'], { timeoutMs: timeout });
-    const line = 'waiting for cloud-init';
-    await until(line, () => up.stderr().includes(line) || up.child.exitCode !== null, timeout);
-    expect(up.stderr()).toContain(line);
-    await guest('until [ -e /run/locked ]; do sleep 2; done');
-    expect(await guest('apt-get install -y sudo >&2; echo $?')).toEqual(['100']);
-    expect(lab.state().nodes['meta'].provisioning).toBeUndefined();
+  await guest('touch /tmp/release');
+  const { exit, stderr } = await up.finished;
+  expect(exit, stderr).not.toBe(0);
+  expect(stderr).toContain('vm_user_data has failed (modules-final:');
+  expect(lab.state().nodes['meta'].provisioning).toBeUndefined();
 
-    await guest('touch /tmp/release');
-    const { exit, stderr } = await up.finished;
-    expect(exit, stderr).not.toBe(0);
-    expect(stderr).toContain('vm_user_data has failed (modules-final:');
-    expect(lab.state().nodes['meta'].provisioning).toBeUndefined();
+  await guest('rm /var/lib/paddock/user-data-errors');
+  await lab.check('up', { timeoutMs: timeout });
+  expect(lab.state().nodes['meta'].provisioning.results).toMatchObject([{ step: 'packages', status: 'done' }]);
+});
 
-    await guest('rm /var/lib/paddock/user-data-errors');
-    await lab.check('up', { timeoutMs: timeout });
-    expect(lab.state().nodes['meta'].provisioning.results).toMatchObject([{ step: 'packages', status: 'done' }]);
-  });
+test('a step does not wait for a cloud-init that ended without a result', { timeout }, async () => {
+  await guest('systemctl is-system-running --wait; rm /run/cloud-init/result.json');
+  const { exit, stderr } = await lab.run(['provision', '--step', 'packages'], { timeoutMs: 10 * 60_000 });
+  expect(exit, stderr).toBe(0);
+  expect(stderr).not.toContain('waiting for cloud-init');
+});
 
-  test('a step does not wait for a cloud-init that ended without a result', { timeout }, async () => {
-    await guest('systemctl is-system-running --wait; rm /run/cloud-init/result.json');
-    const { exit, stderr } = await lab.run(['provision', '--step', 'packages'], { timeoutMs: 10 * 60_000 });
-    expect(exit, stderr).toBe(0);
-    expect(stderr).not.toContain('waiting for cloud-init');
-  });
+test('only the upgrade timer that user data enabled fires after a step of the clock', { timeout }, async () => {
+  expect(await guest(`systemctl is-enabled ${unwanted} ${wanted}`)).toEqual([...Array(4).fill('disabled'), 'enabled']);
+  expect(await guest(`systemctl is-active ${unwanted} ${wanted}`)).toEqual([...Array(4).fill('inactive'), 'active']);
+  await guest(`date -s '+2 days' && until [ -e /run/fired/${wanted} ]; do sleep 1; done`);
+  expect(await guest('ls /run/fired')).toEqual([wanted]);
+});
 
-  test('only the upgrade timer that user data enabled fires after a step of the clock', { timeout }, async () => {
-    expect(await guest(`systemctl is-enabled ${unwanted} ${wanted}`)).toEqual([
-      ...Array(4).fill('disabled'),
-      'enabled',
-    ]);
-    expect(await guest(`systemctl is-active ${unwanted} ${wanted}`)).toEqual([...Array(4).fill('inactive'), 'active']);
-    await guest(`date -s '+2 days' && until [ -e /run/fired/${wanted} ]; do sleep 1; done`);
-    expect(await guest('ls /run/fired')).toEqual([wanted]);
-  });
-
-  test('the hook of a later boot keeps that timer, also in a node from an earlier release', { timeout }, async () => {
-    const afterHook = `sh /var/lib/cloud/instance/vendor-data.txt >&2 && systemctl is-enabled ${wanted}`;
-    expect(await guest(afterHook)).toEqual(['enabled']);
-    expect(await guest(`rm /var/lib/cloud/instance/paddock-timers && ${afterHook}`)).toEqual(['enabled']);
-  });
+test('the hook of a later boot keeps that timer, also in a node from an earlier release', { timeout }, async () => {
+  const afterHook = `sh /var/lib/cloud/instance/vendor-data.txt >&2 && systemctl is-enabled ${wanted}`;
+  expect(await guest(afterHook)).toEqual(['enabled']);
+  expect(await guest(`rm /var/lib/cloud/instance/paddock-timers && ${afterHook}`)).toEqual(['enabled']);
 });

@@ -4,21 +4,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { prepareDebianImage } from '../../lab/images/debian-image.ts';
-import { openLab } from '../../lab/open-lab.ts';
-import { packageSourceUserData, startRepositoryProxy } from '../../lab/packages/package-proxy.ts';
+import { debianManifest, openDebianLab } from '../../lab/images/debian-template.ts';
+import { startRepositoryProxy } from '../../lab/packages/package-proxy.ts';
 import { until } from '../../lab/until.ts';
 
 const timeout = 60 * 60_000;
-const manifest = (proxy: string, names: readonly string[]) => `all:
-  vars:
-    vm_packages: [${names.join(', ')}]
-    vm_proxy: ${proxy}
-    vm_user_data: user-data.yml
-    vm_provision: [{ name: mine, run: dpkg -s demo++ && echo run >>~/mine, rerun: changed }]
-  hosts:
-    10.10.10.10: { nodename: box, vm_image: local-debian, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 4GiB, vm_disks: [], vm_boot_timeout: 40m }
-`;
+const vm_provision = [{ name: 'mine', run: 'dpkg -s demo++ && echo run >>~/mine', rerun: 'changed' }];
+const useRepository = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
+rm -f /etc/apt/sources.list.d/*`;
 const gate = (script: string) => ({ [script]: `[ -e /run/${script} ] || { echo "in ${script}"; sleep 3000; }` });
 const packages: Record<string, { fields?: string; scripts?: object }> = {
   'demo++': { fields: 'Depends: demo-base\nRecommends: demo-extra\n' },
@@ -55,13 +48,14 @@ while not os.path.exists("/run/release"): time.sleep(0.5)' </dev/null >/dev/null
 until [ -e /run/held ]; do sleep 1; done`;
 
 test('apt installs the declared packages, whatever comes in between', { timeout }, async () => {
-  const lab = openLab({ manifest: '', cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs: timeout });
+  const lab = await openDebianLab();
   onTestFinished(() => lab.close());
   const proxy = await startRepositoryProxy(lab, buildRepository(join(lab.folder, 'repository')));
   onTestFinished(proxy.close);
-  const declare = (...names: string[]) => writeFileSync(lab.manifest, manifest(proxy.url, names));
-  const box = (script: string) => lab.guest('box', script, { sudo: true, trim: true });
-  const installed = () => box("dpkg --audit; dpkg -l 'demo*' | awk '/^ii/ { print $2 }' | LC_ALL=C sort | xargs");
+  const declare = (...names: string[]) =>
+    writeFileSync(lab.manifest, debianManifest({ vm_packages: names, vm_proxy: proxy.url, vm_provision }));
+  const asRoot = (script: string) => lab.guest('meta', script, { sudo: true, trim: true });
+  const installed = () => asRoot("dpkg --audit; dpkg -l 'demo*' | awk '/^ii/ { print $2 }' | LC_ALL=C sort | xargs");
   const upUntil = async (text: string) => {
     const up = lab.start('up');
     await until(text, () => up.stderr().includes(text) || up.child.exitCode !== null, timeout);
@@ -69,7 +63,7 @@ test('apt installs the declared packages, whatever comes in between', { timeout 
     return up;
   };
 
-  writeFileSync(join(lab.folder, 'user-data.yml'), packageSourceUserData);
+  await asRoot(useRepository);
   declare('demo++');
   await lab.check('up');
   expect(await installed()).toBe('demo++ demo-base');
@@ -86,11 +80,11 @@ test('apt installs the declared packages, whatever comes in between', { timeout 
     ['/var/lib/apt/lists/lock', 'demo-virtual'],
     ['/var/lib/dpkg/lock-frontend', 'demo-base'],
   ]) {
-    await box(holdLock(lock));
+    await asRoot(holdLock(lock));
     names.push(name);
     declare(...names);
     const up = await upUntil('waiting for the package manager');
-    await box('touch /run/release');
+    await asRoot('touch /run/release');
     expect(await up.finished).toMatchObject({ exit: 0 });
   }
 
@@ -99,7 +93,7 @@ test('apt installs the declared packages, whatever comes in between', { timeout 
     const up = await upUntil(`in ${script}`);
     up.child.kill('SIGINT');
     expect(await up.finished).toMatchObject({ exit: 130 });
-    expect(await box(`touch /run/${script}; dpkg --audit`)).toContain('demo-slow');
+    expect(await asRoot(`touch /run/${script}; dpkg --audit`)).toContain('demo-slow');
   }
   await lab.check('up');
   expect(await installed()).toBe('demo++ demo-base demo-extra demo-provider demo-slow');
@@ -108,5 +102,5 @@ test('apt installs the declared packages, whatever comes in between', { timeout 
   declare('demo++', 'demo-rival');
   expect(await lab.json('up', { exit: 1 })).toMatchObject({ reason: 'step_failed' });
   expect(await installed()).toBe('demo++ demo-base demo-extra demo-provider demo-slow');
-  expect(await lab.guest('box', 'cat ~/mine')).toBe('run\n');
+  expect(await lab.guest('meta', 'cat ~/mine')).toBe('run\n');
 });
