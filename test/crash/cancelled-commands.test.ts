@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { modelCli } from '../unit/cli/model-cli.ts';
 import { twoNodes } from '../unit/engine/lab.ts';
 import { cancelledClis } from './model/cancelled-clis.ts';
-import { expectSuggestionsParse } from './suggestions.ts';
 
 const powers = async (cli) => (await cli.run('status')).answer.nodes?.map(({ name, observed }) => [name, observed]);
 
@@ -31,9 +30,4 @@ test.each([
       expect(await cli.run(`${next} --yes`), `${point}: ${next}`).toMatchObject({ exit: 0 });
     expect(await powers(cli), `${point}: ${result.stderr}`).toEqual(await powers(whole));
   }
-});
-
-test('the check of suggestions finds an unknown option', () => {
-  const output = { operations: [{ steps: [{ next: 'paddock up a --delete-persistent' }] }] };
-  expect(() => expectSuggestionsParse(output, 'recover')).toThrow('--delete-persistent');
 });

@@ -20,5 +20,5 @@ test('up finishes a copy that was killed after its operation had opened', async 
     ]);
     finished += 1;
   }
-  expect(finished).toBeGreaterThan(byTier({ quick: 3, release: 10, full: 30 }));
+  expect(finished).toBeGreaterThan(byTier({ quick: 3, release: 10 }));
 });

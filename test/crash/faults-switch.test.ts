@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { sendRequest } from '../../src/backends/control-socket.ts';
 import { linkFaults, listedFaults, subjectOf } from '../fakes/fault-labels.ts';
 import { plainNodes } from '../unit/engine/lab.ts';
+import { sampleRows } from '../setup/tiers.ts';
 import { buildCrashCli } from './crash-build.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
-import { sample } from './sample.ts';
 
 const linkDown = 'network partition meta --link-down';
 const cut = 'network partition meta --from node-1';
@@ -45,7 +45,7 @@ const cases = [
   [cut, [linkDown]],
 ].flatMap(([line, before]) => kills.map((kill) => [line, kill, before]));
 
-test.each(sample(cases, cases.length))(
+test.each(sampleRows(cases.length, cases))(
   '`fault heal` leaves no fault after `%s` with %j',
   async (line, kill, before) => {
     const { lab, env } = fakeLab;

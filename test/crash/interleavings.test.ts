@@ -18,7 +18,7 @@ const large = small.replace('vm_cpu: 1', 'vm_cpu: 2').replace('vm_disk: 1GiB', '
 
 const interleavings = isRelease ? 50 : 3;
 const atOnce = 3;
-/** In the full tier, a command may begin when another one has just ended. The few rounds of a sample must overlap. */
+/** In the release tier, a command may begin when another one has just ended. The few rounds of a sample must overlap. */
 const latestMs = isRelease ? 500 : 50;
 const parallelLabs = isRelease ? 2 : 1;
 

@@ -2,11 +2,11 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Finished } from '../lab/run-command.ts';
+import { sampleRows } from '../setup/tiers.ts';
 import { buildCrashCli, type CrashBuild } from './crash-build.ts';
 import { firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { labState } from './lab-state.ts';
-import { sample } from './sample.ts';
 import { expectRecoverSuggestionsParse } from './suggestions.ts';
 
 let mortal: CrashBuild;
@@ -65,7 +65,7 @@ test('a recovery that was killed around the commit of its verdict converges on t
   ]);
   await succeed('start');
   // The first two points take the lock.
-  for (const point of sample([3, 4, 5, 6, 7, 8], 6)) {
+  for (const point of sampleRows(6, [3, 4, 5, 6, 7, 8])) {
     await succeed('stop');
     await run(['start'], 'before hypervisor.cont');
     const [vm] = it.lab.vms();

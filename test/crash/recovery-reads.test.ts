@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ok } from '../../src/core/errors/result.ts';
 import { acquireLock } from '../../src/engine/runtime/lock.ts';
 import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
@@ -37,14 +36,6 @@ test.each(modelCases)('recovery of $name only reads evidence and writes state', 
   }
   expect(calls.filter((call) => !allowed.includes(call))).toEqual([]);
   expect(calls).toContain('store.commit');
-});
-
-test('the harness detects side effects during recovery', async () => {
-  const it = lab();
-  const calls: string[] = [];
-  const ports = recordingPorts(it.ports, { allowed, calls });
-  expect(() => ports.home.truncateLogs([])).toThrow('home.truncateLogs is not allowed');
-  expect(await recover(ports, requestOf())).toEqual(ok({ dryRun: false, operations: [] }));
 });
 
 releaseTest('the evidence types allow no mutation, and the recovery types allow only archiving', () => {

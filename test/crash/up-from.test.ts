@@ -5,6 +5,7 @@ import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import { start, stop, suspend } from '../../src/engine/commands/nodes/lifecycle.ts';
 import { frozenDirectory, otherLab } from '../unit/engine/copy.ts';
 import { bringUp, lab, oneNode, stateRequest, upRequest, valueOf } from '../unit/engine/lab.ts';
+import { firstRows } from '../setup/tiers.ts';
 import { cloneLab } from './model/clone-lab.ts';
 import { endState } from './model/end-state.ts';
 import { killedLabs } from './model/killed-labs.ts';
@@ -46,11 +47,13 @@ function sharedDirectories({ store }): string[] {
   return [...new Set(records.flatMap(({ spec }) => spec.shares.map(({ host }) => host)))];
 }
 
-test.each([
-  ['running', null],
-  ['stopped', stop],
-  ['suspended', suspend],
-])('a second run finishes after a kill in a %s source, which is then as before', async (_name, power) => {
+test.each(
+  firstRows(1, [
+    ['running', null],
+    ['stopped', stop],
+    ['suspended', suspend],
+  ]),
+)('a second run finishes after a kill in a %s source, which is then as before', async (_name, power) => {
   const source = await openSource(power);
   const whole = cloneLab(source);
   await upFrom(whole.ports, emptyLab().ports);

@@ -14,7 +14,7 @@ import { World } from './world.ts';
 
 const { PADDOCK_TEST_MINUTES: minutes, PADDOCK_TEST_SEED: chosenSeed } = process.env;
 if (minutes !== undefined && !(Number(minutes) > 0)) throw new Error('PADDOCK_TEST_MINUTES must be a positive number');
-const sampleSize = byTier({ quick: 1, release: 3, full: 20 });
+const sampleSize = byTier({ quick: 1, release: 3 });
 const minuteMs = 60_000;
 const movesPerSequence = 20;
 

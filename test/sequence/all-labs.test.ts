@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { system } from '../../src/host/system/platform.ts';
 import { encodeProcessIdentity } from '../../src/host/system/process-identity.ts';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -81,7 +81,7 @@ async function expectKept(reasons) {
   expect([projects.data(), await listed()]).toEqual(before);
 }
 
-test('purge --missing keeps the labs of worktrees that may still exist', async () => {
+releaseTest('purge --missing keeps the labs of worktrees that may still exist', async () => {
   await projects.repository('shop');
   for (const name of ['git-moved', 'pruned', 'far', 'again', 'outer']) await addWorktree(name);
   await projects.check('pruned', 'clone second --disk-only');
@@ -99,7 +99,7 @@ test('purge --missing keeps the labs of worktrees that may still exist', async (
   await expectKept({ ...moved, 'git-moved': 'still_listed', far: 'still_listed', again: 'replaced' });
 });
 
-test('purge --missing keeps the labs of a repository that has moved to another file system', async () => {
+releaseTest('purge --missing keeps the labs of a repository that has moved to another file system', async () => {
   await projects.repository('shop', plain);
   await projects.check('shop', 'up');
   await addWorktree('shop/fix');
@@ -110,19 +110,27 @@ test('purge --missing keeps the labs of a repository that has moved to another f
   await expectKept({ shop: 'replaced', fix: 'repository_missing' });
 });
 
-test('a record without the marks of its worktree proves nothing until a command there completes it', async () => {
-  await projects.repository('shop');
-  for (const name of ['old', 'used']) {
-    await addWorktree(name);
-    const path = join(projects.registry, `${name}.json`);
-    const record = { ...JSON.parse(readFileSync(path, 'utf8')), worktree: undefined, parent: '1:1', isCheckout: true };
-    writeFileSync(path, JSON.stringify(record));
-    rmSync(join(projects.registry, `${name}.worktree`), { force: true });
-  }
-  await projects.check('used', 'status');
-  for (const name of ['old', 'used']) removeWorktree(name);
-  expect(verdicts(await projects.check('.', 'purge --missing --yes'))).toEqual({ old: 'unproven', used: 'purged' });
-});
+releaseTest(
+  'a record without the marks of its worktree proves nothing until a command there completes it',
+  async () => {
+    await projects.repository('shop');
+    for (const name of ['old', 'used']) {
+      await addWorktree(name);
+      const path = join(projects.registry, `${name}.json`);
+      const record = {
+        ...JSON.parse(readFileSync(path, 'utf8')),
+        worktree: undefined,
+        parent: '1:1',
+        isCheckout: true,
+      };
+      writeFileSync(path, JSON.stringify(record));
+      rmSync(join(projects.registry, `${name}.worktree`), { force: true });
+    }
+    await projects.check('used', 'status');
+    for (const name of ['old', 'used']) removeWorktree(name);
+    expect(verdicts(await projects.check('.', 'purge --missing --yes'))).toEqual({ old: 'unproven', used: 'purged' });
+  },
+);
 
 test.each(['purge --yes', 'purge --missing --yes'])(
   '%s deletes the disks that a killed copy has left',
@@ -139,7 +147,7 @@ test.each(['purge --yes', 'purge --missing --yes'])(
   },
 );
 
-test('a worktree that returns before the answer keeps its lab', async () => {
+releaseTest('a worktree that returns before the answer keeps its lab', async () => {
   await projects.repository('shop');
   for (const name of ['back', 'gone']) await addWorktree(name);
   for (const name of ['back', 'gone']) removeWorktree(name);
@@ -147,8 +155,7 @@ test('a worktree that returns before the answer keeps its lab', async () => {
     projects.git('shop', 'worktree', 'add', '../back');
     return 'purge';
   };
-  const env = { ...projects.env, TERM: 'dumb' };
-  const result = await runInProcess(['purge', '--missing'], env.HOME, { cwd: projects.at('.'), env, answer });
+  const result = await projects.onTerminal('.', 'purge --missing', answer);
   expect([result.exit, Object.keys(projects.data())], result.stderr).toEqual([0, ['back']]);
 });
 

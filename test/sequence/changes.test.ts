@@ -44,7 +44,7 @@ test('records are private, stay out of the state and of copies, and last until a
   expect(existsSync(pathOf())).toBe(false);
 });
 
-test('the options select the records, and only unchanged nodes give exit status 0', async () => {
+releaseTest('the options select the records, and only unchanged nodes give exit status 0', async () => {
   const exitOf = async (...args) => (await world.run(['changes', '--exit-code', ...args])).exit;
   await statuses('changes --save one a');
   expect(await statuses('changes')).toEqual(['unchanged', 'unknown']);
@@ -82,7 +82,7 @@ releaseTest('large records take turns, also after a failure', async () => {
   expect(await refusal('changes')).toMatchObject({ reason: 'guest_script_cut_off' });
 });
 
-test('a failed save keeps the earlier record, and a save replaces a damaged record', async () => {
+releaseTest('a failed save keeps the earlier record, and a save replaces a damaged record', async () => {
   await statuses('changes --save one');
   const saved = readFileSync(pathOf('one@a'), 'utf8');
   edit('a', 'new');

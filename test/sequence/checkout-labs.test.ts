@@ -4,7 +4,6 @@ import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { releaseTest } from '../setup/tiers.ts';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { manifest, openProjects, workdirShare as share } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -23,22 +22,8 @@ const home = '../home';
 const git = (...args) => projects.git(...args);
 const repository = (...args) => projects.repository(...args);
 const check = (...args) => projects.check(...args);
-
-async function expectRefusal(directory, line, reason) {
-  const before = projects.data();
-  const result = await projects.run(directory, line);
-  expect([result.reason, projects.data()], `${directory}: ${line}`).toEqual([reason, before]);
-  return result;
-}
-
-async function onTerminal(directory, line, answer) {
-  const env = { ...projects.env, TERM: 'dumb', PADDOCK_IMAGE: 'local-base' };
-  const options = { cwd: projects.at(directory), env, answer: typeof answer === 'string' ? () => answer : answer };
-  const result = await runInProcess(line.split(' '), env.HOME, options);
-  await rig.io.drain();
-  return result;
-}
-
+const expectRefusal = (...args) => projects.expectRefusal(...args);
+const onTerminal = (...args) => projects.onTerminal(...args, { PADDOCK_IMAGE: 'local-base' });
 const labOf = async (directory, env = {}) => (await check(directory, 'status', env)).lab;
 
 test('a moved project does not start with the directory that has taken its path', async () => {
@@ -52,7 +37,7 @@ test('a moved project does not start with the directory that has taken its path'
   await check('moved', 'restart');
 });
 
-test("the question of ssh in a second checkout builds that checkout's lab", async () => {
+releaseTest("the question of ssh in a second checkout builds that checkout's lab", async () => {
   await repository('shop', plain);
   await check('shop', 'up');
   git('.', 'clone', 'shop', 'other');
@@ -60,7 +45,7 @@ test("the question of ssh in a second checkout builds that checkout's lab", asyn
   expect(Object.keys(projects.data()).sort()).toEqual(['other', 'shop']);
 });
 
-test('exec in a worktree without a lab also suggests a copy', async () => {
+releaseTest('exec in a worktree without a lab also suggests a copy', async () => {
   await repository('shop', plain);
   await check('shop', 'up');
   git('shop', 'worktree', 'add', '../fix');
@@ -102,7 +87,7 @@ test('init dev names the lab after the checkout', async () => {
   expect(await labOf('shop')).toBe('shop');
 });
 
-test("a cache hit has the provision log of the other project's build", async () => {
+releaseTest("a cache hit has the provision log of the other project's build", async () => {
   const steps = JSON.stringify({ vm_provision: [{ name: 'init', run: 'fill 8388608 1' }] });
   const logs = [];
   for (const [directory, result] of Object.entries({ one: 'miss', two: 'hit' })) {
@@ -130,7 +115,7 @@ releaseTest('a second conversion names the lab in its suggestions, as the first 
   expect(await convert('d13')).toEqual(first);
 });
 
-test('the lab of a submodule shares the superproject, which still gets a lab of its own', async () => {
+releaseTest('the lab of a submodule shares the superproject, which still gets a lab of its own', async () => {
   for (const directory of ['shop', 'library']) await repository(directory);
   git('shop', '-c', 'protocol.file.allow=always', 'submodule', 'add', '../library');
   for (const line of ['init dev --image local-base', 'up']) await check('shop/library', line);
@@ -139,7 +124,7 @@ test('the lab of a submodule shares the superproject, which still gets a lab of 
   expect([await labOf('shop/src'), await labOf('shop/library/src')]).toEqual(['shop', 'library']);
 });
 
-test("a worktree's shares follow when the worktree and then its repository move", async () => {
+releaseTest("a worktree's shares follow when the worktree and then its repository move", async () => {
   // The rig may be in /dev/shm, where a guest can have no share.
   const root = relative(projects.at('.'), temporaryDirectory('paddock-worktrees-'));
   const [shop, fix, moved, store] = ['shop', 'fix', 'moved', 'store'].map((name) => join(root, name));
@@ -192,7 +177,7 @@ test('a worktree does not start with the repository that has taken the path of i
   await check(fix, 'restart');
 });
 
-test('an entry of guest_dirs with a tracked file is refused, and its lab stays usable', async () => {
+releaseTest('an entry of guest_dirs with a tracked file is refused, and its lab stays usable', async () => {
   const withEntry = (entry) => manifest('tmp', { vm_shares: [{ ...share().vm_shares[0], guest_dirs: [entry] }] });
   await repository('shop', withEntry('tmp'));
   await check('shop', 'up');

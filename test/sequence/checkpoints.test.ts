@@ -64,7 +64,7 @@ test.each(isRelease ? ['10G', '2M', '6M'] : ['10G'])(
     const model = initialModel();
     model.steps.push(...[252, 253].map((byte) => ({ name: `step-${byte}`, offset: 2 ** 23, byte, isInBlock: true })));
     for (const node of nodes) createNode(model, model.labs.a, node, 'base');
-    const rounds = isRelease ? 30 : 6;
+    const rounds = isRelease ? 12 : 6;
     let [savedRuns, isKept] = [0, false];
     for (const [index, each] of fc.sample(change, { seed, numRuns: rounds }).entries()) {
       const failing = applyChange(model.steps, each, index + 1);

@@ -1,6 +1,6 @@
 // Each kind of fault meets the commands that must keep it, end it or refuse. The random sample need not contain them.
 import { afterAll, expect, test } from 'vitest';
-import { sample } from '../crash/sample.ts';
+import { sampleRows } from '../setup/tiers.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 
 const rig = await openRig();
@@ -19,7 +19,7 @@ const faults = [
   on('db', 'diskFault', { disk: 'osd', fault: 'disk_iops' }),
 ];
 
-test.each(sample(faults, faults.length))('%j', async (fault) => {
+test.each(sampleRows(faults.length, faults))('%j', async (fault) => {
   const { problem, log } = await runSequence(rig, [
     up,
     snapshot('save', 's1'),

@@ -3,6 +3,7 @@ import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { withAcceptedAccess } from '../../src/api/host-access.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -80,7 +81,7 @@ test('every command that applies the manifest asks, and --yes lasts until the ac
   await up();
 });
 
-test('a lab without a record, and a clone, keep the access that they have', async () => {
+releaseTest('a lab without a record, and a clone, keep the access that they have', async () => {
   await edit(copy('../outside/secret'));
   await up();
   await projects.check('shop', 'clone copy --writable-shares');

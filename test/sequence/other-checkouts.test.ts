@@ -2,6 +2,7 @@
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { labsOfOtherCheckouts } from '../../src/api/selection/checkouts.ts';
 import { selectLab } from '../../src/api/selection/select-lab.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -21,7 +22,7 @@ async function othersOf(directory, file = null) {
   return (await labsOfOtherCheckouts(env, value.lab)).map(({ name }) => name);
 }
 
-test('finds the labs of the same manifest in worktrees and clones, best source first', async () => {
+releaseTest('finds the labs of the same manifest in worktrees and clones, best source first', async () => {
   await projects.write('shop/api/paddock.yml', plain);
   await projects.write('shop/ci.yml', plain);
   await projects.repository('shop', plain);
@@ -69,7 +70,7 @@ test('a new checkout leaves the fixed ports to a stopped one, and keeps the port
   expect((await projects.check('fix', 'up')).operationId).toBeNull();
 });
 
-test('a forward that is added later moves in the second checkout, but not for an unrelated lab', async () => {
+releaseTest('a forward that is added later moves in the second checkout, but not for an unrelated lab', async () => {
   await projects.repository('shop', plain);
   await projects.repository('unrelated', withPorts('18080:80'));
   projects.git('.', 'clone', 'shop', 'copy');

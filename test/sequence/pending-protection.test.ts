@@ -2,6 +2,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';
 
@@ -37,7 +38,7 @@ test.each([
   for (const line of ['purge --yes', '--lab copy purge --yes']) expect(await refusal(line)).toBe(reason);
 });
 
-test("another project's manifest does not stand in for one that is gone", async () => {
+releaseTest("another project's manifest does not stand in for one that is gone", async () => {
   const { world, refusal } = await labWithClone();
   const other = join(world.root, 'other');
   mkdirSync(other);
@@ -59,7 +60,7 @@ test.each([
   for (const option of ['--dry-run', '--yes']) expect(await refusal(`recreate db -f ${other} ${option}`)).toBe(reason);
 });
 
-test("the project's manifest still protects the lab after another has been applied", async () => {
+releaseTest("the project's manifest still protects the lab after another has been applied", async () => {
   const { world, refusal } = await labWithClone();
   const other = join(world.root, 'other.yml');
   writeFileSync(other, JSON.stringify({ all: manifest({ vm_alias: ['other'] }) }));

@@ -14,7 +14,7 @@ const rig = await openRig();
 afterAll(rig.close);
 
 const rounds = 10;
-const seeds = Array.from({ length: byTier({ quick: 0, release: 2, full: 40 }) }, (_, index) => seed + index);
+const seeds = Array.from({ length: byTier({ quick: 0, release: 2 }) }, (_, index) => seed + index);
 
 async function createLab() {
   const world = new World(rig);
@@ -53,7 +53,7 @@ test.each(seeds)('the commands of every plan keep its promises with PADDOCK_TEST
 });
 
 // Without these cases, a plan could pass by declaring itself blocked.
-test.each(sampleRows(20, [...new Set(editNames)]))('the edit %s is blocked only if it has to be', async (name) => {
+test.each(sampleRows(40, [...new Set(editNames)]))('the edit %s is blocked only if it has to be', async (name) => {
   const { follow } = await createLab();
   const edited = initialManifest();
   edited.nodes.reverse();

@@ -5,7 +5,6 @@ import { afterAll, afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { reapLab } from '../../src/worker/reap.ts';
 import { withCommits } from '../fakes/model-checkouts.ts';
 import { firstRows, releaseTest } from '../setup/tiers.ts';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { manifest, openProjects, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -40,25 +39,13 @@ async function setCommits(commits, lab = 'shop') {
   await rig.io.writeDocument(file, { ...document, marker: withCommits(document.marker, commits) });
 }
 
-async function expectRefusal(line, reason = 'work_not_fetched') {
-  const before = projects.data();
-  const result = await projects.run('shop', line);
-  expect([result.reason, projects.data()], `${line}: ${result.message}`).toEqual([reason, before]);
-  return result;
-}
+const expectRefusal = (line, reason = 'work_not_fetched') => projects.expectRefusal('shop', line, reason);
 
 /** Confirms the question, after `meanwhile`. */
 async function confirm(line, meanwhile = async () => {}) {
-  const { stderr } = await ask(line, () => 'no');
+  const { stderr } = await projects.onTerminal('shop', line, 'no');
   const [, expected] = /Type (\S+) to confirm/u.exec(stderr) ?? expect.fail(stderr);
-  return ask(line, () => meanwhile().then(() => expected));
-}
-
-async function ask(line, answer) {
-  const env = { ...projects.env, TERM: 'dumb' };
-  const result = await runInProcess(line.split(' '), env.HOME, { cwd: projects.at('shop'), env, answer });
-  await rig.io.drain();
-  return result;
+  return projects.onTerminal('shop', line, () => meanwhile().then(() => expected));
 }
 
 const deletions = ['destroy', 'recreate a', 'purge', 'disk import a / ../disk.qcow2'];

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync }
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { expect } from 'vitest';
+import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { type Rig, World } from './world.ts';
 
 export const persistentDisk = { path: '/data', size: '64MiB', persistent: true };
@@ -49,6 +50,21 @@ export async function openProjects(rig: Rig) {
     async check(directory, line, env = {}) {
       const result = await projects.run(directory, line, env);
       expect(result.exit, `${line}: ${result.message}`).toBe(0);
+      return result;
+    },
+    /** The command must fail for this reason, and leave every instance and data disk. */
+    async expectRefusal(directory, line, reason) {
+      const before = projects.data();
+      const result = await projects.run(directory, line);
+      expect([result.reason, projects.data()], `${directory}: ${line}: ${result.message}`).toEqual([reason, before]);
+      return result;
+    },
+    /** `answer` is a text, or a function that returns one. */
+    async onTerminal(directory, line, answer, variables = {}) {
+      const env = { ...projects.env, TERM: 'dumb', ...variables };
+      const options = { cwd: at(directory), env, answer: typeof answer === 'string' ? () => answer : answer };
+      const result = await runInProcess(line.split(' '), env.HOME, options);
+      await rig.io.drain();
       return result;
     },
     git(directory, ...args) {

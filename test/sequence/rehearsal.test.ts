@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import * as hostsFile from '../../src/host/network/hosts-file.ts';
 import { writeProject } from '../lab/provision/ansible-project.ts';
-import { firstRows } from '../setup/tiers.ts';
+import { firstRows, releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { World } from './world.ts';
 
@@ -59,18 +59,21 @@ beforeEach(async () => {
 });
 afterEach(() => world.remove());
 
-test('steps and commands report, also after a failure, and a cache hit keeps the report in its log', async () => {
-  const results = [await run('up --cache'), await run('ansible-playbook site.yml')];
-  expect((await run('--lab again up --cache')).shown).toMatch(/cache hit[^]*vm_ansible/u);
-  expect(JSON.stringify(await run('--lab again logs a --source provision'))).toContain('site.yml:4');
-  write({ fail: '' });
-  for (const line of ['provision --step site', 'ansible-playbook site.yml'])
-    results.push(await run(`--lab project ${line}`, { fails: true }));
-  for (const result of results) {
-    expect(result.provisioning?.steps.at(-1).playbook ?? result).toMatchObject(report);
-    expect(result.shown).toMatch(/vault\.yml[^]*site\.yml:4: Announce[^]*- "Announce"/u);
-  }
-});
+releaseTest(
+  'steps and commands report, also after a failure, and a cache hit keeps the report in its log',
+  async () => {
+    const results = [await run('up --cache'), await run('ansible-playbook site.yml')];
+    expect((await run('--lab again up --cache')).shown).toMatch(/cache hit[^]*vm_ansible/u);
+    expect(JSON.stringify(await run('--lab again logs a --source provision'))).toContain('site.yml:4');
+    write({ fail: '' });
+    for (const line of ['provision --step site', 'ansible-playbook site.yml'])
+      results.push(await run(`--lab project ${line}`, { fails: true }));
+    for (const result of results) {
+      expect(result.provisioning?.steps.at(-1).playbook ?? result).toMatchObject(report);
+      expect(result.shown).toMatch(/vault\.yml[^]*site\.yml:4: Announce[^]*- "Announce"/u);
+    }
+  },
+);
 
 test('a clone keeps local_tasks, although the default manifest lacks it', async () => {
   write({ 'paddock.yml': manifest(steps), 'safe.yml': manifest({ ...rehearsal, ...steps }) });
@@ -86,7 +89,7 @@ test('a clone keeps local_tasks, although the default manifest lacks it', async 
   expect(existsSync(world.labDirectory('copy'))).toBe(false);
 });
 
-test('a rehearsal and its copies install only qualified names', async () => {
+releaseTest('a rehearsal and its copies install only qualified names', async () => {
   const install = async (lab) => (await run(`--lab ${lab} ssh-config --install --config config`)).fragment;
   const names = (path) =>
     readFileSync(path, 'utf8')
@@ -122,7 +125,7 @@ test.each(
   expect((await run('ansible-playbook site.yml', { fails: true })).reason).toBe('no_deployment');
 });
 
-test("a list does not use another project's lab", async () => {
+releaseTest("a list does not use another project's lab", async () => {
   await run('up');
   const cwd = join(world.paths.home, 'second');
   writeProject(cwd, { 'paddock.yml': manifest({ vm_ansible: { local_tasks: true } }), report: '' });

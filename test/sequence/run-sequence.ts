@@ -45,6 +45,13 @@ export async function runSequence(rig: Rig, commands: readonly Command[]) {
   }
 }
 
+/** Every command must run and keep the invariants. Returns the log. */
+export async function expectValid(rig: Rig, commands: readonly Command[]): Promise<readonly string[]> {
+  const { problem, log } = await runSequence(rig, commands);
+  assert(problem === null, `${problem}\n${log.join('\n')}`);
+  return log;
+}
+
 async function execute(world: World, { lab = 'a' }: Command, { action, refusals, requested }): Promise<void> {
   writeFileSync(join(world.paths.project, 'paddock.yml'), renderManifest(requested, requested.labs[lab]));
   if (refusals.length === 0) return action(world);

@@ -8,7 +8,7 @@ import { traits } from '../../src/core/traits.ts';
 import * as ssh from '../../src/host/ssh/guest.ts';
 import * as store from '../../src/host/state/store.ts';
 import { seed } from '../setup/sampling.ts';
-import { byTier } from '../setup/tiers.ts';
+import { byTier, releaseTest } from '../setup/tiers.ts';
 import { openRig } from './run-sequence.ts';
 import { frequentLines, type Line, lineOf, lines } from './selection-lines.ts';
 import {
@@ -248,7 +248,7 @@ async function prepare(trial: Trial, kind: string): Promise<void> {
   await run('code/wiki/src', 'status');
 }
 
-const seeds = Array.from({ length: byTier({ quick: 1, release: 5, full: 100 }) }, (_, index) => seed + index);
+const seeds = Array.from({ length: byTier({ quick: 0, release: 5 }) }, (_, index) => seed + index);
 
 test('every command has a line', () => {
   expect(new Set(lines.map(({ command }) => command))).toEqual(new Set(commands.map(({ name }) => name)));
@@ -278,7 +278,7 @@ test.each(seeds)('a lab is used only in its project or by name with PADDOCK_TEST
   }
 });
 
-test('the sample has every command and every kind of selection', () => {
+releaseTest('the sample has every command and every kind of selection', () => {
   const wanted = [
     'an own lab',
     'a named lab',

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { readDynamicInventory } from '../../src/api/ansible/dynamic-inventory.ts';
+import { firstRows, releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -39,10 +40,12 @@ async function inventoryHosts(directory, env = {}) {
   return (inventory.lab?.hosts ?? []).filter(({ connection }) => connection !== null).map(({ address }) => address);
 }
 
-describe.each([
-  ['without', plain],
-  ['with', working],
-])('a project %s workdir', (_name, text) => {
+describe.each(
+  firstRows(1, [
+    ['with', working],
+    ['without', plain],
+  ]),
+)('a project %s workdir', (_name, text) => {
   beforeEach(async () => {
     await projects.repository('shop', text);
     await check('shop/src', 'up');
@@ -64,7 +67,7 @@ describe.each([
     expect([labs(), await labOf('fix'), await labOf('shop')]).toEqual([['fix', 'shop'], 'fix', 'shop']);
   });
 
-  test('includes its submodules, and other repositories only in its share', async () => {
+  releaseTest('includes its submodules, and other repositories only in its share', async () => {
     await projects.repository('library');
     projects.git('shop', '-c', 'protocol.file.allow=always', 'submodule', 'add', '../library');
     await projects.repository('shop/vendor');
@@ -104,7 +107,7 @@ describe.each([
     expect([await labOf('fix'), await labOf('fix-old')]).toEqual(['fix-2', 'fix']);
   });
 
-  test('passes its lab to a new clone at its path only through attach', async () => {
+  releaseTest('passes its lab to a new clone at its path only through attach', async () => {
     const before = projects.data();
     projects.git('.', 'clone', 'shop', 'backup');
     projects.remove('shop');
@@ -129,12 +132,15 @@ describe('with the lab shop', () => {
     await check('shop', 'up');
   });
 
-  test.each(['status', 'purge --yes', 'up', 'import lab.tar.gz'])('%s outside every project names it', async (line) => {
-    const { reason, message, next } = await projects.run('.', line);
-    expect([reason, next.at(-1)]).toEqual(['lab_not_selected', 'paddock list']);
-    expect(message).toContain(`shop (${projects.at('shop')})`);
-    expect(message).toContain(`paddock --lab shop ${line}`);
-  });
+  test.each(firstRows(1, ['purge --yes', 'status', 'up', 'import lab.tar.gz']))(
+    '%s outside every project names it',
+    async (line) => {
+      const { reason, message, next } = await projects.run('.', line);
+      expect([reason, next.at(-1)]).toEqual(['lab_not_selected', 'paddock list']);
+      expect(message).toContain(`shop (${projects.at('shop')})`);
+      expect(message).toContain(`paddock --lab shop ${line}`);
+    },
+  );
 
   test('a deleted working directory must name the lab', async () => {
     expect(await projects.run(null, 'purge --yes')).toMatchObject({ reason: 'lab_not_selected' });
@@ -151,16 +157,15 @@ describe('with the lab shop', () => {
     await expectNoAccess('shop');
   });
 
-  test.each([['clone trial --disk-only'], ['up --lab trial'], ['up --lab trial', 'attach trial', 'attach shop']])(
-    'a repeated purge spares the lab from %s',
-    async (...lines) => {
-      for (const line of [...lines, 'purge --yes']) await check('shop', line);
-      await expectNoAccess('shop');
-      expect((await check('shop', 'status')).stderr).toContain('paddock attach trial');
-      await check('shop', 'up');
-      expect([labs(), await labOf('shop')]).toEqual([['shop', 'trial'], 'shop']);
-    },
-  );
+  test.each(
+    firstRows(1, [['clone trial --disk-only'], ['up --lab trial'], ['up --lab trial', 'attach trial', 'attach shop']]),
+  )('a repeated purge spares the lab from %s', async (...lines) => {
+    for (const line of [...lines, 'purge --yes']) await check('shop', line);
+    await expectNoAccess('shop');
+    expect((await check('shop', 'status')).stderr).toContain('paddock attach trial');
+    await check('shop', 'up');
+    expect([labs(), await labOf('shop')]).toEqual([['shop', 'trial'], 'shop']);
+  });
 
   test("a repeated purge in a directory without a manifest spares the enclosing project's lab", async () => {
     await projects.write('shop/api/paddock.yml', plain);
@@ -171,7 +176,7 @@ describe('with the lab shop', () => {
     expect([labs(), await names()]).toEqual([['shop'], ['api', 'shop']]);
   });
 
-  test('-f selects the project of its manifest', async () => {
+  releaseTest('-f selects the project of its manifest', async () => {
     await projects.write('shop/test/lab.yml', plain);
     await projects.write('loose.yml', plain);
     await projects.repository('labs');
@@ -185,21 +190,24 @@ describe('with the lab shop', () => {
     ]);
   });
 
-  test('another checkout of the repository may apply its manifest by name, and another project only with -f', async () => {
-    projects.git('.', 'clone', 'shop', 'job');
-    await projects.repository('blog', plain);
-    await check('job', 'up', { PADDOCK_LAB: 'shop' });
-    expect(await projects.run('blog', 'up --lab shop')).toMatchObject({ reason: 'lab_name_taken' });
-    await check('blog', 'up --lab shop -f paddock.yml');
-    expect([labs(), record('shop').project]).toEqual([['shop'], projects.at('shop')]);
-  });
+  releaseTest(
+    'another checkout of the repository may apply its manifest by name, and another project only with -f',
+    async () => {
+      projects.git('.', 'clone', 'shop', 'job');
+      await projects.repository('blog', plain);
+      await check('job', 'up', { PADDOCK_LAB: 'shop' });
+      expect(await projects.run('blog', 'up --lab shop')).toMatchObject({ reason: 'lab_name_taken' });
+      await check('blog', 'up --lab shop -f paddock.yml');
+      expect([labs(), record('shop').project]).toEqual([['shop'], projects.at('shop')]);
+    },
+  );
 
-  test("the name . is the project's lab", async () => {
+  releaseTest("the name . is the project's lab", async () => {
     expect(await labOf('shop', { PADDOCK_LAB: '.' })).toBe('shop');
     expect(await check('shop', 'status --lab .', { PADDOCK_LAB: 'other' })).toMatchObject({ lab: 'shop' });
   });
 
-  test('NODE.LAB selects it from anywhere, but only before --', async () => {
+  releaseTest('NODE.LAB selects it from anywhere, but only before --', async () => {
     await check('shop', 'stop');
     expect(await projects.run('.', '--json exec a.shop -- x')).toMatchObject({ next: ['paddock --lab shop start a'] });
     expect(await projects.run('.', '--json exec -- a.shop x')).toMatchObject({ reason: 'lab_not_selected' });
@@ -213,7 +221,7 @@ describe('with the lab shop', () => {
     expect(labs()).toEqual([]);
   });
 
-  test('projects that swap their paths keep their labs', async () => {
+  releaseTest('projects that swap their paths keep their labs', async () => {
     await projects.write('blog/paddock.yml', plain);
     await check('blog', 'up');
     await projects.move('shop', 'old');
@@ -223,7 +231,7 @@ describe('with the lab shop', () => {
     expect([labs(), await labOf('blog')]).toEqual([['shop'], 'shop']);
   });
 
-  test('a pasted suggestion selects the lab of PADDOCK_HOME', async () => {
+  releaseTest('a pasted suggestion selects the lab of PADDOCK_HOME', async () => {
     const [before, scratch] = [projects.data(), projects.at('scratch/lab')];
     await check('shop', 'up', { PADDOCK_HOME: scratch });
     await check('shop', (await projects.run('shop', 'purge', { PADDOCK_HOME: scratch })).next[0]);
@@ -231,7 +239,7 @@ describe('with the lab shop', () => {
   });
 });
 
-test.each([['x/shop'], ['shop.old']])(
+test.each(firstRows(1, [['x/shop'], ['shop.old']]))(
   'a lab by name never starts with a project that has taken the path of %s',
   async (to) => {
     await projects.repository('shop', working);
@@ -245,17 +253,20 @@ test.each([['x/shop'], ['shop.old']])(
   },
 );
 
-test('a job that names its lab uses it in a new directory at the same path, which gets the lab only through attach', async () => {
-  const env = { PADDOCK_LAB: 'job' };
-  await projects.write('build/paddock.yml', plain);
-  await check('build', 'up', env);
-  projects.remove('build');
-  await projects.write('build/paddock.yml', plain);
-  for (const line of ['recreate --yes', 'up']) await check('build', line, env);
-  await expectNoAccess('build');
-  await check('build', 'attach job');
-  expect(await labOf('build')).toBe('job');
-});
+releaseTest(
+  'a job that names its lab uses it in a new directory at the same path, which gets the lab only through attach',
+  async () => {
+    const env = { PADDOCK_LAB: 'job' };
+    await projects.write('build/paddock.yml', plain);
+    await check('build', 'up', env);
+    projects.remove('build');
+    await projects.write('build/paddock.yml', plain);
+    for (const line of ['recreate --yes', 'up']) await check('build', line, env);
+    await expectNoAccess('build');
+    await check('build', 'attach job');
+    expect(await labOf('build')).toBe('job');
+  },
+);
 
 test('a first up that fails leaves no lab', async () => {
   await projects.write('broken/paddock.yml', 'all: [');
@@ -296,7 +307,7 @@ test('a lab in the home directory is out of reach of the checkouts below it', as
   await expectNoAccess('../home/src/blog');
 });
 
-test('a lab is used in its share outside its project, unless several projects work there', async () => {
+releaseTest('a lab is used in its share outside its project, unless several projects work there', async () => {
   await projects.repository('code');
   for (const name of ['vm', 'second'])
     await projects.write(`${name}/paddock.yml`, manifest(name, workdirShare('../code')));
@@ -306,7 +317,7 @@ test('a lab is used in its share outside its project, unless several projects wo
   await expectNoAccess('code/src');
 });
 
-test('checkouts of one name that start at the same time get different labs', async () => {
+releaseTest('checkouts of one name that start at the same time get different labs', async () => {
   const directories = ['a/app', 'b/app', 'c/app'];
   for (const directory of directories) await projects.write(`${directory}/paddock.yml`, plain);
   await Promise.all(directories.map((directory) => check(directory, 'up')));

@@ -1,6 +1,6 @@
 // `up --from` between checkouts whose manifests differ, and its offer on a terminal.
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
-import { runInProcess } from '../unit/cli/run-in-process.ts';
+import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';
 
@@ -14,6 +14,7 @@ afterEach(() => projects.close());
 
 const step = { name: 'tools', run: 'fill 8388608 1' };
 const check = (...args) => projects.check(...args);
+const expectRefusal = (...args) => projects.expectRefusal(...args);
 const withSteps = (text, steps = [step]) =>
   text.replace('"hosts"', `"vars":${JSON.stringify({ vm_provision: steps })},"hosts"`);
 const node = (variables = {}) => withSteps(manifest('node', { ...workdirShare(), ...variables }));
@@ -24,21 +25,6 @@ async function openCheckouts(source = node(), copy = source) {
   await check('shop', 'up');
   projects.git('.', 'clone', 'shop', 'fix');
   await projects.write('fix/paddock.yml', copy);
-}
-
-async function expectRefusal(directory, line, reason) {
-  const before = projects.data();
-  const result = await projects.run(directory, line);
-  expect([result.reason, projects.data()], line).toEqual([reason, before]);
-  return result;
-}
-
-async function onTerminal(directory, line, answer) {
-  const env = { ...projects.env, TERM: 'dumb' };
-  const options = { cwd: projects.at(directory), env, answer: () => answer };
-  const result = await runInProcess(line.split(' '), env.HOME, options);
-  await rig.io.drain();
-  return result;
 }
 
 const isCopy = async (directory) =>
@@ -60,7 +46,7 @@ test('the copy has the sizes, disks and steps of its own manifest, as its plan s
   for (const directory of ['fix', 'shop']) await check(directory, 'plan --exit-code');
 });
 
-test('only the nodes of both sides are copied, and the others of the manifest are built', async () => {
+releaseTest('only the nodes of both sides are copied, and the others of the manifest are built', async () => {
   const withSecond = (nodename, address) => {
     const { all } = JSON.parse(node().split('\n')[1]);
     all.hosts[address] = { ...all.hosts['10.10.10.10'], nodename, vm_shares: [] };
@@ -71,7 +57,7 @@ test('only the nodes of both sides are copied, and the others of the manifest ar
   for (const directory of ['fix', 'shop']) await check(directory, 'plan --exit-code');
 });
 
-test('a forward of the source moves, and a new one keeps its port', async () => {
+releaseTest('a forward of the source moves, and a new one keeps its port', async () => {
   await openCheckouts(node({ vm_ports: ['28731:80'] }), node({ vm_ports: ['28731:80', '28732:81'] }));
   expect((await check('fix', 'plan --from shop')).blocked).toEqual([]);
   const [{ ports }] = (await check('fix', 'up --from shop')).nodes;
@@ -86,7 +72,7 @@ test('a manifest that needs new nodes, or would open a closed one, is refused be
     for (const command of ['plan', 'up']) await expectRefusal('fix', `${command} --from shop`, 'source_differs');
   }
   expect(await isCopy('shop')).toBe(false);
-  expect((await onTerminal('fix', 'up', 'y')).stderr).not.toContain('[Y/n]');
+  expect((await projects.onTerminal('fix', 'up', 'y')).stderr).not.toContain('[Y/n]');
 });
 
 test('a lab with nodes is never replaced, and a repeated command only applies the manifest', async () => {
@@ -103,22 +89,22 @@ test('a lab with nodes is never replaced, and a repeated command only applies th
   expect([actions(await check('fix', 'up --from shop')), projects.data()]).toEqual([['a none'], before]);
 });
 
-test("the advice for a source that cannot be saved names the source's lab", async () => {
+releaseTest("the advice for a source that cannot be saved names the source's lab", async () => {
   await openCheckouts();
   await check('shop', 'fault pause a');
   await check('fix', (await expectRefusal('fix', 'up --from shop', 'source_not_copied')).next[0]);
   await check('fix', 'up --from shop');
 });
 
-test('a terminal offers the copy to a checkout without a lab', async () => {
+releaseTest('a terminal offers the copy to a checkout without a lab', async () => {
   await openCheckouts();
   for (const [answer, copies] of Object.entries({ n: false, y: true })) {
-    expect(await onTerminal('fix', 'up', answer)).toMatchObject({
+    expect(await projects.onTerminal('fix', 'up', answer)).toMatchObject({
       exit: 0,
       stderr: expect.stringContaining('secrets'),
     });
     expect(await isCopy('fix')).toBe(copies);
-    expect((await onTerminal('fix', 'up', answer)).stderr).not.toContain('[Y/n]');
+    expect((await projects.onTerminal('fix', 'up', answer)).stderr).not.toContain('[Y/n]');
     await check('fix', 'purge --yes');
   }
 });

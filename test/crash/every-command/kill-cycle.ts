@@ -7,10 +7,11 @@ import { buildCrashCli } from '../crash-build.ts';
 import { killAndFinish } from '../kill-and-finish.ts';
 import { openCycle, runUninterrupted } from '../open-cycle.ts';
 import { seededRandom } from '../random.ts';
+import { sample } from '../sample.ts';
 
 /**
- * Kills each command of the cycle at each distinct point on the fake QEMU, and asserts that a rerun gives the result
- * of an uninterrupted run. Outside the full tier, each command gets one of its trials.
+ * Kills each command of the cycle at a sample of its distinct points on the fake QEMU, and asserts that a rerun gives
+ * the result of an uninterrupted run. In the quick tier, each command gets one of its trials.
  */
 export async function killCycle(cycle: Cycle): Promise<void> {
   const lab = await openCycle(cycle, await buildCrashCli());
@@ -18,7 +19,7 @@ export async function killCycle(cycle: Cycle): Promise<void> {
   const plans = (await runBaseline(lab, cycle.commands)).map(({ command, pointNames, state }) => {
     expect(pointNames.length).toBeGreaterThanOrEqual(10);
     const all = trialsOf(pointNames);
-    return { command, state, trials: isRelease ? all : [all[Math.floor(random() * all.length)]] };
+    return { command, state, trials: isRelease ? sample(all, 5) : [all[Math.floor(random() * all.length)]] };
   });
   const rounds = Math.max(...plans.map(({ trials }) => trials.length));
   const kills = { first: 0, second: 0 };

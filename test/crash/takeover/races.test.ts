@@ -7,7 +7,7 @@ import { type FakeLab, openFakeLab } from '../fake-lab.ts';
 import { asHalted, haltedCommand, type HaltedCommand } from '../halted-command.ts';
 import { takeOver } from '../take-over.ts';
 import { installDelayedQemu } from '../../lab/qemu/delayed-qemu.ts';
-import { sample } from '../sample.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 let lab: FakeLab;
 
@@ -52,7 +52,7 @@ const directoryWrites = [
   'before guest.loginKey',
 ];
 
-test.each(sample(directoryWrites, directoryWrites.length))(
+test.each(sampleRows(directoryWrites.length, directoryWrites))(
   'an up suspended %s does not recreate a purged lab directory',
   async (at) => {
     await run('purge', '--yes');

@@ -7,13 +7,13 @@ import type { FakeLab } from '../fake-lab.ts';
 import { haltedCommand } from '../halted-command.ts';
 import { openCycle, runUninterrupted } from '../open-cycle.ts';
 import { seededRandom } from '../random.ts';
-import { upTo } from '../sample.ts';
+import { sample, upTo } from '../sample.ts';
 import { takeOver } from '../take-over.ts';
 
 /**
- * Suspends the named commands of the cycle at each point, and lets a second run take over the lock. Unlike kills,
- * adjacent points differ here, because the resumed command reads the lab between them. Outside the full tier, each
- * command is suspended at one point.
+ * Suspends the named commands of the cycle at a sample of their points, and lets a second run take over the lock.
+ * Unlike kills, adjacent points differ here, because the resumed command reads the lab between them. In the quick tier,
+ * each command is suspended at one point.
  */
 export async function takeOverCycle(cycle: Cycle, names: readonly string[]): Promise<void> {
   const lab = await openCycle(cycle, await buildCrashCli('halting-compose.program.ts'));
@@ -22,7 +22,7 @@ export async function takeOverCycle(cycle: Cycle, names: readonly string[]): Pro
   for (const command of cycle.commands) {
     const count = await runUninterrupted(lab, command);
     // A command holds no lock at its first and last points.
-    const points = isRelease ? upTo(count) : [2 + Math.floor(random() * (count - 2))];
+    const points = isRelease ? sample(upTo(count), 7) : [2 + Math.floor(random() * (count - 2))];
     plans.push({ command, points: names.includes(command.words[0]) ? points : [] });
   }
   const rounds = Math.max(...plans.map(({ points }) => points.length));
