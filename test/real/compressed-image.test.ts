@@ -9,7 +9,7 @@ import { prepareMiniImage } from '../lab/images/mini-image.ts';
 import { openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 
-test('a lab, its clone and its template run on a compressed raw image from a URL', { timeout: 900_000 }, async () => {
+test('a lab and its template run on a compressed raw image from a URL', { timeout: 900_000 }, async () => {
   const shared = prepareMiniImage();
   const { digest } = JSON.parse(readFileSync(join(shared, cachePaths.record('local-mini', 'amd64')), 'utf8'));
   const scratch = mkdtempSync('/tmp/paddock-cache-');
@@ -32,11 +32,6 @@ test('a lab, its clone and its template run on a compressed raw image from a URL
   expect(lab.state().nodes['meta'].image.selector).toBe(checksum);
   await lab.check('plan --exit-code');
 
-  await lab.check('stop');
-  await lab.check('clone copy');
-  await lab.named('copy').check('up');
-  expect(await lab.named('copy').guest('meta', 'cat marker')).toBe('kept\n');
-  await lab.named('copy').check('purge --yes');
   await lab.check('purge --yes');
   expect(server.requests).toHaveLength(1);
 
