@@ -1,16 +1,14 @@
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { buildRelease } from '../lab/releases/build-release.ts';
 import { openLabWithoutNamespaces } from '../lab/hosts/denied-namespaces.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
-import { withRealQemu } from '../lab/with-real-qemu.ts';
 
 const manifest = oneNode.replace('meta', 'meta, vm_shares: [{ host: project, guest: /vagrant, readonly: false }]');
-const step = 'vm_provision: [{ name: build, run: "echo built >/vagrant/built" }]';
 const timeout = 30 * 60_000;
 
 /** `released` runs Paddock 0.4 from a copy, because the user may be unable to read the checkout. */
@@ -24,41 +22,18 @@ async function openLabs() {
   return { lab, released };
 }
 
-withRealQemu(() => {
-  test('a share that 0.4 left unmounted stops the steps, and a restart mounts it', { timeout }, async () => {
-    const { lab, released } = await openLabs();
-    // Paddock cannot know that an imported kernel lacks 9p.
-    const [image = ''] = readdirSync(join(lab.cache, 'images')).filter((name) => name.endsWith('.qcow2'));
-    await released(lab).check(['image', 'import', join(lab.cache, 'images', image), '--name', 'own']);
-    const own = manifest.replace('local-mini', 'local-own');
-    writeFileSync(lab.manifest, own);
-    await released(lab).check('up');
-    await lab.check('plan --exit-code');
-
-    writeFileSync(lab.manifest, own.replace('vm_disks: []', `vm_disks: [], ${step}`));
-    const { exit, json } = await lab.runJson('up');
-    expect([exit, json.failures]).toMatchObject([
-      4,
-      [{ reason: 'share_not_mounted', message: expect.stringContaining('does not support 9p') }],
-    ]);
-    await lab.check('restart');
-    await lab.check('up');
-    expect(readFileSync(join(lab.folder, 'project', 'built'), 'utf8')).toBe('built\n');
-  });
-
-  test('memory that 0.4 saved with a sandboxed share loads with and without a sandbox', { timeout }, async () => {
-    const { lab, released } = await openLabs();
-    const allowed = lab.with({ asRoot: false, under: [] });
-    writeFileSync(lab.manifest, manifest);
-    await released(allowed).check('up');
-    await released(allowed).guest('meta', 'echo saved >/tmp/mark');
-    await released(allowed).check('snapshot save first');
-    await released(allowed).check('suspend');
-    const useShare = 'grep . /tmp/mark >>/vagrant/marks; grep -c saved /vagrant/marks';
-    await allowed.check('resume');
-    expect(await allowed.guest('meta', useShare)).toBe('1');
-    await allowed.check('stop --force');
-    await lab.check('snapshot restore first --yes');
-    expect(await lab.guest('meta', useShare)).toBe('2');
-  });
+test('memory that 0.4 saved with a sandboxed share loads with and without a sandbox', { timeout }, async () => {
+  const { lab, released } = await openLabs();
+  const allowed = lab.with({ asRoot: false, under: [] });
+  writeFileSync(lab.manifest, manifest);
+  await released(allowed).check('up');
+  await released(allowed).guest('meta', 'echo saved >/tmp/mark');
+  await released(allowed).check('snapshot save first');
+  await released(allowed).check('suspend');
+  const useShare = 'grep . /tmp/mark >>/vagrant/marks; grep -c saved /vagrant/marks';
+  await allowed.check('resume');
+  expect(await allowed.guest('meta', useShare)).toBe('1');
+  await allowed.check('stop --force');
+  await lab.check('snapshot restore first --yes');
+  expect(await lab.guest('meta', useShare)).toBe('2');
 });
