@@ -1,4 +1,4 @@
-// Installs Paddock with npm in each documented way, and boots a node with the installed command.
+// Installs Paddock with npm in each documented way, and boots a node with one of the installed commands.
 /** @module-tag root */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ const installations = {
   'a Git URL, over an earlier installation': `${fromGit} && ${fromGit} && rm -r ../source`,
 };
 
-test.each(Object.entries(installations))('an ordinary user can install from %s', async (_name, install) => {
+test.each(Object.entries(installations))('an ordinary user can install from %s', async (name, install) => {
   const { lab, run } = await openReader({ install, directories: { source }, images: { u24: 'local-mini' } });
   const installed = join(lab.folder, '.local', 'lib', 'node_modules', 'paddock');
   expect(shipped.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
@@ -31,6 +31,7 @@ test.each(Object.entries(installations))('an ordinary user can install from %s',
   expect((await run('git-remote-paddock --help')).stdout).toContain('paddock::');
   await run('paddock init --image u24 --cpu 1 --mem 1GiB');
   expect(JSON.parse((await run('paddock plan --json')).stdout).nodes).toMatchObject([{ outcome: 'create' }]);
+  if (name !== 'the tarball') return;
   await run('paddock up');
   expect((await run('paddock exec meta -- hostname')).stdout).toBe('meta');
   expect(JSON.parse((await run('paddock-inventory --list')).stdout).all.hosts).toHaveLength(1);

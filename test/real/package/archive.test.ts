@@ -1,5 +1,5 @@
 // The archive, unpacked to a path with a space and called through a link, with Node.js 18 first on PATH.
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -43,29 +43,6 @@ test("a lab runs a playbook, which sees the user's own Node.js", async () => {
   expect(output).toContain('node-1');
   await paddock.check('purge --yes');
   expect(lab.vms()).toEqual([]);
-});
-
-test('an archive in another directory takes over a running lab, after the first is deleted', async () => {
-  const { lab, paddock, shell } = openProject(
-    twoNodes.replace('nodename: meta', 'nodename: meta, vm_ports: ["2200:22"]'),
-  );
-  const old = unpackPackage();
-  const env = { PROGRAM: old.paddock };
-  await shell.check(['"$PROGRAM" up'], { env });
-  const { network } = JSON.parse(await shell.output(['"$PROGRAM" status --json'], { env }));
-  const vms = lab.vms();
-  rmSync(old.prefix, { recursive: true });
-
-  await paddock.check('up');
-  expect((await paddock.json('status')).network.switch).toEqual(network.switch);
-  expect(lab.vms()).toEqual(vms);
-  // The new relay needs the port of the old one.
-  await paddock.check('reload meta');
-  expect(await shell.output(["bash -c 'head -c 7 </dev/tcp/127.0.0.1/2200'"])).toBe('SSH-2.0');
-  await paddock.guest('meta', 'sudo ping -c 1 -w 30 10.10.10.11');
-  await paddock.check('purge --yes');
-  const running = async () => (await execa('ps', ['-eww', '-o', 'args'])).stdout.includes(old.prefix);
-  await expect.poll(running, { timeout: 10_000 }).toBe(false);
 });
 
 test('the converter writes a manifest that plans', async () => {

@@ -13,16 +13,10 @@ import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const options = { timeout: 60 * 60_000 };
 
-test.for([
-  { suite: 'bookworm', shareTools: ['qemu-system-common', 'uidmap'] },
-  { suite: 'trixie', shareTools: ['virtiofsd', 'uidmap'] },
-] as const)('apt install and paddock up boot a node on $suite', options, async ({ suite, shareTools }) => {
-  const host = await openDebianRoot(suite);
+test('apt install and paddock up boot a node on trixie', options, async () => {
+  const host = await openDebianRoot('trixie');
   const deb = await host.add(builtPackage('deb'));
-  await host.root.check('apt-get update');
-  const simulated = await host.root.output(['apt', 'install', '--simulate', deb]);
-  expect(simulated.match(/(?<=^Inst )\S+/gmu)).toEqual(expect.arrayContaining([...shareTools]));
-
+  await expectRecommended(host, deb, ['virtiofsd', 'uidmap']);
   await install(host, deb);
   await prepareProject(host, oneNode);
   expect((await host.paddock.json('up')).nodes).toMatchObject([{ name: 'meta' }]);
@@ -38,8 +32,9 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   const newer = await buildVersion('99.0.0-rc.1');
   const host = await openDebianRoot('bookworm');
   const { paddock, root, user } = host;
-  await root.check('apt-get update');
-  await install(host, await host.add(builtPackage('deb')));
+  const deb = await host.add(builtPackage('deb'));
+  await expectRecommended(host, deb, ['qemu-system-common', 'uidmap']);
+  await install(host, deb);
   await prepareProject(host, twoNodes.replace('nodename: meta', 'nodename: meta, vm_ports: ["2200:22"]'));
   await paddock.check('up');
 
@@ -96,6 +91,12 @@ test('a lab keeps running while the package is upgraded, removed and installed a
 });
 
 type Host = Awaited<ReturnType<typeof openDebianRoot>>;
+
+async function expectRecommended(host: Host, deb: string, shareTools: string[]) {
+  await host.root.check('apt-get update');
+  const simulated = await host.root.output(['apt', 'install', '--simulate', deb]);
+  expect(simulated.match(/(?<=^Inst )\S+/gmu)).toEqual(expect.arrayContaining(shareTools));
+}
 
 /** Leaves out the recommended packages, which shows that the dependencies are enough. */
 async function install(host: Host, deb: string) {

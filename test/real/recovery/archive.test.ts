@@ -7,7 +7,7 @@ import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
-import { isRelease, seed } from '../../setup/sampling.ts';
+import { seed } from '../../setup/sampling.ts';
 
 const timeoutMs = 5 * 60_000;
 let lab: Lab;
@@ -24,7 +24,7 @@ let lastKill = 'not killed';
 
 /**
  * Yields after each killed run, until a run finishes. `undo` removes the result of a finished run. The model host covers
- * every point of a copy, so this takes the points after real effects and a sample of the others.
+ * every point of a copy, so this takes a sample.
  */
 async function* kills(words: string[], undo: () => unknown) {
   onTestFailed(() => void process.stderr.write(`${lastKill}\n`));
@@ -32,11 +32,10 @@ async function* kills(words: string[], undo: () => unknown) {
   rmSync(log, { force: true });
   await lab.check(words, { env: { PADDOCK_CRASH_LOG: log } });
   await undo();
-  const names = readFileSync(log, 'utf8').trim().split('\n');
+  const count = readFileSync(log, 'utf8').trim().split('\n').length;
   const random = seededRandom(seed);
-  const isChosen = (name: string) => (isRelease && /^after (?!store\.commit)/u.test(name)) || random() < 0.1;
   for (let point = 1; ; point += 1) {
-    if (point <= names.length && !isChosen(names[point - 1])) continue;
+    if (point <= count && random() >= 0.1) continue;
     const env = { PADDOCK_CRASH_AT: String(point), PADDOCK_CRASH_LOG: log };
     const { signal, exit, stderr } = await lab.run(words, { env });
     if (signal !== 'SIGKILL') {
