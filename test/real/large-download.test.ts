@@ -4,24 +4,31 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { openFixture } from '../contract/host/images/fixture.ts';
 
-it('downloads 2 GiB in less than 150 MiB of memory, with the progress bar on a terminal', async () => {
+/** Pulls an image of this size on a terminal. */
+async function pull(sizeMiB: number) {
   const f = await openFixture();
   const file = join(f.folder, 'large.qcow2');
-  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', '-o', 'preallocation=metadata', file, '2G']);
+  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', '-o', 'preallocation=metadata', file, `${sizeMiB}M`]);
   await f.mirror.publish('u24', { file });
   writeFileSync(
     join(f.folder, 'peak.cjs'),
     "process.on('exit', () => require('fs').writeFileSync('peak', String(process.resourceUsage().maxRSS)));",
   );
   const command = 'stty rows 24 cols 100; "$NODE" -r ./peak.cjs "$PROGRAM" image pull u24 --arch amd64';
-  const pulled = await f.run([], {
+  const { exitCode, stdout } = await f.run([], {
     under: ['sh', '-c', `TERM=xterm NODE=$0 PROGRAM=$1 script -qec '${command}' /dev/null </dev/null`],
   });
-
-  expect(pulled.exitCode, pulled.stdout).toBe(0);
-  expect(pulled.stdout).toMatch(/█+░+ \d+% of 2.0GiB, \S+\/s, \d+ \w+ left/);
-  expect(statSync((await f.store.resolve('u24', 'amd64')).value.file).size).toBeGreaterThan(2 ** 31);
+  expect(exitCode, stdout).toBe(0);
+  expect(statSync((await f.store.resolve('u24', 'amd64')).value.file).size).toBeGreaterThan(sizeMiB * 2 ** 20);
   const peakMiB = Number(readFileSync(join(f.folder, 'peak'), 'utf8')) / 1024;
-  process.stdout.write(`peak memory: ${peakMiB.toFixed(0)} MiB\n`);
-  expect(peakMiB).toBeLessThan(150);
+  process.stdout.write(`peak memory for ${sizeMiB} MiB: ${peakMiB.toFixed(0)} MiB\n`);
+  return { stdout, peakMiB };
+}
+
+// The program's own size varies with the version of Node.js, so the limit is relative to a smaller download.
+it('needs no more memory for 2 GiB than for 256 MiB, and shows a progress bar on a terminal', async () => {
+  const small = await pull(256);
+  const large = await pull(2048);
+  expect(large.stdout).toMatch(/█+░+ \d+% of 2.0GiB, \S+\/s, \d+ \w+ left/);
+  expect(large.peakMiB - small.peakMiB).toBeLessThan(32);
 });
