@@ -7,12 +7,13 @@ import { expect, onTestFinished, test } from 'vitest';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import type { Lab } from '../lab/open-lab.ts';
+import { isRelease } from '../setup/sampling.ts';
 import { firstRows } from '../setup/tiers.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
-import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab, runCompat } from './released.ts';
+import { expectPortable, expectReleasedBy, fixtures, isRecording, openRealCompatLab, runCompat } from './released.ts';
 
 // An archive has format 3 only if it holds a closed node, format 4 only with the options of 0.6, format 5 only with a
-// `vm_internet` list, format 6 only with server addresses, and format 7 only with a forward to `localhost`. The default
+// `vm_internet` list, format 6 only with server addresses, and format 7 only with a forward to `localhost`. The quick
 // tier takes the first release of each format, and 0.3 wrote format 1.
 test.each([
   ['archive', 2],
@@ -38,6 +39,9 @@ test.each([
       nodes: [{ outcome: 'unchanged' }, { outcome: 'unchanged' }],
       steps: [{ name: 'first', nodes: [done, done] }],
     });
+    if (name === 'archive-loopback') expectLoopbackForward(lab);
+    // The further commands write the current format, so the quick tier runs them only after the plain archives.
+    if (!isRelease && !isRecording && name !== 'archive') continue;
     lines.push(...valuesOf(plan, /\.specHash$/u), ...valuesOf(await json('groups'), /^\.groups/u));
     await observe('imported', ['plan', 'groups', 'import lab.tar.gz', 'export again.tar.gz', 'clone copy']);
     expectReadOnlyLayers(lab.named('copy'));
@@ -47,20 +51,14 @@ test.each([
   }
 });
 
-test('an archive of format 7 keeps its forward to localhost, and grants no SSH agent', async () => {
-  const name = 'archive-loopback';
-  for (const { text } of await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name))) {
-    const { lab, json } = openArchiveLab(name);
-    const archive = join(lab.folder, 'lab.tar.gz');
-    writeFileSync(archive, Buffer.from(text, 'base64'));
-    const description = JSON.parse(execFileSync('tar', ['-xOf', archive, 'paddock-lab.json'], { encoding: 'utf8' }));
-    expect(description.version).toBe(7);
-    await json('import lab.tar.gz --no-start');
-    const { ports, sessions } = lab.state().lab.applied.db;
-    expect(ports).toMatchObject([{ guestAddress: '127.0.0.1', guestPort: 3000 }]);
-    expect(sessions).toBeUndefined();
-  }
-});
+/** An archive of format 7 keeps its forward to localhost, and grants no SSH agent. */
+function expectLoopbackForward(lab: Lab) {
+  const description = execFileSync('tar', ['-xOf', 'lab.tar.gz', 'paddock-lab.json'], { cwd: lab.folder });
+  expect(JSON.parse(description).version).toBe(7);
+  const { ports, sessions } = lab.state().lab.applied.db;
+  expect(ports).toMatchObject([{ guestAddress: '127.0.0.1', guestPort: 3000 }]);
+  expect(sessions).toBeUndefined();
+}
 
 test('an archive of format 8 keeps a private checkout, and names no directory to copy', async () => {
   const name = 'checkout-private-archive';

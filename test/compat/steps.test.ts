@@ -22,7 +22,7 @@ test.each([
   ['a new link target', (at) => relink(at('tree/to-file'), 'program'), treeSteps],
 ])('after %s, only the edited steps of a released lab are changed', async (_, edit, changed) => {
   const released = await fixtures('state-steps.json', recordSteps);
-  // Unchanged steps show that all releases have the same digests, so the default tier edits only the first.
+  // Unchanged steps show that all releases have the same digests, so the quick tier edits only the first.
   for (const { version, text } of changed.length === 0 ? released : firstRows(1, released)) {
     const project = temporaryDirectory('paddock-compat-');
     copyFileSync(manifestPath('steps'), join(project, 'paddock.yml'));

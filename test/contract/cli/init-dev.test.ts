@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { replaceBuiltin } from '../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 import { runInProcess } from '../../unit/cli/run-in-process.ts';
 import { createRepository, git, writeFiles } from '../core/manifest/checkouts.ts';
 import { deploymentIn } from '../core/manifest/read-directory.ts';
@@ -137,18 +138,20 @@ test('a second node inherits only the image', async () => {
   expect(steps).toMatchObject([{ nodes: ['dev'] }]);
 });
 
-test.each([
-  ['Cargo.toml crates/a/Cargo.toml fuzz/Cargo.toml fuzz/Cargo.lock', 'fuzz/target target', []],
-  ['Gemfile vendor/.keep', 'vendor/bundle', ['bundler']],
-  ['Gemfile composer.json', 'vendor', ['bundler']],
-  ['Gemfile composer.json vendor/autoload.php', 'vendor/bundle', ['bundler']],
-  ['Gemfile composer.json go.mod docs/Gemfile', 'docs/vendor/bundle', ['bundler']],
-  ['pom.xml core/pom.xml', 'core/target target', ['maven']],
-  ['pom.xml Cargo.toml', 'target', ['maven']],
-  ['settings.gradle.kts app/build.gradle.kts build/release.sh', '.gradle app/build', ['gradle']],
-  ['mix.exs apps/web/mix.exs deps/own/mix.exs', '_build', []],
-  ['mix.exs', '_build deps', []],
-])('a checkout with %s gets the guest_dirs %s and the steps %j', async (files, guestDirs, steps) => {
+test.each(
+  sampleRows(3, [
+    ['Cargo.toml crates/a/Cargo.toml fuzz/Cargo.toml fuzz/Cargo.lock', 'fuzz/target target', []],
+    ['Gemfile vendor/.keep', 'vendor/bundle', ['bundler']],
+    ['Gemfile composer.json', 'vendor', ['bundler']],
+    ['Gemfile composer.json vendor/autoload.php', 'vendor/bundle', ['bundler']],
+    ['Gemfile composer.json go.mod docs/Gemfile', 'docs/vendor/bundle', ['bundler']],
+    ['pom.xml core/pom.xml', 'core/target target', ['maven']],
+    ['pom.xml Cargo.toml', 'target', ['maven']],
+    ['settings.gradle.kts app/build.gradle.kts build/release.sh', '.gradle app/build', ['gradle']],
+    ['mix.exs apps/web/mix.exs deps/own/mix.exs', '_build', []],
+    ['mix.exs', '_build deps', []],
+  ]),
+)('a checkout with %s gets the guest_dirs %s and the steps %j', async (files, guestDirs, steps) => {
   const { shares, vars, notices } = await project(
     Object.fromEntries(files.split(' ').map((name) => [name, '\n'])),
   ).init();
@@ -161,14 +164,16 @@ const rails = {
   'config/database.yml': 'development:\r\n  adapter: sqlite3\r\n  database: storage/development.sqlite3\r\n',
 };
 
-test.each([
-  ['u24', { Makefile: '' }, 'git make'],
-  ['u24', { 'web/package.json': '{}', 'compose.yaml': '' }, 'nodejs npm docker.io docker-compose-v2'],
-  ['debian:13', { 'docker-compose.yml': '' }, 'docker.io docker-cli docker-compose'],
-  ['d12', { 'Cargo.toml': 'edition = "2024"' }, 'cargo-web build-essential ca-certificates'],
-  ['d12', rails, 'ruby-dev ruby-bundler build-essential libyaml-dev libsqlite3-dev'],
-  ['el9', { 'requirements.txt': 'psycopg2' }, 'python3-devel gcc-c++ libpq-devel'],
-])('on %s, a checkout with %j gets the packages %s', async (image, files, packages) => {
+test.each(
+  sampleRows(3, [
+    ['u24', { Makefile: '' }, 'git make'],
+    ['u24', { 'web/package.json': '{}', 'compose.yaml': '' }, 'nodejs npm docker.io docker-compose-v2'],
+    ['debian:13', { 'docker-compose.yml': '' }, 'docker.io docker-cli docker-compose'],
+    ['d12', { 'Cargo.toml': 'edition = "2024"' }, 'cargo-web build-essential ca-certificates'],
+    ['d12', rails, 'ruby-dev ruby-bundler build-essential libyaml-dev libsqlite3-dev'],
+    ['el9', { 'requirements.txt': 'psycopg2' }, 'python3-devel gcc-c++ libpq-devel'],
+  ]),
+)('on %s, a checkout with %j gets the packages %s', async (image, files, packages) => {
   const { shop, init } = project(files);
   const { vars, stdout } = await init(shop, `dev --image ${image}`);
   expect(vars.vm_packages).toEqual(expect.arrayContaining(packages.split(' ')));
@@ -193,14 +198,16 @@ test('a pin of another version leaves out that toolchain, and says how to get it
   expect(stdout).toMatch(/\.nvmrc asks for node v22, and u24 has 18.* with nvm/u);
 });
 
-test.each([
-  [rails, 'storage vendor/bundle'],
-  [{ 'api/config/database.yml': rails['config/database.yml'] }, 'api/storage'],
-  [{ Gemfile: '', 'config/database.yml': 'adapter: postgresql\n# database: storage/old.sqlite3' }, 'vendor/bundle'],
-  [{ 'pyproject.toml': '[tool.mypy]', 'mypy.ini': '[mypy]' }, '.mypy_cache .venv'],
-  [{ 'package.json': '{"dependencies":{"next":"16","parcel":"2"}}' }, '.next .parcel-cache node_modules'],
-  [{ 'package.json': '{"dependencies":{"next-tick":"1"}}' }, 'node_modules'],
-])('the files that need shared mmap stay on the disk of the node: %j', async (files, guestDirs) => {
+test.each(
+  sampleRows(3, [
+    [rails, 'storage vendor/bundle'],
+    [{ 'api/config/database.yml': rails['config/database.yml'] }, 'api/storage'],
+    [{ Gemfile: '', 'config/database.yml': 'adapter: postgresql\n# database: storage/old.sqlite3' }, 'vendor/bundle'],
+    [{ 'pyproject.toml': '[tool.mypy]', 'mypy.ini': '[mypy]' }, '.mypy_cache .venv'],
+    [{ 'package.json': '{"dependencies":{"next":"16","parcel":"2"}}' }, '.next .parcel-cache node_modules'],
+    [{ 'package.json': '{"dependencies":{"next-tick":"1"}}' }, 'node_modules'],
+  ]),
+)('the files that need shared mmap stay on the disk of the node: %j', async (files, guestDirs) => {
   const { shares, stdout } = await project(files).init();
   expect(shares[0].guestDirs.join(' ')).toBe(guestDirs);
   expect(stdout).not.toContain('note:');

@@ -7,7 +7,7 @@ import { openFakeLab } from '../../crash/fake-lab.ts';
 import { checkout, program } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
-import { releaseTest } from '../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../setup/tiers.ts';
 
 const script = join(checkout, 'dist', 'paddock-inventory.cjs');
 const manifest = `all:
@@ -83,9 +83,12 @@ releaseTest('without a lab, the hosts are unreachable and nothing is written', a
   await expectUnreachable(original, nodes);
 });
 
-test.each([[[]], [['--host']], [['--list', 'web']], [['--lab', 'x']]])('%j is a usage error', async (args) => {
-  expect(await run(original, [script, ...args])).toMatchObject({ exit: 2, stdout: '' });
-});
+test.each(firstRows(1, [[[]], [['--host']], [['--list', 'web']], [['--lab', 'x']]]))(
+  '%j is a usage error',
+  async (args) => {
+    expect(await run(original, [script, ...args])).toMatchObject({ exit: 2, stdout: '' });
+  },
+);
 
 describe('with a lab', () => {
   beforeAll(() => up(original, 'meta'));
@@ -112,7 +115,7 @@ describe('with a lab', () => {
     expect(stdout).toContain(`\nuserknownhostsfile ${home}/`);
   });
 
-  test('--host agrees with --list', async () => {
+  releaseTest('--host agrees with --list', async () => {
     const json = async (...args) => JSON.parse((await run(original, [script, ...args])).stdout);
     expect(await json('--host', '10.10.10.10')).toEqual((await json('--list'))._meta.hostvars['10.10.10.10']);
     expect(await json('--host', 'constructor')).toEqual({});
@@ -156,7 +159,7 @@ describe('with a lab', () => {
     await expectUnreachable(original, nodes);
   });
 
-  test.each([{ PADDOCK_HOME: '' }, { PADDOCK_LAB: 'Not a name' }, { PADDOCK_INVENTORY_MANIFEST: '-' }])(
+  test.each(firstRows(1, [{ PADDOCK_HOME: '' }, { PADDOCK_LAB: 'Not a name' }, { PADDOCK_INVENTORY_MANIFEST: '-' }]))(
     '%j blocks every host',
     async (env) => {
       const stderr = expect.stringContaining('error: ');

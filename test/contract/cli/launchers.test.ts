@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { writeLauncher } from '../../../scripts/package/tree.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { checkout } from '../../lab/checkout.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const installers = {
   npm(tree: string, name: string) {
@@ -19,12 +20,14 @@ const installers = {
   },
 };
 
-test.for([
-  ['npm', 'paddock', 'ssh dev docker run'],
-  ['npm', 'paddock-inventory', '--host'],
-  ['package', 'paddock', 'ssh dev docker run'],
-  ['package', 'paddock-inventory', '--host'],
-])('the %s launcher of %s hides the arguments from Node.js', ([kind, name, words]) => {
+test.for(
+  sampleRows(3, [
+    ['npm', 'paddock', 'ssh dev docker run'],
+    ['npm', 'paddock-inventory', '--host'],
+    ['package', 'paddock', 'ssh dev docker run'],
+    ['package', 'paddock-inventory', '--host'],
+  ]),
+)('the %s launcher of %s hides the arguments from Node.js', ([kind, name, words]) => {
   const tree = temporaryDirectory('paddock launcher-');
   installers[kind](tree, name);
   const env = { PATH: `${dirname(process.execPath)}:/usr/bin:/bin`, HOME: tree };

@@ -1,4 +1,4 @@
-// Every entry point explains an old Node.js. The default tier only simulates one, by changing `process.version`.
+// Every entry point explains an old Node.js. The quick tier only simulates one, by changing `process.version`.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

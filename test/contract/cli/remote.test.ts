@@ -9,7 +9,7 @@ import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts, serverAddress } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
-import { releaseTest } from '../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../setup/tiers.ts';
 
 let hosts: RemoteHosts;
 const { check, json, shell, inTerminal } = remoteCli(() => hosts);
@@ -122,14 +122,14 @@ releaseTest('a share must name a directory on the server', async () => {
   expect(planned.stdout).toContain(join(hosts.homes.server, 'data'));
 });
 
-test.each(['network install', 'network uninstall', 'hosts install', 'hosts uninstall'])(
+test.each(firstRows(1, ['network install', 'network uninstall', 'hosts install', 'hosts uninstall']))(
   '%s is refused',
   async (command) => {
     expect(await json(`${command} --yes --remote server`, { exit: 3 })).toMatchObject({ reason: 'remote_unsupported' });
   },
 );
 
-test('a changed host key and a refused login have their own reasons', async () => {
+releaseTest('a changed host key and a refused login have their own reasons', async () => {
   const restore = hosts.replaceHostKey();
   await restartSshd();
   const changed = await json('status --remote server', { exit: 7 });
@@ -189,7 +189,7 @@ releaseTest('a further lab of the project gets its server, unless --remote is no
   expect(await json('status --remote none', { exit: 4 })).toMatchObject({ reason: 'lab_on_other_machine' });
 });
 
-test('two projects of the same name never share a lab on the server', async () => {
+releaseTest('two projects of the same name never share a lab on the server', async () => {
   const [first, second] = ['a', 'b'].map((parent) => ({ cwd: join(hosts.homes.client, parent, 'shop') }));
   const recordOf = (home) => JSON.parse(readFileSync(join(hosts.homes.client, home, 'remote.json'), 'utf8'));
   for (const project of [first, second]) {

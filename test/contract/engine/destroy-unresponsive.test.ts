@@ -50,7 +50,7 @@ afterAll(async () => {
   await it.close();
 });
 
-// The built command waits for the real monitor timeouts. The default tier covers an unresponsive VM on the model host.
+// The built command waits for the real monitor timeouts. The quick tier covers an unresponsive VM on the model host.
 if (isRelease) describe('destroying a node whose process may still be running', unresponsiveNode);
 
 function unresponsiveNode() {

@@ -65,7 +65,7 @@ function survivors({ host, state: document }: ModelCli): Standing {
 }
 
 test('non-destructive commands delete nothing after any sequence of edits', async () => {
-  const numRuns = byTier({ quick: 25, release: 100, full: 1000 });
+  const numRuns = byTier({ quick: 25, release: 300 });
   const exits = new Map<number, number>();
   await fc.assert(
     fc.asyncProperty(sequences, async (steps) => {
@@ -89,7 +89,7 @@ test('non-destructive commands delete nothing after any sequence of edits', asyn
 });
 
 test('a node missing from the manifest blocks up and a full recreate before any VM stops', async () => {
-  const numRuns = byTier({ quick: 10, release: 30, full: 100 });
+  const numRuns = byTier({ quick: 10, release: 50 });
   const counted = { refused: 0 };
   await fc.assert(
     fc.asyncProperty(editedTexts(first), async (texts) => {

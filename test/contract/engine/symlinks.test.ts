@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(() => fake.close());
 
 test.each(
-  sampleRows(2, [
+  sampleRows(4, [
     ['destroy', 'NODE'],
     ['destroy', 'nodes'],
     ['destroy', 'disks'],

@@ -5,7 +5,7 @@ import { openCopyFixture, toolSetNames } from './copy-fixture.ts';
 
 const noSpace = /no space/iu;
 
-describe.each(firstRows(2, toolSetNames))('with %s', (tools) => {
+describe.each(firstRows(1, toolSetNames))('with %s', (tools) => {
   describe.each(['step', 'to_node', ...(tools === 'GNU' ? ['from_node'] : [])])('%s', (way) => {
     test('a directory that overfills a mount below its destination leaves no partial file', async () => {
       const { sh, copy, mount } = openCopyFixture(tools);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
-import { sampleRows } from '../../setup/tiers.ts';
+import { firstRows, releaseTest, sampleRows } from '../../setup/tiers.ts';
 import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
@@ -64,7 +64,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect(it.formats()).toBe(1);
   });
 
-  it('gets the SELinux label of its path when it is reformatted', () => {
+  releaseTest('gets the SELinux label of its path when it is reformatted', () => {
     const it = damagedExt4();
     it.enableSelinux();
     expect(it.reset(proofIn(it.setUp({ blank: false })))).toBe('reset ext4');
@@ -72,22 +72,24 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect([it.isMounted(), it.label()]).toEqual([true, `policy:${it.path}`]);
   });
 
-  it.each([
-    ['before it wrote anything', 'echo no room; exit 1', 'begun mkfs.ext4 failed (no room)'],
-    ['after its work', 'PATH=${PATH#*:} mkfs.ext4 "$@"; exit 1', 'begun mkfs.ext4 failed (exit status 1)'],
-    [
-      'in the middle of it',
-      'dd if=/dev/zero of="$3" bs=64k count=4 2>/dev/null; kill -9 $$',
-      'begun mkfs.ext4 failed (Killed)',
-    ],
-  ])('counts as possibly modified after mkfs failed %s', (_what, body, output) => {
+  it.each(
+    firstRows(1, [
+      ['before it wrote anything', 'echo no room; exit 1', 'begun mkfs.ext4 failed (no room)'],
+      ['after its work', 'PATH=${PATH#*:} mkfs.ext4 "$@"; exit 1', 'begun mkfs.ext4 failed (exit status 1)'],
+      [
+        'in the middle of it',
+        'dd if=/dev/zero of="$3" bs=64k count=4 2>/dev/null; kill -9 $$',
+        'begun mkfs.ext4 failed (Killed)',
+      ],
+    ]),
+  )('counts as possibly modified after mkfs failed %s', (_what, body, output) => {
     const it = damagedExt4();
     const proof = proofIn(it.setUp({ blank: false }));
     it.wrap('mkfs.ext4', body);
     expect(it.reset(proof)).toBe(output);
   });
 
-  it('is recognized when the checker aborts with exit status 12', () => {
+  releaseTest('is recognized when the checker aborts with exit status 12', () => {
     const it = open();
     execFileSync('mkfs.ext4', ['-q', '-b', '1024', it.file]);
     corrupt(it, { at: inodeTable(it), bytes: 64 * 1024 });
@@ -97,7 +99,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect(it.reset(proofIn(found))).toBe('reset ext4');
   });
 
-  it('gets a repair until it mounts again', () => {
+  releaseTest('gets a repair until it mounts again', () => {
     const it = damagedExt4();
     it.setUp({ blank: false });
     expect(it.remedy()).toBe('e2fsck');
@@ -106,7 +108,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect([it.remedy(), it.isMounted(), it.formats()]).toEqual([null, true, 0]);
   });
 
-  it('gets the package manager as its repair if it is empty and mkfs.xfs is missing', () => {
+  releaseTest('gets the package manager as its repair if it is empty and mkfs.xfs is missing', () => {
     const it = open();
     it.hide('mkfs.xfs');
     it.wrap('apt-get', 'exit 1');
@@ -114,7 +116,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect([it.remedy(), it.formats()]).toEqual(['apt-get', 0]);
   });
 
-  it('is not offered for reformatting if the guest cannot create the requested type', () => {
+  releaseTest('is not offered for reformatting if the guest cannot create the requested type', () => {
     const it = damagedExt4();
     it.hide('mkfs.xfs');
     const [warning, ...rest] = it.setUp({ fs: 'xfs', blank: false });
@@ -124,7 +126,7 @@ describe('a damaged file system', needs('root and loop devices', present), () =>
     expect(rest).toEqual(['done disks limited digest']);
   });
 
-  it('does not panic the guest even if it is configured to', () => {
+  releaseTest('does not panic the guest even if it is configured to', () => {
     const it = open();
     execFileSync('mkfs.ext4', ['-q', it.file]);
     execFileSync('tune2fs', ['-e', 'remount-ro', it.file]);
@@ -174,7 +176,7 @@ const checkers: readonly (readonly [what: string, body: string, why: string])[] 
 ];
 
 describe('an unmountable file system is unchanged when its checker', needs('root and loop devices', present), () => {
-  it.each(sampleRows(3, checkers))('%s', (what, body, why) => {
+  it.each(sampleRows(6, checkers))('%s', (what, body, why) => {
     const it = damagedExt4();
     const before = it.digest();
     it.wrap('e2fsck', body);
@@ -187,7 +189,7 @@ describe('an unmountable file system is unchanged when its checker', needs('root
     expect([it.formats(), it.isMounted(), it.digest()]).toEqual([0, false, before]);
   });
 
-  it('is missing', () => {
+  releaseTest('is missing', () => {
     const it = damagedExt4();
     const before = it.digest();
     it.hide('e2fsck');
@@ -197,12 +199,14 @@ describe('an unmountable file system is unchanged when its checker', needs('root
 });
 
 describe('a file system is not treated as damaged', needs('root and loop devices', present), () => {
-  it.each([
-    ['memory', 'mount: mounting /dev/x on /data failed: Cannot allocate memory'],
-    ['input and output', "mount: /data: can't read superblock on /dev/x."],
-    ['permission', 'mount: /data: permission denied.'],
-    ['an unknown error', 'mount: /data: the moon is in the wrong place.'],
-  ])('when mount reports %s, and no checker runs', (_what, phrase) => {
+  it.each(
+    firstRows(1, [
+      ['memory', 'mount: mounting /dev/x on /data failed: Cannot allocate memory'],
+      ['input and output', "mount: /data: can't read superblock on /dev/x."],
+      ['permission', 'mount: /data: permission denied.'],
+      ['an unknown error', 'mount: /data: the moon is in the wrong place.'],
+    ]),
+  )('when mount reports %s, and no checker runs', (_what, phrase) => {
     const it = damagedExt4();
     const before = it.digest();
     it.wrap('mount', `echo "${phrase}" >&2; exit 32`);
@@ -212,7 +216,7 @@ describe('a file system is not treated as damaged', needs('root and loop devices
     expect(spawnSync('test', ['-e', join(it.root, 'asked')]).status).toBe(1);
   });
 
-  it('when its device has disappeared', () => {
+  releaseTest('when its device has disappeared', () => {
     const it = damagedExt4();
     const found = it.setUp({ blank: false });
     const before = it.digest();

@@ -42,7 +42,7 @@ describe('a data disk in use by another process', needs('root and loop devices',
     expect(bench.setUp()).toEqual(['done disks ok digest']);
   });
 
-  it('stays writable during inspection', () => {
+  releaseTest('stays writable during inspection', () => {
     bench.setUp();
     bench.unmount();
     // Write through a name that the inspection does not know, for the duration of two inspections.
@@ -98,7 +98,7 @@ describe('a data disk in use by another process', needs('root and loop devices',
     expect([bench.boot(), bench.isMounted()]).toEqual(['0', true]);
   });
 
-  it('is not reformatted during a repair, even if the repair starts during the check', () => {
+  releaseTest('is not reformatted during a repair, even if the repair starts during the check', () => {
     damagedExt4(bench.file);
     const [found = ''] = bench.setUp({ blank: false });
     const reset = () => bench.reset(found.split(' ')[2] ?? '');

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { firstRows } from '../../setup/tiers.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 test.each([
@@ -17,7 +18,7 @@ test.each([
   expect(result).toMatchObject({ status: 125, stdout: '', stderr: expect.stringContaining('did not finish') });
 });
 
-test.each(['sh', 'bash'])('%s waits for slow start-up files, and says so once', (shell) => {
+test.each(firstRows(1, ['sh', 'bash']))('%s waits for slow start-up files, and says so once', (shell) => {
   const home = temporaryDirectory('paddock-slow-');
   writeFileSync(join(home, '.profile'), 'sleep 1; export A=start\n');
   const functions = readFileSync(join(shippedScripts, 'login-environment.sh'), 'utf8');

@@ -8,6 +8,7 @@ import { parseStepEnd, renderStepInput } from '../../../src/core/provision/launc
 import { executeCommand, shellStep } from '../../../src/core/provision/shell-commands.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
+import { firstRows, releaseTest } from '../../setup/tiers.ts';
 import { copyLaunch } from './copy-launch.ts';
 import { shippedScripts } from './script-fixture.ts';
 
@@ -76,7 +77,7 @@ test('the output is kept until the host has confirmed it', () => {
   expect(readdirSync(at('disk'))).toEqual(['a', 'key']);
 });
 
-test.each(['run', 'wait'])(
+test.each(firstRows(1, ['run', 'wait']))(
   'a background job of a %s step lives on, and its later output is discarded',
   async (kind) => {
     const job = 'timeout 30 sh -c "until [ -e go ]; do sleep 0.1; done"; seq 100000; touch done';
@@ -97,7 +98,7 @@ test('an attempt of Paddock 0.3 is followed, although its session deletes the ou
   expect(session('follow', 'a', 'received\n')).toEqual({ stdout: 'first\nlast\n', end: success });
 });
 
-test('wait prints a repeated failure once', () => {
+releaseTest('wait prints a repeated failure once', () => {
   const command = 'echo >>tries; [ $(wc -l <tries) = 3 ] || { printf no >&2; exit 10; }; echo yes';
   expect(start(step(command, 'wait'))).toEqual({ stdout: 'no\nyes\n', end: success });
 });

@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { checkout } from '../../lab/checkout.ts';
+import { firstRows } from '../../setup/tiers.ts';
 
 const network = `ip link set lo up; ip link add eth0 type veth peer name mgmt0; ip link set eth0 up; ip link set mgmt0 up
 ip address add 10.10.10.10/24 dev eth0; ip address add 10.0.2.15/24 dev mgmt0; ip route add default via 10.0.2.2 metric 100`;
@@ -19,7 +20,7 @@ const apply = (own, peers) =>
   `install_addresses 'inventory-address 10.10.10.10\nown-addresses ${own}\npeer-addresses ${peers}\nplain-peers 10.10.10.12\n'; route_main add`;
 const first = apply('203.0.113.11/24 2001:db8::11/64 203.0.113.12/32 2001:db8::12/128', '198.51.100.21 2001:db8:1::21');
 
-describe.each(['iproute2', 'BusyBox'])('with %s', (tool) => {
+describe.each(firstRows(1, ['iproute2', 'BusyBox']))('with %s', (tool) => {
   function run(script, { tag = 'paddock-route:10.0.2.4:10.10.10.10', serial = 'paddock_seed' } = {}) {
     const root = temporaryDirectory('paddock-addresses-');
     const files = {

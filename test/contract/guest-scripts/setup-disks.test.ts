@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foreign } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, openDiskFixture, type DiskFixture } from './disk-fixture.ts';
-import { sampleRows } from '../../setup/tiers.ts';
+import { firstRows, sampleRows } from '../../setup/tiers.ts';
 import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
@@ -92,7 +92,7 @@ describe('a data disk', needs('root and loop devices', present), () => {
   });
 
   it.each(
-    sampleRows(2, [
+    sampleRows(3, [
       [
         'text at its start',
         () => {
@@ -170,16 +170,18 @@ describe('a data disk', needs('root and loop devices', present), () => {
     expect([bench.formats(), bench.isMounted(), bench.digest()]).toEqual([0, false, before]);
   });
 
-  it.each([
-    ['is missing', 'exit 127', 'blkid could not probe its disk (exit status 127), so it was left unchanged'],
-    ['is killed', 'kill -KILL $$', 'blkid could not probe its disk (exit status 137), so it was left unchanged'],
-    [
-      'cannot read',
-      'echo "blkid: error: /dev/x: Input/output error" >&2; exit 2',
-      'its disk cannot be read and was left unchanged (blkid: error: /dev/x: Input/output error)',
-    ],
-    ['finds several signatures', 'exit 8', 'its disk has several signatures and was left unchanged'],
-  ])('is left alone when blkid %s', (_what, body, why) => {
+  it.each(
+    firstRows(2, [
+      ['is missing', 'exit 127', 'blkid could not probe its disk (exit status 127), so it was left unchanged'],
+      ['is killed', 'kill -KILL $$', 'blkid could not probe its disk (exit status 137), so it was left unchanged'],
+      [
+        'cannot read',
+        'echo "blkid: error: /dev/x: Input/output error" >&2; exit 2',
+        'its disk cannot be read and was left unchanged (blkid: error: /dev/x: Input/output error)',
+      ],
+      ['finds several signatures', 'exit 8', 'its disk has several signatures and was left unchanged'],
+    ]),
+  )('is left alone when blkid %s', (_what, body, why) => {
     bench.wrap('blkid', body);
     expect(bench.setUp()).toEqual(warned(why));
     expect(bench.formats()).toBe(0);

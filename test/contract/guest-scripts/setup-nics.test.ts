@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { nicFilesRevision } from '../../../src/core/guest/nics.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { firstRows } from '../../setup/tiers.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const macs = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03'] as const;
@@ -138,25 +139,31 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     });
   });
 
-  it.each(['netplan', 'systemd-networkd'] as const)('keeps DHCP off a NIC while it has no address: %s', (manager) => {
-    const guest = openGuest(manager);
-    const fallbacks = () => guest.list('etc/systemd/network').filter((name) => name.startsWith('zz'));
-    expect(guest.configure(nics)).toContain('networkctl reload');
-    expect(fallbacks()).toEqual(['zz-paddock-525400000003.network']);
-    expect(guest.read(unmanagedFile)).toBe(
-      `[Match]\nMACAddress=${macs[2]}\nDriver=virtio_net\n\n[Link]\nUnmanaged=yes\n`,
-    );
-    guest.configure([nics[0], `${macs[1]} -`, `${macs[2]} swp1 192.168.1.1/28`]);
-    expect(fallbacks()).toEqual(['zz-paddock-525400000002.network']);
-  });
+  it.each(firstRows(1, ['netplan', 'systemd-networkd'] as const))(
+    'keeps DHCP off a NIC while it has no address: %s',
+    (manager) => {
+      const guest = openGuest(manager);
+      const fallbacks = () => guest.list('etc/systemd/network').filter((name) => name.startsWith('zz'));
+      expect(guest.configure(nics)).toContain('networkctl reload');
+      expect(fallbacks()).toEqual(['zz-paddock-525400000003.network']);
+      expect(guest.read(unmanagedFile)).toBe(
+        `[Match]\nMACAddress=${macs[2]}\nDriver=virtio_net\n\n[Link]\nUnmanaged=yes\n`,
+      );
+      guest.configure([nics[0], `${macs[1]} -`, `${macs[2]} swp1 192.168.1.1/28`]);
+      expect(fallbacks()).toEqual(['zz-paddock-525400000002.network']);
+    },
+  );
 
-  it.each(['netplan', 'systemd-networkd'] as const)('removes all of its files with the last NIC: %s', (manager) => {
-    const guest = openGuest(manager);
-    guest.configure(nics);
-    guest.configure([]);
-    expect([...guest.list('etc/systemd/network'), ...guest.list('etc/paddock')]).toEqual([]);
-    expect(guest.has(netplanFile)).toBe(false);
-  });
+  it.each(firstRows(1, ['netplan', 'systemd-networkd'] as const))(
+    'removes all of its files with the last NIC: %s',
+    (manager) => {
+      const guest = openGuest(manager);
+      guest.configure(nics);
+      guest.configure([]);
+      expect([...guest.list('etc/systemd/network'), ...guest.list('etc/paddock')]).toEqual([]);
+      expect(guest.has(netplanFile)).toBe(false);
+    },
+  );
 
   it('restarts a systemd-networkd that cannot reload', () => {
     const guest = openGuest('netplan');

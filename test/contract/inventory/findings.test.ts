@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { localSpellings } from '../../lab/provision/local-spellings.ts';
+import { firstRows } from '../../setup/tiers.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert } from './convert.ts';
 
@@ -155,11 +156,13 @@ test('the step installs requirements with another name', () => {
   expect(convert(files).vars.vm_provision).toMatchObject([{ galaxy: 'install -r galaxy-requirements.yml' }]);
 });
 
-test.each([
-  ['copy', 'svg', []],
-  ['copy', 'js', ['note']],
-  ['include_tasks', 'yml', ['behavior']],
-])('large files for %s that end with %s hide no later task, and give %j', (module, ending, levels) => {
+test.each(
+  firstRows(1, [
+    ['copy', 'svg', []],
+    ['copy', 'js', ['note']],
+    ['include_tasks', 'yml', ['behavior']],
+  ]),
+)('large files for %s that end with %s hide no later task, and give %j', (module, ending, levels) => {
   const names = ['a', 'b'].map((name) => `files/${name}.${ending}`);
   const { findings, differences } = convert({
     hosts,

@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { sampleRows } from '../../setup/tiers.ts';
 import { openCommandLine } from './command-line.ts';
 import { convert, translate } from './convert.ts';
 
@@ -126,12 +127,14 @@ test.each([[['--no-rehearsal']], [['--no-rehearsal', '--cpu 1']], [['--cpu 1', '
   },
 );
 
-test.each([
-  ['true', 'packages', ['packages', 'a.test']],
-  ['b.test', 'packages', ['packages', 'a.test', 'b.test']],
-  ['packages', 'false', false],
-  ['false', 'true', true],
-])('an edited manifest with %s gets the line for %s', async (first, second, expected) => {
+test.each(
+  sampleRows(3, [
+    ['true', 'packages', ['packages', 'a.test']],
+    ['b.test', 'packages', ['packages', 'a.test', 'b.test']],
+    ['packages', 'false', false],
+    ['false', 'true', true],
+  ]),
+)('an edited manifest with %s gets the line for %s', async (first, second, expected) => {
   const { run, file } = openProject();
   await run(`init --from hosts --no-rehearsal --internet ${first}`);
   appendFileSync(file, '# edited\n');
@@ -140,47 +143,55 @@ test.each([
   expect([exit, written, parse(additions).all.vars.vm_internet]).toEqual([5, false, expected]);
 });
 
-test.each([
-  ['Packages,*.b.test --internet https://me:secret@c.test/secret', ['packages', '*.b.test', 'c.test', 'a.test']],
-  ['b.test', ['b.test']],
-  ['open', true],
-  ['None', false],
-])('--internet %s', async (value, expected) => {
+test.each(
+  sampleRows(3, [
+    ['Packages,*.b.test --internet https://me:secret@c.test/secret', ['packages', '*.b.test', 'c.test', 'a.test']],
+    ['b.test', ['b.test']],
+    ['open', true],
+    ['None', false],
+  ]),
+)('--internet %s', async (value, expected) => {
   const { run, file, written } = openProject();
   expect(await run(`init --from hosts --no-rehearsal --internet ${value}`, '')).toMatchObject({ exit: 0, stderr: '' });
   expect(written()).toEqual(expected);
   expect(readFileSync(file, 'utf8')).not.toContain('secret');
 });
 
-test.each([
-  ...['', 'pakages', 'true,packages', 'https://me:secret,x@a.test'].map((value) => `--from hosts --internet=${value}`),
-  '--internet packages',
-  '--rehearsal',
-  '--no-rehearsal',
-  '--from Vagrantfile --no-rehearsal',
-  '--from Vagrantfile --rehearsal',
-  '--from Vagrantfile --internet packages',
-])('init %s writes nothing', async (options) => {
+test.each(
+  sampleRows(3, [
+    ...['', 'pakages', 'true,packages', 'https://me:secret,x@a.test'].map(
+      (value) => `--from hosts --internet=${value}`,
+    ),
+    '--internet packages',
+    '--rehearsal',
+    '--no-rehearsal',
+    '--from Vagrantfile --no-rehearsal',
+    '--from Vagrantfile --rehearsal',
+    '--from Vagrantfile --internet packages',
+  ]),
+)('init %s writes nothing', async (options) => {
   const { run, file } = openProject();
   const { stdout } = await run(`init ${options} --json`);
   expect([JSON.parse(stdout).reason, existsSync(file)]).toEqual(['usage_error', false]);
   expect(stdout).not.toContain('secret');
 });
 
-test.each([
-  [
-    ['--rehearsal', '--cpu 1'],
-    ['packages', 'a.test'],
-  ],
-  [['--rehearsal --internet b.test'], ['packages', 'b.test', 'a.test']],
-  [['--rehearsal --internet true', '--cpu 1'], true],
-  [
-    ['--no-rehearsal --internet true', '--rehearsal'],
-    ['packages', 'a.test'],
-  ],
-  [['--internet false', '--rehearsal'], false],
-  [['--internet true'], true],
-])('the conversions %j give a rehearsal with %j', async (conversions, expected) => {
+test.each(
+  sampleRows(3, [
+    [
+      ['--rehearsal', '--cpu 1'],
+      ['packages', 'a.test'],
+    ],
+    [['--rehearsal --internet b.test'], ['packages', 'b.test', 'a.test']],
+    [['--rehearsal --internet true', '--cpu 1'], true],
+    [
+      ['--no-rehearsal --internet true', '--rehearsal'],
+      ['packages', 'a.test'],
+    ],
+    [['--internet false', '--rehearsal'], false],
+    [['--internet true'], true],
+  ]),
+)('the conversions %j give a rehearsal with %j', async (conversions, expected) => {
   const { run, vars } = openProject();
   for (const options of conversions)
     expect(await run(`init --from hosts ${options}`)).toMatchObject({ exit: 0, stderr: '' });

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import { readInventories } from '../../../src/convert/inventory/sources.ts';
 import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
 import { seededRandom } from '../../crash/random.ts';
+import { isRelease } from '../../setup/sampling.ts';
 import { releaseTest } from '../../setup/tiers.ts';
 import { translate } from './convert.ts';
 
@@ -101,7 +102,7 @@ function normalize(groups, unordered) {
 }
 
 test('the parser, the manifest and the step have the groups of Ansible, or reject what it rejects', () => {
-  const cases = draw(process.env.PADDOCK_TEST_RELEASE === '1' ? 600 : 80);
+  const cases = draw(isRelease ? 600 : 80);
   for (const {
     text,
     groups,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { program } from '../../lab/checkout.ts';
+import { releaseTest } from '../../setup/tiers.ts';
 import { writeProject } from '../vagrant/convert.ts';
 import { convert, translate } from './convert.ts';
 
@@ -117,7 +118,7 @@ test('a second run changes nothing, and prints the lines of a new host', () => {
   expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toBe(before);
 });
 
-test('PADDOCK_IMAGE gives the image, and a second run prints the step that an edited manifest lacks', () => {
+releaseTest('PADDOCK_IMAGE gives the image, and a second run prints the step that an edited manifest lacks', () => {
   const { root, run } = openProject(
     { hosts: 'a', 'x/deploy.yml': '- { hosts: all, remote_user: root }' },
     { PADDOCK_IMAGE: 'el9' },
@@ -132,7 +133,7 @@ test('PADDOCK_IMAGE gives the image, and a second run prints the step that an ed
   expect(parse(additions).all.vars.vm_provision).toMatchObject([{ playbook: 'x/deploy.yml' }]);
 });
 
-test('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
+releaseTest('other options rewrite an unedited manifest, which keeps its earlier options and addresses', () => {
   const { root, run } = openProject({ hosts: 'web[1:3]', 'x/deploy.yml': '- { hosts: all, remote_user: root }' });
   expect(run('init --from hosts --no-rehearsal --image d13').next).toContain(
     'paddock ansible-playbook -i hosts PLAYBOOK',

@@ -45,7 +45,7 @@ describe('openLab', () => {
     expect(await lab.plan()).toEqual(await fromCli());
   });
 
-  test("selects the project's own lab, and refuses a name beside PADDOCK_HOME", async () => {
+  releaseTest("selects the project's own lab, and refuses a name beside PADDOCK_HOME", async () => {
     const { cwd, env } = sandbox();
     for (const name of ['a', 'b']) mkdirSync(join(cwd, name));
     await execa(process.execPath, [program, 'init'], { cwd: join(cwd, 'a'), env });
@@ -92,7 +92,7 @@ test('a mistaken argument never selects the whole lab or approves a deletion', a
   expect(() => lab.node('db.other')).toThrow(paddock.PaddockError);
 });
 
-test('the library prints nothing, leaves the process unchanged and lets it exit', async () => {
+releaseTest('the library prints nothing, leaves the process unchanged and lets it exit', async () => {
   const script = `
     import assert from 'node:assert';
     import fs from 'node:fs';

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
+import { firstRows, sampleRows } from '../../setup/tiers.ts';
 import { vagrantfile, writeProject } from './convert.ts';
 
 function openProject(files) {
@@ -31,10 +32,12 @@ test('a conversion without differences exits with 0, and its manifest is valid f
   expect(readFileSync(join(root, 'lab', 'paddock.yml'), 'utf8')).toMatch(/vm_mem: 768MiB[^]*script: \.\.\/a\.sh/u);
 });
 
-test.each([
-  ['ip: "192.168.56.5"', ['paddock plan', 'paddock up', 'paddock network connect']],
-  ['ip: "192.168.56.5", virtualbox__intnet: true', ['paddock plan', 'paddock up']],
-])('a private network with %s is followed by %j', (options, next) => {
+test.each(
+  firstRows(1, [
+    ['ip: "192.168.56.5"', ['paddock plan', 'paddock up', 'paddock network connect']],
+    ['ip: "192.168.56.5", virtualbox__intnet: true', ['paddock plan', 'paddock up']],
+  ]),
+)('a private network with %s is followed by %j', (options, next) => {
   const { run } = openProject({ Vagrantfile: vagrantfile(`config.vm.network "private_network", ${options}`) });
   expect(run('init --from Vagrantfile')).toMatchObject({ status: 0, next });
 });
@@ -46,16 +49,18 @@ test('a difference exits with 5, and the manifest is still written', () => {
   expect(findings[0]).toMatchObject({ level: 'behavior', kind: 'provisioner', file: 'Vagrantfile', line: 3 });
 });
 
-test.each([
-  ['--from Vagrantfile -f Vagrantfile', 'manifest_exists'],
-  ['--from Vagrantfile', 'vagrantfile_failed'],
-  ['--from absent', 'usage_error'],
-  ['--from ubuntu.box', 'usage_error'],
-  ['--from Vagrantfile --provider docker', 'usage_error'],
-  ['--from Vagrantfile --env UNSET', 'usage_error'],
-  ['--from Vagrantfile --image nothing', 'image_unknown'],
-  ['--env SIZE', 'usage_error'],
-])('init %s fails with %s and changes nothing', (options, reason) => {
+test.each(
+  sampleRows(3, [
+    ['--from Vagrantfile -f Vagrantfile', 'manifest_exists'],
+    ['--from Vagrantfile', 'vagrantfile_failed'],
+    ['--from absent', 'usage_error'],
+    ['--from ubuntu.box', 'usage_error'],
+    ['--from Vagrantfile --provider docker', 'usage_error'],
+    ['--from Vagrantfile --env UNSET', 'usage_error'],
+    ['--from Vagrantfile --image nothing', 'image_unknown'],
+    ['--env SIZE', 'usage_error'],
+  ]),
+)('init %s fails with %s and changes nothing', (options, reason) => {
   const { root, run } = openProject({ Vagrantfile: 'raise' });
   expect(run(`init ${options}`)).toMatchObject({ reason });
   expect([readdirSync(root), readFileSync(join(root, 'Vagrantfile'), 'utf8')]).toEqual([['Vagrantfile'], 'raise']);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { firstRows, releaseTest, sampleRows } from '../../setup/tiers.ts';
 import { convert, evaluate, readConversion, vagrantfile } from './convert.ts';
 
 const secret = 'zq7-made-up';
@@ -25,41 +26,45 @@ async function convertWith(source: string, body: string) {
   return result;
 }
 
-test.each([
-  [fromYaml, { from_env: 'TOKEN' }],
-  ['ENV["GIVEN"]', { from_env: 'GIVEN' }],
-  ['"Bearer #{ENV["GIVEN"]}"', { from_env: 'TOKEN' }],
-  ['File.read("private/token").strip', { from_file: 'private/token' }],
-  ['Pathname.new("link").read', { from_file: 'link' }],
-  ['JSON.parse(File.open("s.json", &:read))["token"]', { from_env: 'TOKEN' }],
-  ['File.foreach("s.env").to_a.last.split("=").last', { from_env: 'TOKEN' }],
-  ['load "s.rb"; LOCAL', { from_env: 'TOKEN' }],
-  ['require_relative "s"; LOCAL', { from_env: 'TOKEN' }],
-  ['FileUtils.cp("s.yml", "c.yml"); YAML.load_file("c.yml")["token"]', { from_env: 'TOKEN' }],
-  ['YAML.load_file("s.yml")["pin"]', { from_env: 'TOKEN' }],
-])('the variable of a step with the value %s becomes a secret', async (source, expected) => {
+test.each(
+  sampleRows(4, [
+    [fromYaml, { from_env: 'TOKEN' }],
+    ['ENV["GIVEN"]', { from_env: 'GIVEN' }],
+    ['"Bearer #{ENV["GIVEN"]}"', { from_env: 'TOKEN' }],
+    ['File.read("private/token").strip', { from_file: 'private/token' }],
+    ['Pathname.new("link").read', { from_file: 'link' }],
+    ['JSON.parse(File.open("s.json", &:read))["token"]', { from_env: 'TOKEN' }],
+    ['File.foreach("s.env").to_a.last.split("=").last', { from_env: 'TOKEN' }],
+    ['load "s.rb"; LOCAL', { from_env: 'TOKEN' }],
+    ['require_relative "s"; LOCAL', { from_env: 'TOKEN' }],
+    ['FileUtils.cp("s.yml", "c.yml"); YAML.load_file("c.yml")["token"]', { from_env: 'TOKEN' }],
+    ['YAML.load_file("s.yml")["pin"]', { from_env: 'TOKEN' }],
+  ]),
+)('the variable of a step with the value %s becomes a secret', async (source, expected) => {
   const { steps, differences } = await convertWith(source, shell('inline: "true", env: { TOKEN: v, MODE: "plain" }'));
   expect(steps[0].env).toEqual({ TOKEN: expected, MODE: 'plain' });
   expect(differences.includes('shell env TOKEN:4')).toBe(expected.from_env === 'TOKEN');
 });
 
-test.each([
-  shell('inline: "login -p#{v}"'),
-  shell('inline: "# #{v}\\ntrue"'),
-  shell('inline: "echo #{[v].pack("m0")} #{v.upcase}"'),
-  shell('path: "a.sh", args: ["--token=#{v}"]'),
-  shell('path: "https://user:#{v}@host.test/a.sh"'),
-  shell('inline: "true", name: v'),
-  shell('inline: "true", env: { v => "1" }'),
-  'config.vm.provision v, type: "shell", inline: "true"',
-  'config.vm.provision("shell") { |s| s.inline = "echo #{v}" }',
-  'config.vm.provision "file", source: "a.sh", destination: "/tmp/#{v}"',
-  'config.vm.provision "ansible_local", playbook: "site.yml", extra_vars: { token: v }',
-  ansible('extra_vars: { db: { token: v } }'),
-  ansible('host_vars: { "default" => { token: v } }'),
-  ansible('groups: { "all:vars" => { token: v } }'),
-  ansible('raw_arguments: ["-e", "token=#{v}"]'),
-])('%s is reported and left out', async (body) => {
+test.each(
+  sampleRows(6, [
+    shell('inline: "login -p#{v}"'),
+    shell('inline: "# #{v}\\ntrue"'),
+    shell('inline: "echo #{[v].pack("m0")} #{v.upcase}"'),
+    shell('path: "a.sh", args: ["--token=#{v}"]'),
+    shell('path: "https://user:#{v}@host.test/a.sh"'),
+    shell('inline: "true", name: v'),
+    shell('inline: "true", env: { v => "1" }'),
+    'config.vm.provision v, type: "shell", inline: "true"',
+    'config.vm.provision("shell") { |s| s.inline = "echo #{v}" }',
+    'config.vm.provision "file", source: "a.sh", destination: "/tmp/#{v}"',
+    'config.vm.provision "ansible_local", playbook: "site.yml", extra_vars: { token: v }',
+    ansible('extra_vars: { db: { token: v } }'),
+    ansible('host_vars: { "default" => { token: v } }'),
+    ansible('groups: { "all:vars" => { token: v } }'),
+    ansible('raw_arguments: ["-e", "token=#{v}"]'),
+  ]),
+)('%s is reported and left out', async (body) => {
   for (const source of [fromYaml, 'ENV["GIVEN"]']) {
     const { steps, findings } = await convertWith(source, `${body}\n${shell('inline: "uptime"')}`);
     expect(steps).toMatchObject([{ run: 'uptime' }]);
@@ -67,11 +72,13 @@ test.each([
   }
 });
 
-test.each([
-  ['outside the project', '../token', { '.gitignore': '' }],
-  ['that is untracked', 'token', { '.gitignore': '' }],
-  ['in a project without Git', 'token', {}],
-])('a file %s is private', async (_, path, project) => {
+test.each(
+  firstRows(1, [
+    ['outside the project', '../token', { '.gitignore': '' }],
+    ['that is untracked', 'token', { '.gitignore': '' }],
+    ['in a project without Git', 'token', {}],
+  ]),
+)('a file %s is private', async (_, path, project) => {
   const body = shell(`inline: "true", env: { "TOKEN" => File.read("${path}") }`);
   const { text, steps } = await convert(body, project, { untracked: { [path]: secret } });
   expect([text.includes(secret), steps[0].env]).toEqual([
@@ -80,7 +87,7 @@ test.each([
   ]);
 });
 
-test.each(['Vagrantfile', ''])(
+test.each(firstRows(1, ['Vagrantfile', '']))(
   'an untracked Vagrantfile gives only its structure, with .gitignore "%s"',
   async (rule) => {
     const machine = `config.vm.define "web"
@@ -102,15 +109,18 @@ test.each(['Vagrantfile', ''])(
   },
 );
 
-test.each(['-p#{v}', '#{v.shellescape}'])('a password without a long word is found in %s', async (text) => {
-  const password = 'a$1 b:2,c!';
-  const body = (source: string) => `v = ${source}\n${shell(`inline: "login ${text}"`)}`;
-  const results = [
-    await convert(body('ENV["GIVEN"]'), {}, { env: { GIVEN: password } }),
-    await convert(body(fromYaml), { ...files, 's.yml': `token: '${password}'` }),
-  ];
-  for (const result of results) expect(result).toMatchObject({ steps: [], differences: ['vm.provision shell:4'] });
-});
+test.each(firstRows(1, ['-p#{v}', '#{v.shellescape}']))(
+  'a password without a long word is found in %s',
+  async (text) => {
+    const password = 'a$1 b:2,c!';
+    const body = (source: string) => `v = ${source}\n${shell(`inline: "login ${text}"`)}`;
+    const results = [
+      await convert(body('ENV["GIVEN"]'), {}, { env: { GIVEN: password } }),
+      await convert(body(fromYaml), { ...files, 's.yml': `token: '${password}'` }),
+    ];
+    for (const result of results) expect(result).toMatchObject({ steps: [], differences: ['vm.provision shell:4'] });
+  },
+);
 
 test('a playbook reads a private extra variable from its environment', async () => {
   const { steps } = await convertWith('ENV["GIVEN"]', ansible('extra_vars: { token: v, size: 2 }'));
@@ -119,19 +129,21 @@ test('a playbook reads a private extra variable from its environment', async () 
   ]);
 });
 
-test('different values of one variable get different secrets', async () => {
+releaseTest('different values of one variable get different secrets', async () => {
   const body = `v.values_at("token", "other").each { |t| ${shell('inline: "true", env: { T: t }')} }`;
   const { steps } = await convertWith('YAML.load_file("s.yml")', body);
   expect(steps.map(({ env }) => env.T)).toEqual([{ from_env: 'T' }, { from_env: 'T_2' }]);
 });
 
-test.each([
-  'system "login #{v} #{[v].pack("m0")}"',
-  'File.write("out-#{v}", "")',
-  'config.vm.provider(:virtualbox) { |p| p.customize ["guestproperty", "set", :id, "token", v] }',
-  'config.vm.synced_folder ".", "/srv", mount_options: ["password=#{v}"]',
-  'config.ssh.password = v; config.vm.box_url = "https://#{v}@host.test"',
-])('the report of %s lacks the value', async (body) => {
+test.each(
+  firstRows(1, [
+    'system "login #{v} #{[v].pack("m0")}"',
+    'File.write("out-#{v}", "")',
+    'config.vm.provider(:virtualbox) { |p| p.customize ["guestproperty", "set", :id, "token", v] }',
+    'config.vm.synced_folder ".", "/srv", mount_options: ["password=#{v}"]',
+    'config.ssh.password = v; config.vm.box_url = "https://#{v}@host.test"',
+  ]),
+)('the report of %s lacks the value', async (body) => {
   expect((await convertWith(fromYaml, body)).findings).not.toEqual([]);
 });
 
@@ -143,20 +155,22 @@ test('counters, names and the values of other files stay in the steps', async ()
   expect(steps[0].run).toContain('turquoise');
 });
 
-test.each([
-  'config.vm.hostname = "web-#{v}"',
-  'config.vm.hostname = "web.#{v.upcase}.test"',
-  'config.vm.define v',
-  'config.vm.synced_folder ".", "/srv/#{v}"',
-  'config.vm.synced_folder "data/#{[v].pack("m0")}", "/srv", create: true',
-  'config.ssh.username = v',
-  'config.timezone.value = v',
-  'config.hostmanager.aliases = ["#{v}.test"]',
-  'config.vm.disk :disk, size: "1GB", name: v',
-  'config.vm.network "forwarded_port", guest: 80, host: 8080, host_ip: v',
-  'config.vm.network "private_network", ip: v',
-  'config.vm.provider(:virtualbox) { |p| p.customize ["createhd", "--filename", v, "--size", 1024] }',
-])('the setting in %s is reported and left out', async (body) => {
+test.each(
+  sampleRows(6, [
+    'config.vm.hostname = "web-#{v}"',
+    'config.vm.hostname = "web.#{v.upcase}.test"',
+    'config.vm.define v',
+    'config.vm.synced_folder ".", "/srv/#{v}"',
+    'config.vm.synced_folder "data/#{[v].pack("m0")}", "/srv", create: true',
+    'config.ssh.username = v',
+    'config.timezone.value = v',
+    'config.hostmanager.aliases = ["#{v}.test"]',
+    'config.vm.disk :disk, size: "1GB", name: v',
+    'config.vm.network "forwarded_port", guest: 80, host: 8080, host_ip: v',
+    'config.vm.network "private_network", ip: v',
+    'config.vm.provider(:virtualbox) { |p| p.customize ["createhd", "--filename", v, "--size", 1024] }',
+  ]),
+)('the setting in %s is reported and left out', async (body) => {
   for (const source of [fromYaml, 'ENV["GIVEN"]']) {
     const { findings, hosts } = await convertWith(source, body);
     expect(Object.keys(hosts)).toHaveLength(1);
@@ -164,18 +178,18 @@ test.each([
   }
 });
 
-test('a number is private in a name', async () => {
+releaseTest('a number is private in a name', async () => {
   const { differences } = await convertWith('YAML.load_file("s.yml")["pin"]', 'config.vm.hostname = v.to_s');
   expect(differences).toEqual(['vm.hostname:4']);
 });
 
-test('a folder keeps its other options', async () => {
+releaseTest('a folder keeps its other options', async () => {
   const body = 'config.vm.synced_folder ".", "/srv", mount_options: ["ro", "password=#{v}"]';
   const open = await convert('config.vm.synced_folder ".", "/srv", mount_options: ["ro"]', files);
   expect((await convertWith(fromYaml, body)).hosts).toEqual(open.hosts);
 });
 
-test.each(['config.vm.hostname = "#{v}1"', shell('inline: "login #{v}"')])(
+test.each(firstRows(1, ['config.vm.hostname = "#{v}1"', shell('inline: "login #{v}"')]))(
   'a short value stays out of %s',
   async (body) => {
     const { text, differences } = await convert(`v = ENV["GIVEN"]\n${body}`, {}, { env: { GIVEN: 'qz' } });
@@ -183,7 +197,7 @@ test.each(['config.vm.hostname = "#{v}1"', shell('inline: "login #{v}"')])(
   },
 );
 
-test('counts, sizes, ports, addresses and the box shape the lab', async () => {
+releaseTest('counts, sizes, ports, addresses and the box shape the lab', async () => {
   const env = { NODES: '3', MEMORY: '3072', PORT: '18080', NET: '192.168.57', DISK: '30GB', BOX: 'debian/trixie64' };
   const body = (
     read: (name: string) => string,

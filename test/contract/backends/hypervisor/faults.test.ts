@@ -9,7 +9,7 @@ import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { releaseTest } from '../../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 
 let fake: FakeQemu;
 let bench: BackendFixture;
@@ -51,7 +51,7 @@ releaseTest('stops a guest that starts handling the power button late', async ()
   expect(must(await stopping)).toEqual({ how: 'powerdown' });
 });
 
-test('terminates a guest that ignores the power button after the timeout', async () => {
+releaseTest('terminates a guest that ignores the power button after the timeout', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   expect(must(await stop(target, { force: false }))).toEqual({ how: 'quit' });
@@ -91,7 +91,7 @@ releaseTest('stops waiting for a guest that pauses during shutdown', async () =>
   expect([must(stopped), asked]).toEqual([{ how: 'quit' }, [3_600_000]]);
 });
 
-test('stops a VM in another pid namespace through its monitor and waits for the exit', async () => {
+releaseTest('stops a VM in another pid namespace through its monitor and waits for the exit', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   const stopped = await elsewhere().stop(runningStep({ kind: 'stop_vm', force: false }), target);
@@ -101,7 +101,7 @@ test('stops a VM in another pid namespace through its monitor and waits for the 
   await expect.poll(seenHere).not.toBe('present');
 });
 
-test('does not suggest force when there is no process to signal', async () => {
+releaseTest('does not suggest force when there is no process to signal', async () => {
   const target = await running();
   fake.tell({ silent: ['monitor', 'probe'] });
   expect(await elsewhere(impatient).stop(runningStep({ kind: 'stop_vm', force: true }), target)).toMatchObject({
@@ -141,11 +141,13 @@ test('signals an unresponsive QEMU only with force', async () => {
   expect(must(await stop(target, { force: true }, hypervisor))).toEqual({ how: 'signal' });
 });
 
-test.each([
-  ['hears it', true, false, { calls: 1, how: 'powerdown' }],
-  ['does not', false, false, { calls: 1, how: 'signal' }],
-  ['cannot be asked', true, true, { calls: 0, how: 'signal' }],
-])(
+test.each(
+  firstRows(1, [
+    ['hears it', true, false, { calls: 1, how: 'powerdown' }],
+    ['does not', false, false, { calls: 1, how: 'signal' }],
+    ['cannot be asked', true, true, { calls: 0, how: 'signal' }],
+  ]),
+)(
   'without sockets, requests a shutdown and signals only as a last resort: the guest %s',
   async (_, hears, force, end) => {
     const target = await running();
@@ -240,7 +242,7 @@ releaseTest('limits the length of a QMP line', async () => {
   expect(await queryIdentity(probe, bench.target, 10_000)).toMatchObject({ qmp: 'error_reply' });
 });
 
-test('discarding a child that has not yet executed QEMU waits without signaling it', async () => {
+releaseTest('discarding a child that has not yet executed QEMU waits without signaling it', async () => {
   const { process: child, ended } = foreign(0.6);
   const target = { ...bench.target, process: child };
   expect(await bench.hypervisor.discard(runningStep({ kind: 'start_vm' }), target)).toBe(true);

@@ -7,6 +7,7 @@ import type { Result } from '../../../../src/core/errors/result.ts';
 import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import { bundleScript } from '../../../fakes/bundle-script.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
+import { firstRows } from '../../../setup/tiers.ts';
 import { type BackendFixture, createBackendFixture, must } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { vmProcess } from '../../../../src/backends/qemu/process/args.ts';
@@ -35,7 +36,7 @@ async function launchFromCommand(bench: BackendFixture): Promise<ChildProcess> {
   return command;
 }
 
-test.each(['SIGINT', 'SIGHUP', 'SIGTERM', 'SIGKILL'] as const)(
+test.each(firstRows(1, ['SIGINT', 'SIGHUP', 'SIGTERM', 'SIGKILL'] as const))(
   'the VM survives %s sent to the process group of the command',
   async (signal) => {
     const bench = createBackendFixture({ searchPath: fake.folder });

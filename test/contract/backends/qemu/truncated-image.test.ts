@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isTruncatedImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 import { needs } from '../../../setup/needs.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
 
@@ -93,7 +94,7 @@ describe('an image', needs('qemu-img', present), () => {
     expect(await isTruncatedImage(file)).toBe(true);
   });
 
-  test('is intact while QEMU runs and after QEMU is killed', async () => {
+  releaseTest('is intact while QEMU runs and after QEMU is killed', async () => {
     img('create', '-q', '-f', 'qcow2', file, '4G');
     for (let round = 0; round < 4; round += 1) {
       const writer: ChildProcess = spawn('qemu-io', [file], { stdio: ['pipe', 'ignore', 'ignore'] });

@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scanHostKey } from '../../../../src/backends/relay/ssh-probes.ts';
 import { SshRouter } from '../../../../src/backends/relay/ssh-router.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
-import { releaseTest } from '../../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 
 vi.mock('../../../../src/backends/relay/ssh-probes.ts', async (original) => ({
   ...(await original()),
@@ -48,7 +48,7 @@ async function openRouter(guest, route = {}, onDial = () => undefined) {
   return async () => (await text(connect(hostPort, '127.0.0.1'))).split('\n')[1] ?? 'closed';
 }
 
-test.each(['closed', 'dropped', 'http'])(
+test.each(firstRows(1, ['closed', 'dropped', 'http']))(
   'follows a move and its reversal while the unused port is %s',
   async (unused) => {
     const guest = {};
@@ -60,7 +60,7 @@ test.each(['closed', 'dropped', 'http'])(
   },
 );
 
-test('notices another server with the same banner, and then checks no further keys', async () => {
+releaseTest('notices another server with the same banner, and then checks no further keys', async () => {
   const guest = { 22: 'node', 2222: 'dropped' };
   const logIn = await openRouter(guest);
   expect(await logIn()).toBe('node 22');
@@ -71,7 +71,7 @@ test('notices another server with the same banner, and then checks no further ke
   expect(scanHostKey).not.toHaveBeenCalledWith(2222);
 });
 
-test.each(['other', 'dropped'])(
+test.each(firstRows(1, ['other', 'dropped']))(
   'closes the connection before the server has started, if port 22 is %s',
   async (kind) => {
     const logIn = await openRouter({ 22: kind, 2222: 'closed' });
@@ -93,7 +93,7 @@ test('shows the client a changed host key', async () => {
 describe('with a fallback', () => {
   const route = { guestPorts: [22], fallbackAddresses: ['lab'] };
 
-  test.each(['node', 'slow'])(
+  test.each(firstRows(1, ['node', 'slow']))(
     'a %s server on the management NIC gets one connection and no key check',
     async (kind) => {
       const dialed = [];
@@ -104,7 +104,7 @@ describe('with a fallback', () => {
     },
   );
 
-  test.each(['closed', 'dropped'])('logins use it only while the management port is %s', async (kind) => {
+  test.each(firstRows(1, ['closed', 'dropped']))('logins use it only while the management port is %s', async (kind) => {
     const guest = { 22: kind, 'lab:22': 'node' };
     const logIn = await openRouter(guest, route);
     expect([await logIn(), await logIn()]).toEqual(['node lab:22', 'node lab:22']);
@@ -139,10 +139,12 @@ describe('with a fallback', () => {
     expect(await logIn()).toBe('node lab:2222');
   });
 
-  test.each([
-    ['closed', 'dropped'],
-    ['dropped', 'closed'],
-  ])('the connection closes if the ports are %s and %s', async (management, inventory) => {
+  test.each(
+    firstRows(1, [
+      ['closed', 'dropped'],
+      ['dropped', 'closed'],
+    ]),
+  )('the connection closes if the ports are %s and %s', async (management, inventory) => {
     const logIn = await openRouter({ 22: management, 'lab:22': inventory }, route);
     expect(await logIn()).toBe('closed');
   });

@@ -199,21 +199,24 @@ releaseTest('a program is opened only after it has rested, and never gets a chow
   expect(watcher.guest.lines).toContainEqual(expect.stringMatching(/^raise \d+ 1 0 run$/u));
 });
 
-test('a command refreshes the ignored files of a cached share, and a repository there gets its mount', async () => {
-  const share = { isCached: true, gitTag: 'git' };
-  const watcher = await openWatcher({
-    files: ['out/a'],
-    share,
-    prepare: (host) => writeFileSync(host('.gitignore'), 'out'),
-  });
-  watcher.write('out/a');
-  await watcher.ask('prepare');
-  expect([watcher.paths('refresh').includes('out/a'), watcher.raised()]).toEqual([true, []]);
-  execFileSync('git', ['init', '-q', watcher.host('out/deep/er')]);
-  await expect
-    .poll(() => watcher.scripts('mount_git_directory git out/deep/er/.git'), { timeout: 60_000 })
-    .not.toEqual([]);
-});
+releaseTest(
+  'a command refreshes the ignored files of a cached share, and a repository there gets its mount',
+  async () => {
+    const share = { isCached: true, gitTag: 'git' };
+    const watcher = await openWatcher({
+      files: ['out/a'],
+      share,
+      prepare: (host) => writeFileSync(host('.gitignore'), 'out'),
+    });
+    watcher.write('out/a');
+    await watcher.ask('prepare');
+    expect([watcher.paths('refresh').includes('out/a'), watcher.raised()]).toEqual([true, []]);
+    execFileSync('git', ['init', '-q', watcher.host('out/deep/er')]);
+    await expect
+      .poll(() => watcher.scripts('mount_git_directory git out/deep/er/.git'), { timeout: 60_000 })
+      .not.toEqual([]);
+  },
+);
 
 releaseTest('the preparation of a command delivers the edit before it, also in a read-only share', async () => {
   const watcher = await openWatcher({ files: ['a'], share: { raisesEvents: false, isCached: true } });
@@ -336,16 +339,19 @@ test('a command learns what the upkeep could not do, and must do it itself durin
   expect(await ask('prepare')).toEqual({});
 });
 
-test("a change of the guest's mount table alone repeats the upkeep, and a mount point returns with its parents", async () => {
-  const { host, guest, scripts } = await openWatcher({ share: { guestDirs: ['api/deps'] } });
-  guest.lines.length = 0;
-  guest.mounts = 1;
-  await until('the upkeep', () => scripts('mount_guest_dir dba /src/api/deps').length > 0, 60_000);
-  rmSync(host('api'), { recursive: true });
-  await expect.poll(() => existsSync(host('api/deps')), { timeout: 60_000 }).toBe(true);
-});
+releaseTest(
+  "a change of the guest's mount table alone repeats the upkeep, and a mount point returns with its parents",
+  async () => {
+    const { host, guest, scripts } = await openWatcher({ share: { guestDirs: ['api/deps'] } });
+    guest.lines.length = 0;
+    guest.mounts = 1;
+    await until('the upkeep', () => scripts('mount_guest_dir dba /src/api/deps').length > 0, 60_000);
+    rmSync(host('api'), { recursive: true });
+    await expect.poll(() => existsSync(host('api/deps')), { timeout: 60_000 }).toBe(true);
+  },
+);
 
-test('a checkout that was moved away is not created again, and has events when it is back', async () => {
+releaseTest('a checkout that was moved away is not created again, and has events when it is back', async () => {
   const watcher = await openWatcher({ files: ['sub/a'], share: { guestDirs: ['deps'] } });
   renameSync(watcher.host(''), watcher.host('../away'));
   await watcher.ask('prepare');
@@ -358,7 +364,7 @@ test('a checkout that was moved away is not created again, and has events when i
   await until('the event', () => watcher.raised().includes('sub/a'), 60_000);
 });
 
-test('a worktree that the host adds gets its placeholder without a command', async () => {
+releaseTest('a worktree that the host adds gets its placeholder without a command', async () => {
   const { host, write, guest, start } = await openWatcher({ files: ['.git/HEAD', '.git/objects/x', '../fix/.git'] });
   write('.git/worktrees/fix/gitdir', `${host('../fix/.git')}\n`);
   await start();

@@ -7,6 +7,7 @@ import { loadManifest } from '../../../../src/api/manifest.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { shareOverlaps } from '../../../../src/core/shares/model.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { firstRows, sampleRows } from '../../../setup/tiers.ts';
 import { checkoutWithWorktree, createRepository, git, writeFiles } from './checkouts.ts';
 import { deploymentIn, directoryWith } from './read-directory.ts';
 
@@ -212,14 +213,16 @@ describe('where Git cannot work in the guest, a warning names the remedy', () =>
     expect([reasons, message]).toEqual([['share_git_unusable'], expect.stringContaining('readonly: false')]);
   });
 
-  test.each([
-    ['refStorage', 'u24', true],
-    ['refStorage', 'd13', false],
-    ['relativeWorktrees', 'debian:13', true],
-    ['relativeWorktrees', 'u26', false],
-    ['relativeWorktrees', 'local-mini', false],
-    ['worktreeConfig', 'u24', false],
-  ])('for the extension %s in the image %s: %s', async (extension, image, warns) => {
+  test.each(
+    sampleRows(3, [
+      ['refStorage', 'u24', true],
+      ['refStorage', 'd13', false],
+      ['relativeWorktrees', 'debian:13', true],
+      ['relativeWorktrees', 'u26', false],
+      ['relativeWorktrees', 'local-mini', false],
+      ['worktreeConfig', 'u24', false],
+    ]),
+  )('for the extension %s in the image %s: %s', async (extension, image, warns) => {
     const { main, feature, gitDirectory } = checkoutWithWorktree();
     git(main, 'config', 'other.relativeWorktrees', 'true');
     git(main, 'config', '-f', join(gitDirectory, 'config'), `extensions.${extension}`, 'true');
@@ -242,11 +245,13 @@ describe('where Git cannot work in the guest, a warning names the remedy', () =>
     expect(notices).toMatchObject([{ reason: 'share_git_unusable', message: expect.not.stringContaining('vm_image') }]);
   });
 
-  test.each([
-    ['a clone', "it's a copy", "it's a copy"],
-    ['the worktree of a clone', 'tree', 'tree'],
-    ['a nested clone', 'outer', 'outer/nested'],
-  ])('for %s that borrows objects, until the remedy is pasted', async (_, shared, checkout) => {
+  test.each(
+    firstRows(1, [
+      ['a clone', "it's a copy", "it's a copy"],
+      ['the worktree of a clone', 'tree', 'tree'],
+      ['a nested clone', 'outer', 'outer/nested'],
+    ]),
+  )('for %s that borrows objects, until the remedy is pasted', async (_, shared, checkout) => {
     const { root, main } = checkoutWithWorktree();
     for (const name of ["it's a copy", 'outer/nested']) git(root, 'clone', '-q', '--shared', main, name);
     git(join(root, "it's a copy"), 'worktree', 'add', '-q', '../tree');

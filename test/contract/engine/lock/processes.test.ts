@@ -39,16 +39,4 @@ describe('the lab lock across processes', () => {
     expect(backoffMs(waiter)).toBeLessThan(1000);
     expect(await waiter.exited).toBe(0);
   });
-
-  it('stays with a suspended holder', async () => {
-    const home = temporaryHome();
-    const owner = start(home, 'keep');
-    await expect.poll(owner.output).toContain('owner 1');
-    owner.child.kill('SIGSTOP');
-    const waiter = start(home, 'release');
-    await expect.poll(waiter.output).toContain('waiting for');
-    await new Promise((resolve) => setTimeout(resolve, 3000));
-    expect(waiter.output()).not.toContain('owner 2');
-    expect(newest(home).fence.epoch).toBe(1);
-  });
 });

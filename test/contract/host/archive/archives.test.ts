@@ -14,6 +14,7 @@ import { encodeProcessIdentity } from '../../../../src/host/system/process-ident
 import { sampleFrozenLab, sampleUserData, sha256 } from '../../../fakes/frozen-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { repackArchive } from '../../../lab/state/repack-archive.ts';
+import { firstRows, sampleRows } from '../../../setup/tiers.ts';
 
 const scratch = () => temporaryDirectory('paddock-archive-');
 const archives = createArchives({ programs: createPrograms(), processes: system.createProcesses() });
@@ -114,11 +115,13 @@ describe('writing', () => {
 });
 
 describe('reading', () => {
-  test.each([
-    ['as it was written', () => archive],
-    ['that a browser has decompressed', () => fileWith(gunzipSync(readFileSync(archive)))],
-    ['that tar has packed again', () => repackArchive(archive)],
-  ])('restores every file of an archive %s', async (_, file) => {
+  test.each(
+    firstRows(1, [
+      ['as it was written', () => archive],
+      ['that a browser has decompressed', () => fileWith(gunzipSync(readFileSync(archive)))],
+      ['that tar has packed again', () => repackArchive(archive)],
+    ]),
+  )('restores every file of an archive %s', async (_, file) => {
     const { directory, value } = await read(file());
     expect(value.lab).toEqual(lab);
     const digests = (folder) => readdirSync(folder).map((name) => [name, sha256(readFileSync(join(folder, name)))]);
@@ -164,13 +167,15 @@ describe('reading', () => {
     }
   });
 
-  test.each([
-    ['a changed file', dataLayer, ({ directory }) => patch(join(directory, dataLayer), 70_000, [1])],
-    ['a changed description', 'paddock-lab.json', ({ description }) => (description.lab.control = 'db')],
-    ['a longer file', 'bytes', ({ directory }) => writeFileSync(join(directory, vars), 'x', { flag: 'a' })],
-    ['a missing file', vars, ({ directory }) => rmSync(join(directory, vars))],
-    ['no checksums', 'SHA256SUMS', ({ directory }) => rmSync(join(directory, 'SHA256SUMS'))],
-  ])('detects %s', async (_, named, edit) => {
+  test.each(
+    sampleRows(3, [
+      ['a changed file', dataLayer, ({ directory }) => patch(join(directory, dataLayer), 70_000, [1])],
+      ['a changed description', 'paddock-lab.json', ({ description }) => (description.lab.control = 'db')],
+      ['a longer file', 'bytes', ({ directory }) => writeFileSync(join(directory, vars), 'x', { flag: 'a' })],
+      ['a missing file', vars, ({ directory }) => rmSync(join(directory, vars))],
+      ['no checksums', 'SHA256SUMS', ({ directory }) => rmSync(join(directory, 'SHA256SUMS'))],
+    ]),
+  )('detects %s', async (_, named, edit) => {
     const { failures } = await read(repackArchive(archive, { edit, keepsChecksums: true }));
     expect(failures).toMatchObject([{ reason: 'archive_damaged', problem: expect.stringContaining(named) }]);
   });
@@ -180,14 +185,16 @@ describe('reading', () => {
     expect((await read(fileWith(padded))).failures).toMatchObject([{ reason: 'archive_damaged' }]);
   });
 
-  test.each([
-    ['an empty file', () => fileWith('')],
-    ['a manifest', () => fileWith('all:\n'.repeat(200))],
-    ['a disk image', () => join(source, base)],
-    ['a directory', () => source],
-    ['an archive that is compressed twice', () => fileWith(gzipSync(readFileSync(archive)))],
-    ['another tar file', () => repackArchive(archive, { entries: (names) => names.slice(1) })],
-  ])('refuses %s', async (_, file) => {
+  test.each(
+    sampleRows(3, [
+      ['an empty file', () => fileWith('')],
+      ['a manifest', () => fileWith('all:\n'.repeat(200))],
+      ['a disk image', () => join(source, base)],
+      ['a directory', () => source],
+      ['an archive that is compressed twice', () => fileWith(gzipSync(readFileSync(archive)))],
+      ['another tar file', () => repackArchive(archive, { entries: (names) => names.slice(1) })],
+    ]),
+  )('refuses %s', async (_, file) => {
     expect((await read(file())).failures).toMatchObject([{ reason: 'archive_refused' }]);
   });
 
@@ -198,48 +205,54 @@ describe('reading', () => {
   const backedBy = (file, format = 'qcow2') => ['-u', '-F', format, '-b', file];
   const outside = join(scratch(), 'outside');
 
-  test.each([
-    ['an entry outside the directory', '../', { entries: (names) => [`--transform=s,^${vars},../&,`, ...names] }],
-    ['an absolute path', outside, { entries: (names) => [`--transform=s,^${vars},${outside},`, ...names] }],
-    ['a repeated entry', vars, { entries: (names) => ['--hard-dereference', ...names, vars] }],
-    [
-      'a symlink',
-      'regular file',
-      {
-        edit({ directory }) {
-          rmSync(join(directory, vars));
-          symlinkSync(join(source, vars), join(directory, vars));
+  test.each(
+    sampleRows(4, [
+      ['an entry outside the directory', '../', { entries: (names) => [`--transform=s,^${vars},../&,`, ...names] }],
+      ['an absolute path', outside, { entries: (names) => [`--transform=s,^${vars},${outside},`, ...names] }],
+      ['a repeated entry', vars, { entries: (names) => ['--hard-dereference', ...names, vars] }],
+      [
+        'a symlink',
+        'regular file',
+        {
+          edit({ directory }) {
+            rmSync(join(directory, vars));
+            symlinkSync(join(source, vars), join(directory, vars));
+          },
         },
-      },
-    ],
-    ['another base image', 'digest', { edit: ({ directory }) => patch(join(directory, base), 60_000, [1]) }],
-    ['a root disk on a host file', 'backing file', { edit: image(rootLayer, '1G', ...backedBy(outside)) }],
-    [
-      'a root disk on a host file with the name of its base',
-      'backing file',
-      { edit: (edited) => image(rootLayer, '1G', ...backedBy(join(source, base)))(edited) },
-    ],
-    [
-      'a base that is opened as VMDK',
-      'format',
-      { edit: (edited) => image(rootLayer, '1G', ...backedBy(base, 'vmdk'))(edited) },
-    ],
-    ['a data disk on a host file', 'backing file', { edit: image(dataLayer, '2G', ...backedBy(outside)) }],
-    ['an external data file', 'data file', { edit: image(dataLayer, '2G', '-o', `data_file=${outside}-data`) }],
-    ['UEFI variables on a host file', 'backing file', { edit: image(vars, '1M', ...backedBy(outside)) }],
-    ['a disk of another size', 'instead of', { edit: image(dataLayer, '3G') }],
-    ['a raw disk', 'qcow2', { edit: ({ directory }) => writeFileSync(join(directory, dataLayer), Buffer.alloc(4096)) }],
-    [
-      'a damaged table',
-      'structure',
-      { edit: ({ directory }) => patch(join(directory, dataLayer), 0x30000, [0x80, 0, 0, 0, 0, 1, 0, 0]) },
-    ],
-    [
-      'other user data',
-      'user data',
-      { edit: ({ directory }) => writeFileSync(join(directory, lab.nodes[1].userData), '#!/bin/sh\n') },
-    ],
-  ])('refuses %s, although the checksums match', async (_, named, repacking) => {
+      ],
+      ['another base image', 'digest', { edit: ({ directory }) => patch(join(directory, base), 60_000, [1]) }],
+      ['a root disk on a host file', 'backing file', { edit: image(rootLayer, '1G', ...backedBy(outside)) }],
+      [
+        'a root disk on a host file with the name of its base',
+        'backing file',
+        { edit: (edited) => image(rootLayer, '1G', ...backedBy(join(source, base)))(edited) },
+      ],
+      [
+        'a base that is opened as VMDK',
+        'format',
+        { edit: (edited) => image(rootLayer, '1G', ...backedBy(base, 'vmdk'))(edited) },
+      ],
+      ['a data disk on a host file', 'backing file', { edit: image(dataLayer, '2G', ...backedBy(outside)) }],
+      ['an external data file', 'data file', { edit: image(dataLayer, '2G', '-o', `data_file=${outside}-data`) }],
+      ['UEFI variables on a host file', 'backing file', { edit: image(vars, '1M', ...backedBy(outside)) }],
+      ['a disk of another size', 'instead of', { edit: image(dataLayer, '3G') }],
+      [
+        'a raw disk',
+        'qcow2',
+        { edit: ({ directory }) => writeFileSync(join(directory, dataLayer), Buffer.alloc(4096)) },
+      ],
+      [
+        'a damaged table',
+        'structure',
+        { edit: ({ directory }) => patch(join(directory, dataLayer), 0x30000, [0x80, 0, 0, 0, 0, 1, 0, 0]) },
+      ],
+      [
+        'other user data',
+        'user data',
+        { edit: ({ directory }) => writeFileSync(join(directory, lab.nodes[1].userData), '#!/bin/sh\n') },
+      ],
+    ]),
+  )('refuses %s, although the checksums match', async (_, named, repacking) => {
     const { failures } = await read(repackArchive(archive, repacking));
     expect(failures).toMatchObject([{ reason: 'archive_refused', problem: expect.stringContaining(named) }]);
     expect(statSync(outside, { throwIfNoEntry: false })).toBeUndefined();

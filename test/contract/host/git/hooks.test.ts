@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { sampleRows } from '../../../setup/tiers.ts';
 import { createHost } from './host-and-guest.ts';
 
 /** `hook PATH...` writes hooks that print their name. */
@@ -10,23 +11,25 @@ const push = 'git init -q --bare ~/remote; git push -q ~/remote main';
 const global = "user core.hooksPath '~/hooks'";
 
 describe('a hook that the node lacks stops the command', () => {
-  test.each([
-    ['pre-commit', commit, `hook ~/hooks/pre-commit; ${global}`],
-    ['commit-msg', commit, `hook ~/hooks/commit-msg; ${global}`],
-    ['pre-push', push, `hook ~/hooks/pre-push; ${global}`],
-    ['reference-transaction', commit, `hook ~/hooks/reference-transaction; ${global}`],
-    [
-      'pre-commit',
-      commit,
-      `hook ~/h/pre-commit; git config -f ~/w core.hooksPath ~/h; user includeIf.gitdir:share/.path w`,
-    ],
-    ['pre-commit', commit, `hook ~/h/pre-commit; mkdir h; ln -s ~/h/pre-commit h; user core.hooksPath ~/share/h`],
-    ['pre-commit', commit, 'hook ~/h/pre-commit; user core.hooksPath ../h'],
-    ['pre-commit', commit, 'hook ~/h/pre-commit; git config core.hooksPath ~/h'],
-    ['pre-push', push, 'hook ~/h/pre-push; git config core.hooksPath ~/h'],
-    ['pre-commit', commit, 'user hook.x.event pre-commit; user hook.x.command PASSWORD; git config core.hooksPath h'],
-    ['pre-push', push, 'user hook.x.event pre-push; user hook.x.command PASSWORD'],
-  ])('%s in `%s` after `%s`', (name, command, script) => {
+  test.each(
+    sampleRows(4, [
+      ['pre-commit', commit, `hook ~/hooks/pre-commit; ${global}`],
+      ['commit-msg', commit, `hook ~/hooks/commit-msg; ${global}`],
+      ['pre-push', push, `hook ~/hooks/pre-push; ${global}`],
+      ['reference-transaction', commit, `hook ~/hooks/reference-transaction; ${global}`],
+      [
+        'pre-commit',
+        commit,
+        `hook ~/h/pre-commit; git config -f ~/w core.hooksPath ~/h; user includeIf.gitdir:share/.path w`,
+      ],
+      ['pre-commit', commit, `hook ~/h/pre-commit; mkdir h; ln -s ~/h/pre-commit h; user core.hooksPath ~/share/h`],
+      ['pre-commit', commit, 'hook ~/h/pre-commit; user core.hooksPath ../h'],
+      ['pre-commit', commit, 'hook ~/h/pre-commit; git config core.hooksPath ~/h'],
+      ['pre-push', push, 'hook ~/h/pre-push; git config core.hooksPath ~/h'],
+      ['pre-commit', commit, 'user hook.x.event pre-commit; user hook.x.command PASSWORD; git config core.hooksPath h'],
+      ['pre-push', push, 'user hook.x.event pre-push; user hook.x.command PASSWORD'],
+    ]),
+  )('%s in `%s` after `%s`', (name, command, script) => {
     const { guest, allText } = withHooks(script);
     const { status, stderr } = guest(command);
     expect(status).not.toBe(0);
@@ -41,19 +44,21 @@ describe('a hook that the node lacks stops the command', () => {
   });
 });
 
-test.each([
-  ['a relative directory', 'hook h/pre-commit .git/hooks/pre-commit; user core.hooksPath h'],
-  ['a directory in the share', 'hook h/pre-commit; user core.hooksPath ~/share/h'],
-  ['a link to the share', `hook h/pre-commit; ln -s share/h ~/hooks; ${global}`],
-  ["the repository's own directory", `hook h/pre-commit ~/hooks/pre-commit; ${global}; git config core.hooksPath h`],
-  ["a missing directory, which hides the repository's hooks", `hook .git/hooks/pre-commit; ${global}`],
-  ['hooks that are turned off', 'hook .git/hooks/pre-commit; user core.hooksPath /dev/null'],
-  [
-    'a hook that is not executable',
-    `hook ~/hooks/pre-commit; chmod -x ~/hooks/*; ${global}; git config advice.ignoredHook no`,
-  ],
-  ['a disabled hook', 'user hook.x.event pre-commit; user hook.x.command false; user hook.x.enabled false'],
-])('a commit runs the same hooks as on the host, with %s', (_, script) => {
+test.each(
+  sampleRows(4, [
+    ['a relative directory', 'hook h/pre-commit .git/hooks/pre-commit; user core.hooksPath h'],
+    ['a directory in the share', 'hook h/pre-commit; user core.hooksPath ~/share/h'],
+    ['a link to the share', `hook h/pre-commit; ln -s share/h ~/hooks; ${global}`],
+    ["the repository's own directory", `hook h/pre-commit ~/hooks/pre-commit; ${global}; git config core.hooksPath h`],
+    ["a missing directory, which hides the repository's hooks", `hook .git/hooks/pre-commit; ${global}`],
+    ['hooks that are turned off', 'hook .git/hooks/pre-commit; user core.hooksPath /dev/null'],
+    [
+      'a hook that is not executable',
+      `hook ~/hooks/pre-commit; chmod -x ~/hooks/*; ${global}; git config advice.ignoredHook no`,
+    ],
+    ['a disabled hook', 'user hook.x.event pre-commit; user hook.x.command false; user hook.x.enabled false'],
+  ]),
+)('a commit runs the same hooks as on the host, with %s', (_, script) => {
   const { guest, host } = withHooks(script);
   expect(guest(commit)).toMatchObject({ status: 0, stderr: host(commit).stderr });
 });

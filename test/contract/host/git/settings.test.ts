@@ -6,35 +6,37 @@ import { gitEnvironment, readGitFiles } from '../../../../src/host/git/settings.
 import { findTrackedFiles, listTrackedFiles } from '../../../../src/host/git/tracked-files.ts';
 import { gitDefaults } from '../../../../src/core/guest/job.ts';
 import { prepareCondaPackage } from '../../../lab/packages/conda-package.ts';
-import { releaseTest } from '../../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
 import { createHost } from './host-and-guest.ts';
 
 const files = `echo secret >.env; printf 'a\\r\\nb\\r\\n' >dos.txt; echo plain >plain.bin`;
 const commit = `git add .; git commit -qm two; git log -1 --format='%H %an %ae %cn %ce'; git ls-tree -r HEAD`;
 
 describe('a commit in the guest equals that of the host', () => {
-  test.each([
-    ['the default ignore file', 'echo .env >~/.config/git/ignore'],
-    ['core.excludesFile', `echo .env >~/rules; echo '*.bin' >~/.config/git/ignore; user core.excludesFile '~/rules'`],
-    ['a relative core.excludesFile', 'echo .env >rules; user core.excludesFile rules'],
-    ['a local relative core.excludesFile', 'echo .env >.git/rules; git config core.excludesFile .git/rules'],
-    ['an ignore file that links into the share', 'echo .env >rules; ln -s ~/share/rules ~/.config/git/ignore'],
-    [
-      'a directory of settings in the share',
-      'mkdir dot; echo .env >dot/ignore; rmdir ~/.config/git; ln -s ~/share/dot ~/.config/git',
-    ],
-    ['core.autocrlf', 'user core.autocrlf input'],
-    ['the default attributes file', `echo '*.txt text' >~/.config/git/attributes`],
-    ['core.attributesFile', `echo '*.txt text' >~/rules; user core.attributesFile ~/rules`],
-    ['an include', `echo .env >~/rules; git config -f ~/more core.excludesFile ~/rules; user include.path more`],
-    [
-      'includeIf gitdir',
-      `git config -f ~/work user.email w@example.invalid; user 'includeIf.gitdir:~/share/.path' work`,
-    ],
-    ['includeIf onbranch', `git config -f ~/work core.autocrlf true; user includeIf.onbranch:main.path work`],
-    ['a local include', `git config -f ~/work user.email w@example.invalid; git config include.path '~/work'`],
-    ['a local filter in one direction', `echo '*.bin filter=x' >.gitattributes; git config filter.x.clean rev`],
-  ])('with %s', (_, script) => {
+  test.each(
+    sampleRows(4, [
+      ['the default ignore file', 'echo .env >~/.config/git/ignore'],
+      ['core.excludesFile', `echo .env >~/rules; echo '*.bin' >~/.config/git/ignore; user core.excludesFile '~/rules'`],
+      ['a relative core.excludesFile', 'echo .env >rules; user core.excludesFile rules'],
+      ['a local relative core.excludesFile', 'echo .env >.git/rules; git config core.excludesFile .git/rules'],
+      ['an ignore file that links into the share', 'echo .env >rules; ln -s ~/share/rules ~/.config/git/ignore'],
+      [
+        'a directory of settings in the share',
+        'mkdir dot; echo .env >dot/ignore; rmdir ~/.config/git; ln -s ~/share/dot ~/.config/git',
+      ],
+      ['core.autocrlf', 'user core.autocrlf input'],
+      ['the default attributes file', `echo '*.txt text' >~/.config/git/attributes`],
+      ['core.attributesFile', `echo '*.txt text' >~/rules; user core.attributesFile ~/rules`],
+      ['an include', `echo .env >~/rules; git config -f ~/more core.excludesFile ~/rules; user include.path more`],
+      [
+        'includeIf gitdir',
+        `git config -f ~/work user.email w@example.invalid; user 'includeIf.gitdir:~/share/.path' work`,
+      ],
+      ['includeIf onbranch', `git config -f ~/work core.autocrlf true; user includeIf.onbranch:main.path work`],
+      ['a local include', `git config -f ~/work user.email w@example.invalid; git config include.path '~/work'`],
+      ['a local filter in one direction', `echo '*.bin filter=x' >.gitattributes; git config filter.x.clean rev`],
+    ]),
+  )('with %s', (_, script) => {
     const { host, guest } = createHost(`${script}; ${files}`);
     const plain = createHost(files).host(commit).stdout;
     const inGuest = guest(`${commit}; rm plain.bin; git checkout -q .`);
@@ -86,37 +88,47 @@ user gpg.format ssh; user user.signingKey ~/key; user commit.gpgSign true`);
 describe('Git in the guest refuses, and the host keeps its secrets', () => {
   const filtered = `echo '*.bin filter=x' >.gitattributes`;
   const secret = 'echo PASSWORD >~/secret';
-  test.each([
-    ['a filter of the user', `${filtered}; user filter.x.clean 'rev # PASSWORD'`, /clean filter 'x' failed/u],
-    ['a local filter that fails', `${filtered}; git config filter.x.clean no-such-tool`, /clean filter 'x' failed/u],
-    ['an optional filter', `${filtered}; git config filter.x.clean no; git config filter.x.required no`, /paddock: /u],
-    ['signed commits', 'user commit.gpgSign true; user gpg.program PASSWORD', /sign/u],
-    ['a local core.excludesFile', `${secret}; git config core.excludesFile '~/secret'`, /paddock: core.excludesfile/u],
-    ['a local core.attributesFile', `${secret}; git config core.attributesFile ~/secret`, /paddock: core.attrib/u],
-    ['a link as local rules', `${secret}; ln -s ~/secret r; git config core.excludesFile ~/share/r`, /paddock: /u],
-    ['a local include of a secret', `echo 'PASSWORD !' >~/secret; git config include.path ~/secret`, /paddock: /u],
-    [
-      'rules that a local include names',
-      `${secret}; git config -f more core.excludesFile ~/secret; git config include.path ../more`,
-      /paddock: /u,
-    ],
-    [
-      'rules that a shared file of the user names',
-      `${secret}; git config -f more core.excludesFile ~/secret; user include.path share/more`,
-      /paddock: /u,
-    ],
-    [
-      'a link out of another share',
-      `${secret}; mkdir ~/data; ln -s ~/secret ~/data/r; user core.excludesFile ~/data/r`,
-      /paddock: /u,
-    ],
-    ['a link out of the share', `${secret}; ln -s ~/secret r; ln -s ~/share/r ~/.config/git/ignore`, /paddock: /u],
-    [
-      'a local include that overrides the repository',
-      `git config user.name One; git config -f ~/more user.name Two; git config include.path ~/more`,
-      /paddock: /u,
-    ],
-  ])('with %s', (_, script, message) => {
+  test.each(
+    sampleRows(4, [
+      ['a filter of the user', `${filtered}; user filter.x.clean 'rev # PASSWORD'`, /clean filter 'x' failed/u],
+      ['a local filter that fails', `${filtered}; git config filter.x.clean no-such-tool`, /clean filter 'x' failed/u],
+      [
+        'an optional filter',
+        `${filtered}; git config filter.x.clean no; git config filter.x.required no`,
+        /paddock: /u,
+      ],
+      ['signed commits', 'user commit.gpgSign true; user gpg.program PASSWORD', /sign/u],
+      [
+        'a local core.excludesFile',
+        `${secret}; git config core.excludesFile '~/secret'`,
+        /paddock: core.excludesfile/u,
+      ],
+      ['a local core.attributesFile', `${secret}; git config core.attributesFile ~/secret`, /paddock: core.attrib/u],
+      ['a link as local rules', `${secret}; ln -s ~/secret r; git config core.excludesFile ~/share/r`, /paddock: /u],
+      ['a local include of a secret', `echo 'PASSWORD !' >~/secret; git config include.path ~/secret`, /paddock: /u],
+      [
+        'rules that a local include names',
+        `${secret}; git config -f more core.excludesFile ~/secret; git config include.path ../more`,
+        /paddock: /u,
+      ],
+      [
+        'rules that a shared file of the user names',
+        `${secret}; git config -f more core.excludesFile ~/secret; user include.path share/more`,
+        /paddock: /u,
+      ],
+      [
+        'a link out of another share',
+        `${secret}; mkdir ~/data; ln -s ~/secret ~/data/r; user core.excludesFile ~/data/r`,
+        /paddock: /u,
+      ],
+      ['a link out of the share', `${secret}; ln -s ~/secret r; ln -s ~/share/r ~/.config/git/ignore`, /paddock: /u],
+      [
+        'a local include that overrides the repository',
+        `git config user.name One; git config -f ~/more user.name Two; git config include.path ~/more`,
+        /paddock: /u,
+      ],
+    ]),
+  )('with %s', (_, script, message) => {
     const { guest, allText } = createHost(`${files}; ${script}`);
     expect(guest(commit)).toMatchObject({ status: 128, stdout: '', stderr: expect.stringMatching(message) });
     expect(allText()).not.toContain('PASSWORD');
@@ -261,14 +273,16 @@ done`;
   );
 });
 
-test.each([
-  ['core.commentChar §', 'core.commentString', '§'],
-  ['core.commentChar //', 'core.commentString', '//'],
-  ['core.commentString %', 'core.commentChar', '%'],
-  ['status.showUntrackedFiles true', 'status.showUntrackedFiles', 'normal'],
-  ['status.showUntrackedFiles off', 'status.showUntrackedFiles', 'no'],
-  ['pull.rebase i', 'pull.rebase', 'interactive'],
-])('%s gets a form that an older Git accepts', (setting, key, value) => {
+test.each(
+  sampleRows(3, [
+    ['core.commentChar §', 'core.commentString', '§'],
+    ['core.commentChar //', 'core.commentString', '//'],
+    ['core.commentString %', 'core.commentChar', '%'],
+    ['status.showUntrackedFiles true', 'status.showUntrackedFiles', 'normal'],
+    ['status.showUntrackedFiles off', 'status.showUntrackedFiles', 'no'],
+    ['pull.rebase i', 'pull.rebase', 'interactive'],
+  ]),
+)('%s gets a form that an older Git accepts', (setting, key, value) => {
   const { guest } = createHost(`user ${setting}`);
   expect(guest(`git status -s; git config ${key}`)).toMatchObject({ status: 0, stdout: `${value}\n` });
 });

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMirror } from '../../../fakes/image-mirror.ts';
 import { startProxy } from '../../../fakes/proxies.ts';
-import { releaseTest } from '../../../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
 import { hex, openFixture, useSecureMirror } from './fixture.ts';
 
 const status =
@@ -38,17 +38,19 @@ describe('resuming', () => {
     expect(f.ranges()).toEqual([undefined, 'bytes=1000-']);
   });
 
-  it.each([
-    ['a server without ranges', (f) => f.mirror.script(f.path, body(f.bytes)), ['bytes=1000-']],
-    ['416', (f) => f.mirror.script(f.path, status(416)), ['bytes=1000-', undefined]],
-    [
-      'a wrong range',
-      (f) => f.mirror.script(f.path, status(206, { 'content-range': 'bytes 5000-5999/6000' })),
-      ['bytes=1000-', undefined],
-    ],
-    ['a damaged partial file', (f) => writeFileSync(f.partials()[0], 'junk'), ['bytes=4-', undefined]],
-    ['a complete partial file', (f) => appendFileSync(f.partials()[0], f.bytes.subarray(1000)), [expect.any(String)]],
-  ])('handles %s', async (_, arrange, ranges) => {
+  it.each(
+    sampleRows(3, [
+      ['a server without ranges', (f) => f.mirror.script(f.path, body(f.bytes)), ['bytes=1000-']],
+      ['416', (f) => f.mirror.script(f.path, status(416)), ['bytes=1000-', undefined]],
+      [
+        'a wrong range',
+        (f) => f.mirror.script(f.path, status(206, { 'content-range': 'bytes 5000-5999/6000' })),
+        ['bytes=1000-', undefined],
+      ],
+      ['a damaged partial file', (f) => writeFileSync(f.partials()[0], 'junk'), ['bytes=4-', undefined]],
+      ['a complete partial file', (f) => appendFileSync(f.partials()[0], f.bytes.subarray(1000)), [expect.any(String)]],
+    ]),
+  )('handles %s', async (_, arrange, ranges) => {
     const f = await openFixture();
     await interrupt(f);
     arrange(f);
@@ -86,22 +88,24 @@ describe('resuming', () => {
 });
 
 describe('a faulty server', () => {
-  it.each([
-    ['404', status(404), { reason: 'download_failed', httpStatus: 404, attempts: 1 }],
-    ['503', status(503), { reason: 'download_failed', httpStatus: 503, attempts: 4 }],
-    [
-      'an HTML page',
-      body('<!DOCTYPE html><p>Log in'),
-      { reason: 'download_failed', problem: expect.stringContaining('HTML') },
-    ],
-    ['a wrong digest', body('other bytes'), { reason: 'checksum_mismatch' }],
-    ['a redirect loop', status(302, { location: '#' }), { reason: 'download_failed', attempts: 1 }],
-    [
-      'an image larger than the disk',
-      (_, response) => response.writeHead(200, { 'content-length': 2 ** 52 }).write('x'),
-      { reason: 'disk_space_short' },
-    ],
-  ])('reports %s and succeeds on the next run', async (_, handler, expected) => {
+  it.each(
+    sampleRows(3, [
+      ['404', status(404), { reason: 'download_failed', httpStatus: 404, attempts: 1 }],
+      ['503', status(503), { reason: 'download_failed', httpStatus: 503, attempts: 4 }],
+      [
+        'an HTML page',
+        body('<!DOCTYPE html><p>Log in'),
+        { reason: 'download_failed', problem: expect.stringContaining('HTML') },
+      ],
+      ['a wrong digest', body('other bytes'), { reason: 'checksum_mismatch' }],
+      ['a redirect loop', status(302, { location: '#' }), { reason: 'download_failed', attempts: 1 }],
+      [
+        'an image larger than the disk',
+        (_, response) => response.writeHead(200, { 'content-length': 2 ** 52 }).write('x'),
+        { reason: 'disk_space_short' },
+      ],
+    ]),
+  )('reports %s and succeeds on the next run', async (_, handler, expected) => {
     const f = await openFixture();
     f.mirror.script(f.path, ...Array(20).fill(handler));
     expect((await f.pull()).failures).toMatchObject([expected]);
@@ -142,12 +146,14 @@ describe('a faulty server', () => {
     await f.expectPulled(newer);
   });
 
-  it.each([
-    ['a raw file', () => Buffer.alloc(4096)],
-    ['a backing file', (f) => f.qcow2('8M', '-u', '-F', 'raw', '-b', join(f.folder, 'other'))],
-    ['a broken header', (f) => f.bytes.subarray(0, 20)],
-    ['a truncated image', (f) => f.qcow2('8M', '-o', 'preallocation=metadata').subarray(0, 2 ** 20)],
-  ])('refuses %s although the checksum matches', async (_, make) => {
+  it.each(
+    sampleRows(3, [
+      ['a raw file', () => Buffer.alloc(4096)],
+      ['a backing file', (f) => f.qcow2('8M', '-u', '-F', 'raw', '-b', join(f.folder, 'other'))],
+      ['a broken header', (f) => f.bytes.subarray(0, 20)],
+      ['a truncated image', (f) => f.qcow2('8M', '-o', 'preallocation=metadata').subarray(0, 2 ** 20)],
+    ]),
+  )('refuses %s although the checksum matches', async (_, make) => {
     const f = await openFixture();
     await f.mirror.publish('u24', make(f));
     expect((await f.pull()).failures).toMatchObject([{ reason: 'image_refused', file: f.mirror.url + f.path }]);
@@ -156,7 +162,7 @@ describe('a faulty server', () => {
 });
 
 describe('the host', () => {
-  it('downloads once for two processes, and prune leaves the running download alone', async () => {
+  releaseTest('downloads once for two processes, and prune leaves the running download alone', async () => {
     const f = await openFixture();
     let finish;
     f.mirror.script(f.path, (request, response) => {

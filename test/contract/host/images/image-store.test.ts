@@ -25,6 +25,7 @@ import type { StoredImage } from '../../../../src/core/image/records.ts';
 import { inspectImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { needs } from '../../../setup/needs.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
 
@@ -151,7 +152,7 @@ describe('the image store', needs('qemu-img', present), () => {
     expect(valueOf(await store.list()).images).toEqual([{ ...image, problem: null }]);
   });
 
-  it('refuses images with external references, non-disks and unreadable files without leftovers', async () => {
+  releaseTest('refuses images with external references, non-disks and unreadable files without leftovers', async () => {
     const base = qcow2('base.qcow2');
     const text = join(directory, 'vm.vmdk');
     writeFileSync(text, `KDMV${'x'.repeat(1000)}`);

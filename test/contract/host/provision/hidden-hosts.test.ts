@@ -1,12 +1,10 @@
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
+import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { runPlaybookStep } from './playbook-step.ts';
-import { say, versions } from './rehearsal.ts';
+import { say, usualPath } from './rehearsal.ts';
 
-const cases = versions.flatMap((version) => ['host', 'control'].map((place) => [place, version]));
-
-test.each(cases)('a play on the %s does not see a hidden node (%s)', async (place, version) => {
+test.each(['host', 'control'])('a play on the %s does not see a hidden node', async (place) => {
   const root = temporaryDirectory('paddock-hidden-');
   const step = { name: 'site', hosts: '!b:!c', playbook: 'site.yml', args: ['-i', 'hosts'], run_on: place };
   const hosts = { a: { vm_address: '10.10.10.10' }, b: { vm_address: '10.10.10.11', vm_hidden: true } };
@@ -17,7 +15,6 @@ test.each(cases)('a play on the %s does not see a hidden node (%s)', async (plac
     hosts: 'a',
     'site.yml': [{ hosts: 'all', gather_facts: false, tasks: [seen, { meta: 'refresh_inventory' }, seen] }],
   });
-  const path = version === 'installed' ? undefined : ansibleEnvironment(version).PATH;
-  const { status, output } = await runPlaybookStep(root, { path });
+  const { status, output } = await runPlaybookStep(root, { path: usualPath() });
   expect([status, output.match(/(?<="said )[^"]*/gu)], output).toEqual([0, ['a a False', 'a a False']]);
 });

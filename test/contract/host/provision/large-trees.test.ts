@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { checkSize, inspectTree, pack } from '../../../../src/host/provision/files.ts';
 import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { firstRows } from '../../../setup/tiers.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 
 const open = vi.fn(fs.openSync);
@@ -46,7 +47,7 @@ test('a tree with a large file has the digests of Paddock 0.6, also from the cac
   expect(await inspect()).toMatchObject({ file: released, readsLarge: false });
 });
 
-describe.each(['3M', '257M'])('with a file of %s', (size) => {
+describe.each(firstRows(1, ['3M', '257M']))('with a file of %s', (size) => {
   test('an unchanged file is not read again, and an edit that keeps its size and time is noticed', async () => {
     sh(`truncate -s ${size} d/large`);
     const { file } = await inspect();

@@ -1,7 +1,7 @@
 // The table of ways to act on the user's computer.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { gatewayAddress } from '../../../../src/core/network/gateway.ts';
 import { localTaskRows, watchFiles, writeLocalTasks } from '../../../lab/provision/local-tasks.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
@@ -24,38 +24,36 @@ async function openTable(version) {
   return { rows, effects, run, project: computer.project };
 }
 
-describe.each(versionsAndMitogen)('with the %s Ansible', (version) => {
-  test('no row has an effect, and each is reported with its place', async () => {
-    const { rows, effects, run, project } = await openTable(version);
-    const { reported } = await run([]);
-    expect(effects()).toEqual([]);
-    expect(
-      reported('skipped')
-        .map(({ task, reason }) => `${task}: ${reason}`)
-        .sort(),
-    ).toEqual(rows.flatMap(({ name, reason }) => (reason === null ? [] : `${name}: ${reason}`)).sort());
-    for (const { task, file, line } of reported('skipped'))
-      expect(readFileSync(join(project, file), 'utf8').split('\n')[line - 1]).toContain(`name: ${task}`);
-    expect(reported('skipped').find(({ reason }) => reason === 'download').allow).toContain(`${gatewayAddress}:`);
-    expect(reported('skipped').filter(({ reason }) => reason === 'no_node')).toMatchObject([
-      { detail: 'other' },
-      { detail: '127.0.0.3' },
-    ]);
-    expect(reported('local')).toEqual([]);
-  });
+test.each(versionsAndMitogen)('no row has an effect, and each is reported with its place (%s)', async (version) => {
+  const { rows, effects, run, project } = await openTable(version);
+  const { reported } = await run([]);
+  expect(effects()).toEqual([]);
+  expect(
+    reported('skipped')
+      .map(({ task, reason }) => `${task}: ${reason}`)
+      .sort(),
+  ).toEqual(rows.flatMap(({ name, reason }) => (reason === null ? [] : `${name}: ${reason}`)).sort());
+  for (const { task, file, line } of reported('skipped'))
+    expect(readFileSync(join(project, file), 'utf8').split('\n')[line - 1]).toContain(`name: ${task}`);
+  expect(reported('skipped').find(({ reason }) => reason === 'download').allow).toContain(`${gatewayAddress}:`);
+  expect(reported('skipped').filter(({ reason }) => reason === 'no_node')).toMatchObject([
+    { detail: 'other' },
+    { detail: '127.0.0.3' },
+  ]);
+  expect(reported('local')).toEqual([]);
+});
 
-  releaseTest('with local_tasks: true, each row has its effect', async () => {
-    const { rows, effects, run } = await openTable(version);
-    const { reported } = await run(true);
-    const seen = effects().join();
-    expect(rows.filter(({ id }) => id !== null && !seen.includes(id))).toEqual([]);
-    expect(reported('skipped').map(({ reason }) => reason)).toEqual(['no_node', 'no_node']);
-    expect(
-      reported('local')
-        .map(({ task }) => task)
-        .sort(),
-    ).toEqual(rows.flatMap(({ name, reason }) => ([null, 'no_node'].includes(reason) ? [] : name)).sort());
-  });
+releaseTest('with local_tasks: true, each row has its effect', async () => {
+  const { rows, effects, run } = await openTable();
+  const { reported } = await run(true);
+  const seen = effects().join();
+  expect(rows.filter(({ id }) => id !== null && !seen.includes(id))).toEqual([]);
+  expect(reported('skipped').map(({ reason }) => reason)).toEqual(['no_node', 'no_node']);
+  expect(
+    reported('local')
+      .map(({ task }) => task)
+      .sort(),
+  ).toEqual(rows.flatMap(({ name, reason }) => ([null, 'no_node'].includes(reason) ? [] : name)).sort());
 });
 
 releaseTest('the suggested entries let the tasks run', async () => {

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { isRelease } from '../../../setup/sampling.ts';
 import { runPlaybookStep } from './playbook-step.ts';
-import { openComputer, say, versions } from './rehearsal.ts';
+import { openComputer, say, usualVersion, versions } from './rehearsal.ts';
 
 const notify = (topic, keywords = {}) => ({ debug: {}, changed_when: true, notify: topic, ...keywords });
 const stop = { fail: {} };
@@ -100,7 +100,7 @@ describe.each(versions)('%s', (version) => {
     expect(computer.hasRun()).toBe(false);
   });
 
-  if (!isRelease) return;
+  if (!isRelease || version !== usualVersion) return;
 
   test('--check loses nothing, and --force-handlers runs the handler', async () => {
     const computer = openCopy();

@@ -1,11 +1,11 @@
 // `vm_ansible.overrides` in a project with real vaults.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { watchFiles } from '../../../lab/provision/local-tasks.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
-import { openComputer, say, versions } from './rehearsal.ts';
+import { openComputer, say, usualVersion, versions } from './rehearsal.ts';
 
 function encrypt(text) {
   const { root } = openComputer();
@@ -23,8 +23,9 @@ const vault = encrypt('token: the-real-token');
 const config =
   '[defaults]\nvault_password_file = .vault-password\nvault_identity_list = live@missing\nask_vault_pass = true';
 
-describe.each(versions)('with the %s Ansible', (version) => {
-  test('a project runs without its password, also where it lacks a file, and stays unchanged', async () => {
+test.each(versions)(
+  'a project runs without its password, also where it lacks a file, and stays unchanged (%s)',
+  async (version) => {
     const { root, project, run, write } = openComputer(version);
     const replaced = {
       'group_vars/all/vault.yml': 'group: 1',
@@ -72,51 +73,51 @@ describe.each(versions)('with the %s Ansible', (version) => {
       new Set(Object.keys({ ...replaced, ...added })),
     );
     expect(reported('warning')).toMatchObject([{ text: expect.stringContaining('misplaced.yml was not used') }]);
-  });
+  },
+);
 
-  releaseTest('overrides fill the directories that tasks read as a whole', async () => {
-    const { root, project, run, write } = openComputer(version);
-    const tasks = [
-      { include_vars: { dir: 'private/vars' } },
-      { include_role: { name: 'mail' } },
-      { copy: { src: 'private/keys', dest: root } },
-      { copy: { src: 'mixed/', dest: `${root}/keys` } },
-      say(`{{ token }}{{ role }}{% for name in "abcd" %}{{ lookup("file", "${root}/keys/" + name) }}{% endfor %}`),
-      say('{{ query("fileglob", "mixed/*") | map("basename") | sort | join }}'),
-    ];
-    write(tasks, {
-      ...{ 'roles/mail/tasks/main.yml': [{ include_vars: { dir: 'vars/secret' } }] },
-      ...{ 'lab/private/vars/a.yml': 'token: 1', 'lab/roles/mail/vars/secret/a.yml': 'role: 2' },
-      ...{ 'lab/private/keys/a': '3', 'files/mixed/b': '4', 'files/mixed/c': vault },
-      ...{ 'lab/files/mixed/c': '5', 'lab/files/mixed/d': '6' },
-    });
-    const changes = watchFiles(project);
-    const { output, said, reported } = await run({ localTasks: true, overrides: join(project, 'lab') });
-    expect([said, changes(), reported('warning')], output).toEqual([['123456', 'bcd'], [], []]);
+releaseTest('overrides fill the directories that tasks read as a whole', async () => {
+  const { root, project, run, write } = openComputer();
+  const tasks = [
+    { include_vars: { dir: 'private/vars' } },
+    { include_role: { name: 'mail' } },
+    { copy: { src: 'private/keys', dest: root } },
+    { copy: { src: 'mixed/', dest: `${root}/keys` } },
+    say(`{{ token }}{{ role }}{% for name in "abcd" %}{{ lookup("file", "${root}/keys/" + name) }}{% endfor %}`),
+    say('{{ query("fileglob", "mixed/*") | map("basename") | sort | join }}'),
+  ];
+  write(tasks, {
+    ...{ 'roles/mail/tasks/main.yml': [{ include_vars: { dir: 'vars/secret' } }] },
+    ...{ 'lab/private/vars/a.yml': 'token: 1', 'lab/roles/mail/vars/secret/a.yml': 'role: 2' },
+    ...{ 'lab/private/keys/a': '3', 'files/mixed/b': '4', 'files/mixed/c': vault },
+    ...{ 'lab/files/mixed/c': '5', 'lab/files/mixed/d': '6' },
   });
+  const changes = watchFiles(project);
+  const { output, said, reported } = await run({ localTasks: true, overrides: join(project, 'lab') });
+  expect([said, changes(), reported('warning')], output).toEqual([['123456', 'bcd'], [], []]);
+});
 
-  test('a vault without an override is named, and opens with the configured password', async () => {
-    const { project, run, write } = openComputer(version);
-    write([say('{{ token | length }}')], { 'ansible.cfg': config, 'group_vars/all.yml': vault, 'lab/.keep': '' });
-    const policy = { localTasks: true, overrides: join(project, 'lab') };
-    expect((await run(policy)).output).toMatch(/no password from .*\.vault-password.* lab\/group_vars\/all\.yml/u);
-    writeProject(project, { '.vault-password': 'production' });
-    expect((await run(policy)).said).toEqual(['14']);
-  });
+releaseTest('a vault without an override is named, and opens with the configured password', async () => {
+  const { project, run, write } = openComputer();
+  write([say('{{ token | length }}')], { 'ansible.cfg': config, 'group_vars/all.yml': vault, 'lab/.keep': '' });
+  const policy = { localTasks: true, overrides: join(project, 'lab') };
+  expect((await run(policy)).output).toMatch(/no password from .*\.vault-password.* lab\/group_vars\/all\.yml/u);
+  writeProject(project, { '.vault-password': 'production' });
+  expect((await run(policy)).said).toEqual(['14']);
+});
 
-  releaseTest('the report has the failure, and hides the vault values that Ansible hides', async () => {
-    const { run, write } = openComputer(version);
-    write([{ name: 'Log in', fail: { msg: 'refused {{ token }}' } }], {
-      password: 'production',
-      'group_vars/all.yml': vault,
-    });
-    const { output, reported } = await run(
-      { localTasks: true },
-      { args: ['--vault-password-file=password'], secrets: [] },
-    );
-    expect(reported('host')).toMatchObject([{ host: { failure: { task: 'Log in' } } }]);
-    expect(reported('warning')).toEqual([]);
-    for (const text of [output, JSON.stringify(reported('host')), JSON.stringify(reported('output'))])
-      expect(text.includes('the-real-token'), text).toBe(version !== 'unstable');
+releaseTest('the report has the failure, and hides the vault values that Ansible hides', async () => {
+  const { run, write } = openComputer();
+  write([{ name: 'Log in', fail: { msg: 'refused {{ token }}' } }], {
+    password: 'production',
+    'group_vars/all.yml': vault,
   });
+  const { output, reported } = await run(
+    { localTasks: true },
+    { args: ['--vault-password-file=password'], secrets: [] },
+  );
+  expect(reported('host')).toMatchObject([{ host: { failure: { task: 'Log in' } } }]);
+  expect(reported('warning')).toEqual([]);
+  for (const text of [output, JSON.stringify(reported('host')), JSON.stringify(reported('output'))])
+    expect(text.includes('the-real-token'), text).toBe(usualVersion !== 'unstable');
 });

@@ -2,11 +2,12 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { until } from '../../../lab/until.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, say } from './rehearsal.ts';
 
 /** Python runs `code` before it starts Ansible. */
 function runAfter(code, options = {}, play = {}) {
-  const { project, run, write } = openComputer();
+  const { project, run, write } = openComputer('installed');
   write([say('hunter2')], { 'python/sitecustomize.py': code }, play);
   return run({ localTasks: true }, { variables: { PYTHONPATH: `${project}/python` }, ...options });
 }
@@ -19,7 +20,7 @@ test('no play runs if Ansible lacks a function that the plugin replaces', async 
   expect(output).toContain('lacks DataLoader.list_directory');
 });
 
-test('a newer Ansible gets a warning, and a terminal gets no secret', async () => {
+releaseTest('a newer Ansible gets a warning, and a terminal gets no secret', async () => {
   const { said, reported } = await runAfter('from ansible import release\nrelease.__version__ = "2.100.0b1"', {
     secrets: ['hunter2'],
   });
@@ -27,12 +28,12 @@ test('a newer Ansible gets a warning, and a terminal gets no secret', async () =
   expect(reported('warning')).toMatchObject([{ text: expect.stringContaining('2.100.0b1 is newer') }]);
 });
 
-test('a play for an unknown group is reported', async () => {
+releaseTest('a play for an unknown group is reported', async () => {
   expect((await runAfter('', {}, { hosts: 'misspelled' })).reported('end')).toMatchObject([{ matchedNoHost: true }]);
 });
 
 test('no play starts before the guests are ready', async () => {
-  const { project, run, write } = openComputer();
+  const { project, run, write } = openComputer('installed');
   const noticeWait = `import sys, time
 def sleep(seconds, original=time.sleep):
     if sys._getframe(1).f_code.co_name == 'wait_for_guests':

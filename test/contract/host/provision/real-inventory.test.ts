@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleEnvironment, writeProject } from '../../../lab/provision/ansible-project.ts';
 import { isRelease } from '../../../setup/sampling.ts';
-import { releaseTest } from '../../../setup/tiers.ts';
+import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
 const hosts = `
@@ -27,14 +27,7 @@ const credentials = {
 };
 const record = (text) => ({ raw: `echo ${text} >>{{ result }}` });
 
-describe.each(
-  [
-    ['host', 'installed'],
-    ['control', 'installed'],
-    ['host', 'current'],
-    ['control', 'current'],
-  ].slice(0, isRelease ? undefined : 1),
-)('with run_on: %s and the %s Ansible', (runOn, version) => {
+describe.each(firstRows(1, ['host', 'control']))('with run_on: %s', (runOn) => {
   const [toA, toB] = runOn === 'host' ? ['127.0.0.1 2200', '127.0.0.1 2201'] : ['10.10.10.10 22', '10.10.10.11 22'];
 
   async function run(play, vars = {}) {
@@ -71,8 +64,10 @@ describe.each(
     });
     const env = { PATH: process.env.PATH, HOME: root, LC_ALL: 'C.UTF-8' };
     execFileSync('ansible-vault', ['encrypt', 'production/group_vars/db.yml'], { cwd, env, stdio: 'pipe' });
-    const path = version === 'current' ? ansibleEnvironment(version).PATH : env.PATH;
-    const { status, output } = await runPlaybookStep(root, { onBoth: true, path });
+    const { status, output } = await runPlaybookStep(root, {
+      onBoth: true,
+      path: isRelease ? ansibleEnvironment('current').PATH : env.PATH,
+    });
     expect(status, output).toBe(0);
     expect(output).not.toContain('paddock_plugin');
     const warnings = output.replaceAll(/^paddock-report: .*/gmu, '');

@@ -19,8 +19,12 @@ import { isRelease } from '../../../setup/sampling.ts';
 import { byTier } from '../../../setup/tiers.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 
-export const versions = byTier({ quick: ['installed'], release: ['unstable'], full: allAnsibleVersions });
-export const versionsAndMitogen = byTier({ quick: versions, release: versions, full: [...versions, 'mitogen'] });
+/** Most cases run one Ansible: the oldest in the quick tier, and the newest in the release tier. */
+export const usualVersion = byTier({ quick: 'installed', release: 'unstable' });
+export const usualPath = () => (isRelease ? ansibleEnvironment(usualVersion).PATH : process.env.PATH);
+/** For the cases that depend on the internals of a version. */
+export const versions = byTier({ quick: ['installed'], release: allAnsibleVersions });
+export const versionsAndMitogen = isRelease ? [...versions, 'mitogen'] : versions;
 
 const ssh = `#!/bin/sh
 case " $* " in
@@ -33,7 +37,7 @@ shift 2
 exec sh -c "$*"
 `;
 
-/** The default tier has neither ansible.posix nor rsync. The stand-in passes the same arguments, and runs only ssh. */
+/** The quick tier has neither ansible.posix nor rsync. The stand-in passes the same arguments, and runs only ssh. */
 const posix = {
   'action/synchronize.py': `from ansible.plugins.action import ActionBase
 class ActionModule(ActionBase):
@@ -49,7 +53,7 @@ class ActionModule(ActionBase):
   'modules/synchronize': '#!/bin/sh\n. "$1"; ssh "${dest%%:*}" cp "$src" "${dest#*:}" && echo {}',
 };
 
-export function openComputer(version = 'installed') {
+export function openComputer(version = usualVersion) {
   const root = temporaryDirectory('paddock-rehearsal-');
   const [project, home, temporary] = ['project', 'home', 'tmp'].map((name) => join(root, name));
   for (const directory of [project, home, temporary]) mkdirSync(directory);

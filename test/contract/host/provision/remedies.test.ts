@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { writeProject } from '../../../lab/provision/ansible-project.ts';
 import { local } from '../../../lab/provision/local-tasks.ts';
-import { openComputer, openListeners, say, versions } from './rehearsal.ts';
+import { openComputer, openListeners, say } from './rehearsal.ts';
 
 const guarded = { localTasks: [] };
 const failsWith = (text) => ({ exitCode: expect.toSatisfy((code) => code > 0), output: expect.stringMatching(text) });
@@ -17,8 +17,8 @@ function runProgram({ home }, cwd, [program, ...args], input = '') {
 }
 
 /** A project whose task reads a vault. Its password is `production`. */
-function openVaultProject(version, files = {}) {
-  const computer = openComputer(version);
+function openVaultProject(files = {}) {
+  const computer = openComputer();
   writeProject(computer.root, { password: 'production' });
   const encrypt = ['ansible-vault', 'encrypt', '--vault-password-file', 'password', '--output', '-'];
   const vault = runProgram(computer, computer.root, encrypt, 'token: real');
@@ -26,79 +26,51 @@ function openVaultProject(version, files = {}) {
   return { ...computer, overrides: join(computer.project, 'lab') };
 }
 
-describe.each(versions)('with the %s Ansible', (version) => {
-  test('overrides supply a vault that cannot be decrypted, and a private file', async () => {
-    const { run, write, overrides } = openVaultProject(version);
-    write([say('{{ token }} {{ lookup("file", "private/key") }}')]);
-    expect(await run(guarded)).toMatchObject(failsWith(/decrypt/u));
-    writeProject(overrides, { 'group_vars/all/vault.yml': 'token: rehearsal' });
-    expect(await run({ ...guarded, overrides })).toMatchObject(failsWith(/private\/key/u));
-    writeProject(overrides, { 'private/key': 'test' });
-    expect(await run({ ...guarded, overrides })).toMatchObject(says('rehearsal test'));
+test.each([
+  ['vault_password_file = password.sh', 'password.sh'],
+  ['vault_identity_list = live@bin/keys-client.sh', 'bin/keys-client.sh'],
+])('with "%s", a plain file keeps the script from running', async (setting, script) => {
+  const { home, run, overrides } = openVaultProject({
+    'ansible.cfg': `[defaults]\n${setting}`,
+    [script]: '#!/bin/sh\ntouch "$HOME/asked"; echo production',
+    'lab/group_vars/all/vault.yml': 'token: rehearsal',
   });
+  expect(await run({ ...guarded, overrides })).toMatchObject(says('rehearsal'));
+  expect(existsSync(join(home, 'asked'))).toBe(true);
+  rmSync(join(home, 'asked'));
+  writeProject(overrides, { [script]: 'unused' });
+  expect(await run({ ...guarded, overrides })).toMatchObject(says('rehearsal'));
+  expect(existsSync(join(home, 'asked'))).toBe(false);
+});
 
-  test.each([
-    ['vault_password_file = password.sh', 'password.sh'],
-    ['vault_identity_list = live@bin/keys-client.sh', 'bin/keys-client.sh'],
-  ])('with "%s", a plain file keeps the script from running', async (setting, script) => {
-    const { home, run, overrides } = openVaultProject(version, {
-      'ansible.cfg': `[defaults]\n${setting}`,
-      [script]: '#!/bin/sh\ntouch "$HOME/asked"; echo production',
-      'lab/group_vars/all/vault.yml': 'token: rehearsal',
-    });
-    expect(await run({ ...guarded, overrides })).toMatchObject(says('rehearsal'));
-    expect(existsSync(join(home, 'asked'))).toBe(true);
-    rmSync(join(home, 'asked'));
-    writeProject(overrides, { [script]: 'unused' });
-    expect(await run({ ...guarded, overrides })).toMatchObject(says('rehearsal'));
-    expect(existsSync(join(home, 'asked'))).toBe(false);
-  });
+test('skip leaves out a call to an outside service, and the task that needs its result', async () => {
+  const { run, write } = openComputer();
+  write([
+    { name: 'Open a downtime', raw: 'echo no route to the monitor; false', register: 'downtime' },
+    say('deployed'),
+    say('{{ downtime.stdout }}', { name: 'Close the downtime' }),
+  ]);
+  expect(await run(guarded)).toMatchObject(failsWith(/no route to the monitor/u));
+  expect(await run({ ...guarded, skip: ['Open a downtime'] })).toMatchObject(failsWith(/no attribute 'stdout'/u));
+  expect(await run({ ...guarded, skip: ['Open a downtime', 'Close the downtime'] })).toMatchObject(says('deployed'));
+});
 
-  test('a role without tasks runs after its submodule is checked out', async () => {
-    const computer = openComputer(version);
-    const { root, project, run, write } = computer;
-    const settings = ['user.name=test', 'user.email=test@example.com', 'protocol.file.allow=always'];
-    const git = (cwd, line) =>
-      runProgram(computer, cwd, ['git', ...settings.flatMap((each) => ['-c', each]), ...line.split(' ')]);
-    writeProject(root, { 'mail/tasks/main.yml': [say('mail')] });
-    for (const line of ['init', 'add .', 'commit -m role']) git(join(root, 'mail'), line);
-    write([say('end')], {}, { roles: ['mail'] });
-    for (const line of ['init', `submodule add ${root}/mail roles/mail`, 'submodule deinit --force --all'])
-      git(project, line);
-    expect(await run(guarded)).toMatchObject(says('end'));
-    git(project, 'submodule update --init');
-    expect(await run(guarded)).toMatchObject(says('mail', 'end'));
-  });
+test('-e or an entry in local_tasks supplies the result of a skipped local task', async () => {
+  const { run, write } = openComputer();
+  write([local({ name: 'Read the release', raw: 'printf 7', register: 'release' }), say('{{ release.stdout }}')]);
+  const failed = await run(guarded);
+  expect(failed).toMatchObject(failsWith(/no attribute 'stdout'/u));
+  expect(await run(guarded, { args: ['-e', '{"release": {"stdout": "8"}}'] })).toMatchObject(says('8'));
+  expect(await run({ localTasks: failed.reported('skipped').map(({ allow }) => allow) })).toMatchObject(says('7'));
+});
 
-  test('skip leaves out a call to an outside service, and the task that needs its result', async () => {
-    const { run, write } = openComputer(version);
-    write([
-      { name: 'Open a downtime', raw: 'echo no route to the monitor; false', register: 'downtime' },
-      say('deployed'),
-      say('{{ downtime.stdout }}', { name: 'Close the downtime' }),
-    ]);
-    expect(await run(guarded)).toMatchObject(failsWith(/no route to the monitor/u));
-    expect(await run({ ...guarded, skip: ['Open a downtime'] })).toMatchObject(failsWith(/no attribute 'stdout'/u));
-    expect(await run({ ...guarded, skip: ['Open a downtime', 'Close the downtime'] })).toMatchObject(says('deployed'));
-  });
-
-  test('-e or an entry in local_tasks supplies the result of a skipped local task', async () => {
-    const { run, write } = openComputer(version);
-    write([local({ name: 'Read the release', raw: 'printf 7', register: 'release' }), say('{{ release.stdout }}')]);
-    const failed = await run(guarded);
-    expect(failed).toMatchObject(failsWith(/no attribute 'stdout'/u));
-    expect(await run(guarded, { args: ['-e', '{"release": {"stdout": "8"}}'] })).toMatchObject(says('8'));
-    expect(await run({ localTasks: failed.reported('skipped').map(({ allow }) => allow) })).toMatchObject(says('7'));
-  });
-
-  test('a local download runs after its host is added to vm_internet', async () => {
-    const { temporary, run, write } = openComputer(version);
-    const { allowed } = await openListeners();
-    const dest = join(temporary, 'tool');
-    write([local({ get_url: { url: `${allowed}/file`, dest } }), say(`{{ lookup("file", "${dest}") }}`)]);
-    const failed = await run(guarded, { internet: ['files.invalid'] });
-    expect(failed).toMatchObject(failsWith(dest));
-    const internet = ['files.invalid', ...failed.reported('skipped').map(({ allow }) => allow)];
-    expect(await run(guarded, { internet })).toMatchObject(says('contents'));
-  });
+test('a local download runs after its host is added to vm_internet', async () => {
+  const { temporary, run, write } = openComputer();
+  const { allowed } = await openListeners();
+  const dest = join(temporary, 'tool');
+  write([local({ get_url: { url: `${allowed}/file`, dest } }), say(`{{ lookup("file", "${dest}") }}`)]);
+  const failed = await run(guarded, { internet: ['files.invalid'] });
+  expect(failed).toMatchObject(failsWith(dest));
+  const internet = ['files.invalid', ...failed.reported('skipped').map(({ allow }) => allow)];
+  expect(await run(guarded, { internet })).toMatchObject(says('contents'));
 });

@@ -4,7 +4,7 @@ import { adviseOnResuming } from '../../../../src/cli/playbook-advice.ts';
 import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
 import { isRelease } from '../../../setup/sampling.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
-import { openComputer, say, versions } from './rehearsal.ts';
+import { openComputer, say, usualVersion, versions } from './rehearsal.ts';
 
 const check = (name) => ({ name, assert: { that: "lookup('env', 'FIXED') == 'yes'" } });
 const resumable = [
@@ -26,7 +26,7 @@ const unreachable = [
 ];
 
 describe.each(versions)('%s', (version) => {
-  const cases = (rows) => (!isRelease ? rows.slice(0, 1) : rows);
+  const cases = (rows) => (isRelease && version === usualVersion ? rows : rows.slice(0, 1));
   async function fail(tasks) {
     const { write, run } = openComputer(version);
     const role = { 'roles/r/tasks/main.yml': [say('before'), check("It's [a] {{ inventory_hostname }}")] };
@@ -72,7 +72,7 @@ describe.each(versions)('%s', (version) => {
     expect([reported('resume'), reported('no_resume')]).toMatchObject([[], expected]);
   });
 
-  test('a command that still lacks its values of -e runs nothing', async () => {
+  releaseTest('a command that still lacks its values of -e runs nothing', async () => {
     const { write, run } = openComputer(version);
     write([say('after')]);
     const { exitCode, said } = await run({ localTasks: [] }, { args: resumeArguments(['-e', 'a=b'], 'debug') });

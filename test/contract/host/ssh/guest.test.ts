@@ -10,6 +10,7 @@ import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import type { AttachRequest, ProgramOutput, ProgramRequest, Programs } from '../../../../src/ports/host.ts';
 import { system } from '../../../../src/host/system/platform.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const uuid = '0b9c1c7e-1111-4222-8333-444455556666' as Uuid;
@@ -129,7 +130,7 @@ describe('awaitReady', () => {
     });
   });
 
-  it('names a refused key although the deadline cuts the last login short', async () => {
+  releaseTest('names a refused key although the deadline cuts the last login short', async () => {
     const cutOff = fail(failure('command_failed', { command: { timedOut: true } }));
     const { programs } = fakeSsh(output(255, '', 'Permission denied (publickey).'), cutOff);
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 5000, signal });
@@ -195,7 +196,7 @@ describe('awaitReady', () => {
     expect(clock.monotonicMs()).toBeLessThan(140_000);
   });
 
-  it('reports that QEMU is gone when nothing listens', async () => {
+  releaseTest('reports that QEMU is gone when nothing listens', async () => {
     server.close();
     const { programs } = fakeSsh();
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 60_000, signal });

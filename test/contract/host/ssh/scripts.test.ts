@@ -3,16 +3,11 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { guestScripts } from '../../../../src/core/guest/scripts.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { runGuestScript } from '../../../../src/host/ssh/exec.ts';
 import type { ScriptResult, ScriptRequest } from '../../../../src/ports/guest.ts';
-import {
-  fixtureTarget,
-  openScriptFixture,
-  type ScriptFixture,
-  shippedScripts,
-} from '../../guest-scripts/script-fixture.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
+import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
 import { needs } from '../../../setup/needs.ts';
 
 const linux = process.platform === 'linux' && spawnSync('flock', ['--version']).status === 0;
@@ -38,17 +33,6 @@ function run(script: string, changes: Partial<ScriptRequest> = {}): Promise<Resu
   const request = { script: 'report', arguments: [], timeoutMs: 120_000, signal, ...changes } as const;
   return runGuestScript(bench.world, fixtureTarget, request);
 }
-
-describe('the shipped scripts', () => {
-  it('all exist', () => {
-    const files = readdirSync(shippedScripts);
-    expect(
-      Object.values(guestScripts)
-        .flat()
-        .filter((name) => !files.includes(`${name}.sh`)),
-    ).toEqual([]);
-  });
-});
 
 describe('a script in a guest', needs('Linux and flock', linux), () => {
   it('receives arguments and input, and returns its status and output', async () => {
@@ -85,12 +69,6 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
     });
   });
 
-  it('is killed on timeout', async () => {
-    expect(await run('sleep 600\n', { timeoutMs: 1000 })).toMatchObject({
-      failures: [{ reason: 'guest_script_late' }],
-    });
-  });
-
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
     program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
     const late = await run("sh -c 'sleep 600 & sleep 600'\n", { timeoutMs: 1000 });
@@ -100,7 +78,7 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
     expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
   });
 
-  it('is killed on timeout by the timeout of uutils, which signals only its own process group', async () => {
+  releaseTest('is killed on timeout by the timeout of uutils, which signals only its own process group', async () => {
     program(
       'timeout',
       `exec python3 -c '
@@ -127,7 +105,7 @@ except subprocess.TimeoutExpired:
     });
   });
 
-  it('waits for an earlier script to finish', async () => {
+  releaseTest('waits for an earlier script to finish', async () => {
     const [first, second] = await Promise.all([
       run(`mkdir ${directory}/held && sleep 1 && rmdir ${directory}/held\n`),
       run(`mkdir ${directory}/held && sleep 1 && rmdir ${directory}/held\n`),

@@ -9,6 +9,7 @@ import { tryNewLogin } from '../../../../src/host/ssh/new-login.ts';
 import { checkAndRunScript, waitForGuest } from '../../../../src/host/ssh/readiness.ts';
 import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
 import { until } from '../../../lab/until.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
 import { needs } from '../../../setup/needs.ts';
 
@@ -155,7 +156,7 @@ ${accept}; ${expiryOf(1)}; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen
     });
   });
 
-  it('uses the script timeout even if the inspection timeout is shorter', async () => {
+  releaseTest('uses the script timeout even if the inspection timeout is shorter', async () => {
     expect(await visit('sleep 600\n', { timeoutMs: 120_000, scriptTimeoutMs: 1000 })).toMatchObject({
       ok: true,
       value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },

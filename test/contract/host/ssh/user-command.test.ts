@@ -17,6 +17,7 @@ import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createPrograms, isInstalled } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { firstRows, sampleRows } from '../../../setup/tiers.ts';
 import { fixtureTarget, shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const { signal } = new AbortController();
@@ -108,7 +109,7 @@ function openGuest(name = 'bash') {
   };
 }
 
-describe.each(shells)('under $name', ({ name, file, hook }) => {
+describe.each(firstRows(1, shells))('under $name', ({ name, file, hook }) => {
   test('the scripts are stored once, and again after their loss, and each command gets its input once', async () => {
     const { exec, lines, store } = openGuest(name);
     const append = (input) => exec(['sh', '-c', 'cat >>log; cat log'], {}, input);
@@ -260,14 +261,17 @@ test('the file of a session that never started is deleted later', async () => {
   expect(fs.readdirSync(store)).toEqual([]);
 });
 
-test.each([600, 3000, 9000, 131_000])('a command of %d bytes is a job with a short command line', async (bytes) => {
-  const { exec, ssh, lines } = openGuest();
-  const command = ['sh', '-c', 'grep -c "paddock-jo[b]" /proc/$PPID/cmdline; echo ${#0}', 'x'.repeat(bytes - 100)];
-  expect(await exec(command)).toBe(`1\n${bytes - 100}\n[0]`);
-  expect(await ssh(command, {})).toBe(`1\n${bytes - 100}\n`);
-  expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(safeCommandBytes);
-  expect(lines.join('')).not.toContain('xxx');
-});
+test.each(sampleRows(3, [600, 3000, 9000, 131_000]))(
+  'a command of %d bytes is a job with a short command line',
+  async (bytes) => {
+    const { exec, ssh, lines } = openGuest();
+    const command = ['sh', '-c', 'grep -c "paddock-jo[b]" /proc/$PPID/cmdline; echo ${#0}', 'x'.repeat(bytes - 100)];
+    expect(await exec(command)).toBe(`1\n${bytes - 100}\n[0]`);
+    expect(await ssh(command, {})).toBe(`1\n${bytes - 100}\n`);
+    expect(Math.max(...lines.map((line) => line.length))).toBeLessThan(safeCommandBytes);
+    expect(lines.join('')).not.toContain('xxx');
+  },
+);
 
 test('a longer command is refused', async () => {
   const { exec, lines } = openGuest();

@@ -8,6 +8,7 @@ import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { ProgramRequest } from '../../../../src/ports/host.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { until } from '../../../lab/until.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const programs = createPrograms();
 const signal = new AbortController().signal;
@@ -129,7 +130,7 @@ describe('run', () => {
     expect([...lines].sort()).toEqual(['a', 'b', 'no newline', 'problem']);
   });
 
-  it('works in a deleted working directory', () => {
+  releaseTest('works in a deleted working directory', () => {
     const script = `
       import { mkdtempSync, rmdirSync } from 'node:fs';
       import { createPrograms } from '${process.cwd()}/src/host/system/exec.ts';

@@ -6,6 +6,7 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { bundleScript } from '../../../fakes/bundle-script.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { needs } from '../../../setup/needs.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 
 const script = await bundleScript('test/contract/host/system/attach.program.ts');
 afterAll(script.remove);
@@ -29,7 +30,7 @@ describe('the output of an attached program', () => {
     expect(attached('head -c 300000 /dev/zero; exit 0', '2>said >/dev/full').ended).toEqual({ ok: false, failures });
   });
 
-  it('reaches a file or a slow reader in full', () => {
+  releaseTest('reaches a file or a slow reader in full', () => {
     const numbers = 'seq 1 300000';
     const expected = execFileSync('sh', ['-c', numbers], { maxBuffer: 2 ** 24 });
     for (const where of ['>out 2>said', '2>said | { sleep 1; cat >out; }']) {

@@ -10,6 +10,7 @@ import { type CommitPoint, removeReserveFile, isReserveFile } from '../../../../
 import { bundleScript } from '../../../../fakes/bundle-script.ts';
 import { modelDocument } from '../../../../fakes/model-document.ts';
 import { temporaryHome } from '../../../../fakes/temporary-home.ts';
+import { firstRows, sampleRows } from '../../../../setup/tiers.ts';
 import { openFileStore } from './open-file-store.ts';
 import { commit } from './store-contract.ts';
 
@@ -108,10 +109,12 @@ describe('a commit that fails', () => {
 });
 
 describe('with a single stored state version', () => {
-  it.for([
-    ['bytes', 'size=512k'],
-    ['files', 'size=4m,nr_inodes=100'],
-  ] as const)('teardown commits succeed on a file system without %s', async ([what, options], context) => {
+  it.for(
+    firstRows(1, [
+      ['bytes', 'size=512k'],
+      ['files', 'size=4m,nr_inodes=100'],
+    ] as const),
+  )('teardown commits succeed on a file system without %s', async ([what, options], context) => {
     const mountPoint = smallDisk(options, context);
     try {
       const home = join(mountPoint, 'home');
@@ -178,21 +181,24 @@ describe('a writer that is killed', () => {
 
   const points = ['write', 'sync', 'link', 'check', 'sync_folder', 'prune', 'done'] as const;
 
-  it.each(points)('at %s leaves the old or new state, and later commits succeed and clean up', async (point) => {
-    const home = temporaryHome();
-    await commit(openFileStore(home), null);
-    await expect(promisify(execFile)('node', [script, home, point])).rejects.toMatchObject({ signal: 'SIGKILL' });
-    const read = await openFileStore(home).read();
-    if (!read.ok || read.value === null) throw new Error('nothing to read');
-    const published = ['check', 'sync_folder', 'prune', 'done'].includes(point);
-    expect(read.value.version).toBe(published ? 2 : 1);
-    // With so few versions retained, a leftover is deleted one commit after its version number is used.
-    const [next, last] = [openFileStore(home, { keep: 5 }), openFileStore(home, { keep: 5 })];
-    await commit(last, await commit(next, read.value));
-    expect(names(home).filter((name) => name.startsWith('.'))).toEqual([]);
-  });
+  it.each(sampleRows(3, points))(
+    'at %s leaves the old or new state, and later commits succeed and clean up',
+    async (point) => {
+      const home = temporaryHome();
+      await commit(openFileStore(home), null);
+      await expect(promisify(execFile)('node', [script, home, point])).rejects.toMatchObject({ signal: 'SIGKILL' });
+      const read = await openFileStore(home).read();
+      if (!read.ok || read.value === null) throw new Error('nothing to read');
+      const published = ['check', 'sync_folder', 'prune', 'done'].includes(point);
+      expect(read.value.version).toBe(published ? 2 : 1);
+      // With so few versions retained, a leftover is deleted one commit after its version number is used.
+      const [next, last] = [openFileStore(home, { keep: 5 }), openFileStore(home, { keep: 5 })];
+      await commit(last, await commit(next, read.value));
+      expect(names(home).filter((name) => name.startsWith('.'))).toEqual([]);
+    },
+  );
 
-  it.each(points)('at %s does not block a purge', async (point) => {
+  it.each(sampleRows(3, points))('at %s does not block a purge', async (point) => {
     const home = temporaryHome();
     await commit(openFileStore(home), null);
     await expect(promisify(execFile)('node', [script, home, point])).rejects.toMatchObject({ signal: 'SIGKILL' });
