@@ -1,15 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type BundledScript, bundleScript } from '../fakes/bundle-script.ts';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { buildCommand } from '../lab/build-command.ts';
 import { sampleRows } from '../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../..');
-const directory = mkdtempSync(join(tmpdir(), 'paddock-load-'));
+const directory = temporaryDirectory('paddock-load-');
 const dist = join(directory, 'dist');
 const program = join(dist, 'program.cjs');
 const cache = join(dist, 'program.cache');
@@ -43,7 +43,6 @@ beforeEach(() => {
 
 afterAll(() => {
   script.remove();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Rewrites the code cache digest as if another Node.js build had created it. */
@@ -87,73 +86,28 @@ describe('the code cache', () => {
     expect(load().stack).toMatch(/^\w*Error: .*\n\s+at .*program\.cjs:\d+:\d+/);
   });
 
-  const corruptions: readonly (readonly [string, () => void])[] = [
-    [
-      'is missing',
-      () => {
-        rmSync(cache);
-      },
-    ],
-    [
-      'is a folder',
-      () => {
-        rmSync(cache);
-        mkdirSync(cache);
-      },
-    ],
-    [
-      'is empty',
-      () => {
-        truncateSync(cache, 0);
-      },
-    ],
-    [
-      'is shorter than a digest',
-      () => {
-        truncateSync(cache, 31);
-      },
-    ],
-    [
-      'is cut short',
-      () => {
-        truncateSync(cache, 300_000);
-      },
-    ],
-    [
-      'is longer than it was',
-      () => {
-        writeFileSync(cache, Buffer.concat([readFileSync(cache), Buffer.of(0)]));
-      },
-    ],
-    [
-      'has a flipped bit at the start of its payload',
-      () => {
-        writeFileSync(cache, flipped(32));
-      },
-    ],
-    [
-      'has a flipped bit far inside',
-      () => {
-        writeFileSync(cache, flipped(200_000));
-      },
-    ],
-    [
-      'has another digest',
-      () => {
-        writeFileSync(cache, flipped(0));
-      },
-    ],
-    [
-      'was created by another Node.js build',
-      () => {
-        writeFileSync(cache, rewriteDigest('v20.0.0'));
-      },
-    ],
+  /** Each row makes the damaged file from the intact one. */
+  const corruptions = [
+    ['is empty', (bytes) => bytes.subarray(0, 0)],
+    ['is shorter than a digest', (bytes) => bytes.subarray(0, 31)],
+    ['is cut short', (bytes) => bytes.subarray(0, 300_000)],
+    ['is longer than it was', (bytes) => Buffer.concat([bytes, Buffer.of(0)])],
+    ['has a flipped bit at the start of its payload', () => flipped(32)],
+    ['has a flipped bit far inside', () => flipped(200_000)],
+    ['has another digest', () => flipped(0)],
+    ['was created by another Node.js build', () => rewriteDigest('v20.0.0')],
   ];
+
+  it.each(['missing', 'a folder'])('is ignored when it is %s', (kind) => {
+    const before = help();
+    rmSync(cache);
+    if (kind === 'a folder') mkdirSync(cache);
+    expect([load().usesCache, help()]).toEqual([false, { ...before, status: 0, stderr: '' }]);
+  });
 
   it.each(sampleRows(3, corruptions))('is ignored when it %s', (_, damage) => {
     const before = help();
-    damage();
+    writeFileSync(cache, damage(readFileSync(cache)));
     expect(load().usesCache).toBe(false);
     expect(help()).toEqual({ ...before, status: 0, stderr: '' });
   });

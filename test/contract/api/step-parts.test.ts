@@ -1,12 +1,12 @@
 // Reads real files, and checks what a miss would name after each edit.
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { readSteps } from '../../../src/api/provisioning.ts';
 import { changedParts } from '../../../src/core/provision/parts.ts';
 import { inspectStepFile, inspectTree } from '../../../src/host/provision/files.ts';
 import { sha256 } from '../../fakes/model-ports.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { resolved, valueOf } from '../../unit/engine/lab.ts';
 import { withSteps } from '../../unit/engine/provision/steps-lab.ts';
 
@@ -23,12 +23,11 @@ function write(name: string, data = 'edited'): void {
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-parts-'));
+  directory = temporaryDirectory('paddock-parts-');
   for (const name of ['conf/a/x', 'conf/y', 'b.sh', 'token', 'site.yml', 'roles/db/main.yml', 'group_vars/all.yml'])
     write(name, 'first');
   symlinkSync('../token', join(directory, 'roles/token'));
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 async function read() {
   const manifests = { inspectStepFile, inspectTree, expandPath: async (path, base) => resolve(base, path) };

@@ -1,13 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { connectionInventory, renderConnectionInventory } from '../../../src/core/ansible/connections.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 it('overrides production settings in Ansible and keeps the address of a named host', () => {
-  const cwd = mkdtempSync(join(tmpdir(), 'paddock-ansible-'));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = temporaryDirectory('paddock-ansible-');
   const keys = join(cwd, "it's {{ a }} lab");
   const host = { hostKey: 'web', address: '10.20.30.21', connection: { uuid: 'id', user: 'dba', port: 2222 } };
   const inventory = connectionInventory([host], { loginKey: `${keys}/key`, knownHosts: `${keys}/known` });

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { labPaths } from '../../../src/core/state/paths.ts';
 import { type RecordedEvent, recordEvent, type LabState } from '../../../src/core/state/model.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
 import { modelDocument } from '../../fakes/model-document.ts';
 import { openFileStore } from '../host/state/store/open-file-store.ts';
@@ -12,7 +12,7 @@ import { buildCommand } from '../../lab/build-command.ts';
 import { releaseTest } from '../../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
-const home = mkdtempSync(join(tmpdir(), 'paddock-follow-'));
+const home = temporaryDirectory('paddock-follow-');
 
 /** Only a VM that has run has a log. */
 function withVmRunning(state: LabState): LabState {
@@ -34,10 +34,6 @@ beforeAll(async () => {
   const log = join(home, labPaths.serialLog(state.nodes['meta']!.folder));
   mkdirSync(join(log, '..'), { recursive: true });
   writeFileSync(log, 'first\nsecond \u009b31mred\n');
-});
-
-afterAll(() => {
-  rmSync(home, { recursive: true, force: true });
 });
 
 it.runIf(process.platform === 'linux')('exits when its reader closes, even if the log is idle', () => {

@@ -1,20 +1,10 @@
 // Runs the script against a directory that stands in for the root of a Rocky Linux guest. The programs that would
 // change the system only log their arguments. Debian and the mini image have tests on real guests.
 import { execFileSync, spawnSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readdirSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const macs = { PRIVATE_MAC: '52:54:00:00:05:0a', MANAGEMENT_MAC: '52:54:00:00:04:0a' };
 const absent = { HTTP_PROXY: '', HTTPS_PROXY: '', NO_PROXY: '', CA_CERTS: '', DNS: '', TIMEZONE: '', MTU: '' };
@@ -26,14 +16,9 @@ const dnfConfig = '[main]\ngpgcheck=1\nproxy=http://own.test\n[local]\nbaseurl=f
 const realPrograms = 'cat chmod cp grep head ln mkdir mv readlink rm sed stat touch'.split(' ');
 
 function openGuest(shell: string) {
-  const root = temporaryDirectory('paddock-settings-');
-  const write = (path: string, text: string, mode = 0o644) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode });
-  };
-  const read = (path: string) => readFileSync(join(root, path), 'utf8');
+  const { root, write, read } = openRoot();
   const program = (name: string, body = '') => {
-    write(`bin/${name}`, `#!/bin/sh\necho "${name} $*" >>${root}/calls\n${body}\n`, 0o755);
+    write(`bin/${name}`, `#!/bin/sh\necho "${name} $*" >>${root}/calls\n${body}\n`);
   };
   const systemd = (version: number) => {
     program(
@@ -67,7 +52,7 @@ function openGuest(shell: string) {
   program('ip', `echo "$5" >${root}/sys/class/net/$3/mtu`);
   for (const name of ['update-ca-trust', 'restorecon', 'sync']) program(name);
   for (const name of realPrograms) program(name, `PATH=/usr/bin:/bin exec ${name} "$@"`);
-  const source = readFileSync(join(shippedScripts, 'apply-settings.sh'), 'utf8')
+  const source = readScripts('apply-settings')
     .replace(':/usr/sbin:/sbin', '')
     .replaceAll(/(?<![\w/])\/(?:etc|lib|run|sys|usr|var)\//gu, (path) => root + path);
   write('script', source);
@@ -172,7 +157,7 @@ describe.each(['/bin/bash', '/bin/dash'])('under %s', (shell) => {
     guest.program('systemctl', `[ "$1" != --version ] || echo 'systemd ${version}'`);
     for (const name of ['networkctl', 'resolvectl']) guest.program(name);
     const wait = `#!/bin/sh\necho "wait $*" >>${guest.root}/calls\n`;
-    guest.write('lib/systemd/systemd-networkd-wait-online', wait, 0o755);
+    guest.write('lib/systemd/systemd-networkd-wait-online', wait);
     guest.write('run/systemd/netif/links/2', 'NETWORK_FILE=/run/systemd/network/10-mgmt0.network\n');
     const { calls, ...result } = guest.apply({ DNS: '10.1.1.1' });
     expect(result).toEqual(succeeded);

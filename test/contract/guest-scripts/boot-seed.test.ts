@@ -1,24 +1,15 @@
 import { spawnSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { seedLabel } from '../../../src/core/guest/cloud-init.ts';
 import { parseGuestCheck, routineCheckScript } from '../../../src/core/guest/check.ts';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { buildFat12Volume } from '../../../src/core/guest/fat12.ts';
 import { seedSerial } from '../../../src/core/spec/devices.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { readScripts } from './guest-root.ts';
 
 let root = '';
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
@@ -60,7 +51,7 @@ function attachSeed(changes = {}) {
 
 describe('after its first boot, a guest', needs('Linux', process.platform === 'linux'), () => {
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), 'paddock-seed-'));
+    root = temporaryDirectory('paddock-seed-');
     for (const name of ['cloud-init', 'systemctl', 'unshare', 'sync']) program(name, '');
     program('reboot', 'echo reboot');
     mkdirSync(join(root, 'run/systemd/system'), { recursive: true });
@@ -72,11 +63,9 @@ describe('after its first boot, a guest', needs('Linux', process.platform === 'l
     write('var/lib/cloud/instances/own/sem/config_ssh', '');
     markReady('own');
     attachSeed();
-    const functions = guestScripts.system.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'));
-    write('install', belowRoot(`${functions.join('\n')}\ninstall_identity\n`));
+    write('install', belowRoot(`${readScripts(...guestScripts.system)}\ninstall_identity\n`));
     sh(join(root, 'install'));
   });
-  afterEach(() => remove(''));
 
   test.each([1, 512, 1_500_000])('gives cloud-init a seed that it cannot mount, with %i bytes of user data', (size) => {
     const files = attachSeed({ 'user-data': 'x'.repeat(size) });

@@ -1,29 +1,24 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const [named, unnamed] = ['a', 'b'].map((digit) => digit.repeat(64));
 
 /** Checks a guest with one process in each cgroup. Each has its working directory in the share. */
 function usersIn(cgroups: readonly string[]) {
-  const root = temporaryDirectory('paddock-busy-');
-  const write = (path, text) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), `${text}\n`);
-  };
-  write('proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/vda1 rw');
-  write(`var/lib/docker/containers/${named}/config.v2.json`, '{"Name":"/web","MountPoints":{"/src":{"Name":""}}}');
+  const { root, write } = openRoot();
+  write('proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/vda1 rw\n');
+  write(`var/lib/docker/containers/${named}/config.v2.json`, '{"Name":"/web","MountPoints":{"/src":{"Name":""}}}\n');
   for (const [index, cgroup] of cgroups.entries()) {
-    write(`proc/${10 + index}/cgroup`, cgroup);
-    write(`proc/${10 + index}/comm`, 'app');
+    write(`proc/${10 + index}/cgroup`, `${cgroup}\n`);
+    write(`proc/${10 + index}/comm`, 'app\n');
     symlinkSync(root, join(root, `proc/${10 + index}/cwd`));
   }
   const script = `list_9p_shares() { echo ${root}; }
 unescape_mount_path() { REPLY=$1; }
-${readFileSync(join(shippedScripts, 'saved-shares.sh'), 'utf8').replaceAll(/\/(?:proc|var)\//gu, `${root}$&`)}`;
+${readScripts('saved-shares').replaceAll(/\/(?:proc|var)\//gu, `${root}$&`)}`;
   const output = execFileSync('sh', ['-c', script, 'sh', 'check'], { encoding: 'utf8', timeout: 120_000 });
   return output
     .replace(/^busy /u, '')

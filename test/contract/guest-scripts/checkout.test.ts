@@ -6,10 +6,9 @@ import { describe, expect, test } from 'vitest';
 import { compactScript, guestScripts } from '../../../src/core/guest/scripts.ts';
 import { fileTree } from '../../fakes/file-tree.ts';
 import { byTier } from '../../setup/tiers.ts';
+import { readScripts } from './guest-root.ts';
 
-const script = compactScript(
-  guestScripts.checkout.map((name) => readFileSync(`qemu/guest/${name}.sh`, 'utf8')).join(''),
-);
+const script = compactScript(readScripts(...guestScripts.checkout));
 const steps = 'rm mkdir mktemp chown chmod mv ln cp find printf sync'.split(' ');
 /** From step LAST on, nothing runs. The shell has opened the step's output by then. */
 const interruption = `step() {

@@ -1,9 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { shippedScripts } from './script-fixture.ts';
+import { readdirSync, readlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const entry = (serial, path) => `/dev/disk/by-id/virtio-${serial} ${path} paddock discard,nofail 0 0\n`;
 const managed = entry('aa', '/aa') + entry('aa-b', '/aa/b\\0401');
@@ -11,12 +10,7 @@ const fstab = `${entry('own', '/own')}# paddock begin\n${managed}# paddock end\n
 
 /** Installs and runs the generator, and returns the masked units. Null is a disk that the kernel has not probed. */
 function maskedUnits(serials) {
-  const root = mkdtempSync(join(tmpdir(), 'paddock-generator-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
-  const write = (path, text) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode: 0o755 });
-  };
+  const { root, write } = openRoot();
   for (const [slot, serial] of ['paddock_root', ...serials].entries()) {
     write(`sys/bus/pci/devices/${slot}/vendor`, '0x1af4\n');
     write(`sys/bus/pci/devices/${slot}/device`, '0x1001\n');
@@ -24,9 +18,9 @@ function maskedUnits(serials) {
   }
   write('etc/fstab', fstab);
   write('bin/systemd-escape', '#!/bin/sh\necho "${3#/}.mount" | tr / -');
-  const parts = ['report', 'detached'].map((name) => readFileSync(join(shippedScripts, `set-up-${name}.sh`), 'utf8'));
+  const functions = readScripts('set-up-report', 'set-up-detached');
   const run = 'install_mount_generator; mkdir early; /etc/systemd/system-generators/paddock-disks normal early late';
-  write('script', [...parts, run].join('\n').replaceAll(/\/(?:etc|sys)\//gu, `${root}$&`));
+  write('script', [functions, run].join('\n').replaceAll(/\/(?:etc|sys)\//gu, `${root}$&`));
   execFileSync('sh', ['script'], { cwd: root, env: { PATH: `${root}/bin:${process.env.PATH}` } });
   const early = join(root, 'early');
   return readdirSync(early).filter(

@@ -31,7 +31,7 @@ const mib = 1024 * 1024;
  */
 export function canUseLoopDevices(): boolean {
   const cwd = mkdtempSync(join(tmpdir(), 'paddock-loop-'));
-  const probe = 'mkdir mnt && mkfs.ext4 -q disk 8M && mount -t ext4 -o loop disk mnt && umount mnt';
+  const probe = 'mkdir mnt && mkfs.ext4 -q disk 8M && mount -t ext4 -o loop disk mnt && umount --lazy mnt';
   const { status } = spawnSync('sh', ['-c', probe], { cwd, timeout: 300_000 });
   rmSync(cwd, { recursive: true, force: true });
   return status === 0;
@@ -83,12 +83,18 @@ function isAt(device: string, path: string): boolean {
   return stdout.split('\n').includes(existsSync(path) ? realpathSync(path) : path);
 }
 
+/** Any process on the host that looks at a mount makes it busy for a moment, so this tries again. */
+export function unmountPatiently(path: string): void {
+  const script = 'for try in $(seq 100); do umount "$0" && exit; sleep 0.1; done; exit 1';
+  execFileSync('sh', ['-c', script, path], { stdio: 'pipe' });
+}
+
 /**
  * A mount namespace that a parallel test creates keeps a copy of the mount, and the kernel writes the superblock when
  * that namespace ends. Deleting the mount point ends the copies at once.
  */
 function unmountEverywhere(path: string): void {
-  if (spawnSync('umount', [path]).status !== 0) return;
+  unmountPatiently(path);
   const { mode, uid, gid } = statSync(path);
   if (spawnSync('rmdir', [path]).status !== 0) return;
   mkdirSync(path);
@@ -194,7 +200,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       existsSync(join(root, 'formats')) ? readFileSync(join(root, 'formats'), 'utf8').trim().split('\n').length : 0,
     isMounted: () => spawnSync('mountpoint', ['-q', path]).status === 0,
     close: () => {
-      // Any process on the host that looks at a mount makes it busy for a moment. A later mount can hide an earlier one.
+      // A mount can be busy, and a later mount can hide an earlier one.
       const mounts = execFileSync('findmnt', ['--list', '-no', 'TARGET'], { encoding: 'utf8' }).split('\n');
       const own = mounts.filter((target) => target.startsWith(`${realpathSync(root)}/`));
       // The list is in no reliable order, so each pass uncovers the next layer.

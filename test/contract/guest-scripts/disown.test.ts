@@ -1,19 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import {
-  appendFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { fileTree } from '../../fakes/file-tree.ts';
+import { readScripts } from './guest-root.ts';
 
 const ids = `${process.getuid()}:${process.getgid()}`;
 const userKeys = 'ssh-ed25519 MINE me@laptop\nssh-rsa RSA\nfrom="10.0.0.1" ssh-ed25519 LIMITED\n';
@@ -22,7 +13,7 @@ const read = (path) => readFileSync(join(root, path), 'utf8');
 
 /** Runs a function on a directory that simulates the guest root. The programs that would change the host only print. */
 function run(call) {
-  const text = guestScripts.disown.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('');
+  const text = readScripts(...guestScripts.disown);
   const moved = text.replaceAll(/\/(?:etc|var\/lib)\//gu, `${root}$&`).replaceAll(' 0:0', ` ${ids}`);
   const stubs = ['reboot', 'umount', 'useradd'].map((name) => `${name}() { echo "${name} $*"; }\n`).join('');
   const { status, stdout, stderr } = spawnSync('sh', ['-uc', `${moved}${stubs}sync() { :; }\n${call}`], {
@@ -34,7 +25,6 @@ function run(call) {
 
 describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`', () => {
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), 'paddock-disown-'));
     const files = {
       'etc/passwd': `dba:x:${ids}::${root}/home:/bin/sh\n`,
       'etc/group': 'dba:x:1000:\n',
@@ -49,12 +39,8 @@ describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`
       'var/lib/cloud/instances/old/user-data.txt': 'private\n',
       'var/lib/cloud/instances/new/user-data.txt': 'private\n',
     };
-    for (const [path, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, path)), { recursive: true });
-      writeFileSync(join(root, path), text);
-    }
+    root = fileTree(files);
   });
-  afterEach(() => rmSync(root, { recursive: true, force: true }));
 
   it('is left alone under the same instance ID, as in a clone', () => {
     expect(run("disown_at_boot old dba 88; disown_in_setup old dba 'ssh-ed25519 NEW'")).toBe('');

@@ -1,16 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { checkout } from '../../lab/checkout.ts';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { readScripts } from './guest-root.ts';
 
-const script = readFileSync(join(checkout, 'qemu/guest/find-lockout.sh'), 'utf8');
+const script = readScripts('find-lockout');
 
 /** Runs the script with stand-ins for the guest's files and programs. The SSH server listens on port 22. */
 function findings(args: string, programs: object) {
-  const root = mkdtempSync(join(tmpdir(), 'paddock-lockout-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory('paddock-lockout-');
   mkdirSync(join(root, '.ssh'), { mode: 0o700 });
   const files = {
     ...{ passwd: `dba:x:88:88::${root}:/bin/sh`, '.ssh/authorized_keys': 'KEY', 'ufw.conf': 'ENABLED=yes' },

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { cloudInitFiles } from '../../../src/core/guest/cloud-init.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { readScripts } from './guest-root.ts';
 
 const base = temporaryDirectory('paddock-head-start-');
-const script = readFileSync('qemu/guest/head-start.sh', 'utf8');
+const script = readScripts('head-start');
 
 test.each([
   ['a current image', {}, 'PasswordAuthentication no\n'],

@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { firstRows } from '../../setup/tiers.ts';
+import { readScripts } from './guest-root.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 test.each([
@@ -21,7 +22,7 @@ test.each([
 test.each(firstRows(1, ['sh', 'bash']))('%s waits for slow start-up files, and says so once', (shell) => {
   const home = temporaryDirectory('paddock-slow-');
   writeFileSync(join(home, '.profile'), 'sleep 1; export A=start\n');
-  const functions = readFileSync(join(shippedScripts, 'login-environment.sh'), 'utf8');
+  const functions = readScripts('login-environment');
   const script = `${functions.replaceAll(/(?<=sleep |-t)10/gu, '0.1')}paddock_login; echo "$A"`;
   const env = { PATH: '/usr/bin:/bin', HOME: home, SHELL: `/bin/${shell}` };
   const result = spawnSync(shell, ['-c', script], { env, encoding: 'utf8' });

@@ -5,7 +5,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, write
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4, foreign, unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
-import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
+import { canUseLoopDevices, type DiskFixture, openDiskFixture, unmountPatiently } from './disk-fixture.ts';
 import { sampleRows } from '../../setup/tiers.ts';
 import { needs } from '../../setup/needs.ts';
 
@@ -66,7 +66,7 @@ describe('at boot a data disk', needs('root and loop devices', present), () => {
     for (const name of ['bin/chattr', 'var/paddock']) rmSync(join(bench.root, name), { recursive: true });
     bench.setUp({ blank: false });
     const onDisk = writable();
-    execFileSync('umount', [bench.path]);
+    unmountPatiently(bench.path);
     const beneath = writable();
     // The setup leaves the disk's next mount point unsealed, so that the fixture can delete it.
     bench.wrap('chattr', '[ "$1" = +i ] || PATH=${PATH#*:} exec chattr "$@"');

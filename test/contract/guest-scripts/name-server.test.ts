@@ -1,9 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const dropIn = (network) => `etc/systemd/network/${network}.network.d/00-paddock-name-server.conf`;
 const managedBy = (network) => ({ 'run/systemd/netif/links/3': `NETWORK_FILE=/run/network/${network}.network\n` });
@@ -12,7 +9,7 @@ const bus = { 'run/dbus/system_bus_socket': '' };
 
 /** A directory that simulates a guest with a list and systemd-resolved. */
 function openGuest() {
-  const root = temporaryDirectory('paddock-name-server-');
+  const { root, write, has, read: readFile } = openRoot();
   const record = `echo "\${0##*/} $*" >>${root}/calls`;
   const defaults = {
     calls: '',
@@ -24,17 +21,14 @@ function openGuest() {
     'bin/networkctl': `#!/bin/sh\n${record}`,
     'bin/systemctl': `#!/bin/sh\n${record}`,
   };
-  const functions = ['boot-route', 'boot-addresses', 'system-route', 'set-up-system']
-    .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
-    .join('')
-    .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`);
-  const read = (path) => (existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8') : null);
+  const functions = readScripts('boot-route', 'boot-addresses', 'system-route', 'set-up-system').replaceAll(
+    /\/(?:etc|run|sys)\//gu,
+    `${root}$&`,
+  );
+  const read = (path) => (has(path) ? readFile(path) : null);
   /** Adds the files, runs the command and returns the calls that change the guest's resolver. */
   function run(command, files = {}) {
-    for (const [path, text] of Object.entries({ ...defaults, ...files })) {
-      mkdirSync(dirname(join(root, path)), { recursive: true });
-      writeFileSync(join(root, path), text, { mode: 0o755 });
-    }
+    for (const [path, text] of Object.entries({ ...defaults, ...files })) write(path, text);
     execFileSync(
       'sh',
       ['-uc', `${functions}\nhas_systemd() { :; }; print_wait_function() { :; }\n${command}`, '/dev/null'],

@@ -1,34 +1,26 @@
 // Runs the functions against a directory that stands in for a guest's root. test/stock/ boots a Debian 11.
 import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { startMirror } from '../../fakes/image-mirror.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 import { needs } from '../../setup/needs.ts';
 
 function openGuest(files: Readonly<Record<string, string>>) {
-  const root = temporaryDirectory('paddock-old-');
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode: 0o755 });
-  };
-  for (const [path, text] of Object.entries(files)) write(path, text);
+  const { root, write, read, has } = openRoot(files);
   for (const name of ['systemctl', 'ifdown', 'useradd']) write(`bin/${name}`, `#!/bin/sh\necho "${name} $*"\n`);
-  const functions = guestScripts['old-releases']
-    .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
-    .join('')
+  const functions = readScripts(...guestScripts['old-releases'])
     .replaceAll(/\/(?:etc|run|sys|var)\//gu, `${root}$&`)
     .replaceAll(' 0:0', ` ${process.getuid()}:${process.getgid()}`);
   const env = { PATH: `${root}/bin:${process.env['PATH']}` };
   return {
     root,
     write,
-    read: (path: string) => readFileSync(join(root, path), 'utf8').replaceAll(root, ''),
-    has: (path: string) => existsSync(join(root, path)),
+    read: (path: string) => read(path).replaceAll(root, ''),
+    has,
     /** Returns the calls of the programs that would change the system. */
     run: (command: string) => execFileSync('sh', ['-uc', `${functions}\n${command}`], { env, encoding: 'utf8' }),
   };

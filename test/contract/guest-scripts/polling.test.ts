@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { readScripts } from './guest-root.ts';
 
 describe.each([['dash'], ['busybox', 'sh']])('the polling variables under %s', (shell, ...args) => {
   function openGuest(environment: string, pamEnvironment = '') {
@@ -12,7 +12,7 @@ describe.each([['dash'], ['busybox', 'sh']])('the polling variables under %s', (
     mkdirSync(join(etc, 'security'));
     writeFileSync(file, environment);
     writeFileSync(join(etc, 'security/pam_env.conf'), pamEnvironment);
-    const functions = readFileSync(join(shippedScripts, 'share-upkeep.sh'), 'utf8').replaceAll('/etc/', `${etc}/`);
+    const functions = readScripts('share-upkeep').replaceAll('/etc/', `${etc}/`);
     const run = (call: string): string => {
       execFileSync(shell, [...args, '-uc', `${functions}\nsystemctl() { echo >>${etc}/reloads; }\n${call}`]);
       return readFileSync(file, 'utf8');

@@ -1,23 +1,13 @@
 import { spawn, spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { createClock } from '../../../src/host/system/clock-ids.ts';
 import { provisionGuest } from '../../../src/host/ssh/exec.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
 import type { GuestProvisionRequest } from '../../../src/ports/guest.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
 import { releaseTest } from '../../setup/tiers.ts';
 
@@ -32,14 +22,11 @@ let directory = '';
 
 /** Simulates a guest on this host: `ssh` passes its last argument to a shell, and `sudo` allows everything. */
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-provision-'));
+  directory = temporaryDirectory('paddock-provision-');
   for (const name of ['bin', 'tmp', 'scripts']) mkdirSync(join(directory, name));
   program('ssh', 'for last in "$@"; do :; done\nexec sh -c "$last"');
   program('sudo', 'shift\nAS_ROOT=yes exec env AS_ROOT=yes "$@"');
   cpSync(shippedPath, join(directory, 'scripts', 'run-provision.sh'));
-});
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function program(name: string, body: string): void {

@@ -1,21 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parseGuestCheck, routineCheckScript } from '../../../src/core/guest/check.ts';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const uuids = ['0b9c1c7e-1111-4222-8333-444455556666', '0b9c1c7e-1111-4222-8333-777788889999'] as const;
 
 /** A directory that simulates a guest. Its disks are plain files. */
 function openGuest({ fstab = '', root: rootArgument = '/dev/vda' }) {
-  const root = temporaryDirectory('paddock-ids-');
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode: 0o755 });
-  };
+  const { root, write } = openRoot();
   const env = { HOME: root, PATH: `${root}/bin:${process.env['PATH']}:/usr/sbin:/sbin` };
   const inRoot = (text: string) =>
     text.replaceAll(/\/(?:etc\/|var\/|run\/|dev\/vd|proc\/cmdline|sbin\/mount)/gu, `${root}$&`);
@@ -36,9 +31,8 @@ function openGuest({ fstab = '', root: rootArgument = '/dev/vda' }) {
     },
     /** Returns each ID that the disks stage warns about, with its devices. */
     warnings() {
-      const files = guestScripts['set-up'].map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'));
       rmSync(join(root, 'work'), { recursive: true, force: true });
-      write('work/script', inRoot(files.join('')));
+      write('work/script', inRoot(readScripts(...guestScripts['set-up'])));
       const output = run(
         [join(root, 'work/script')],
         'paddock-set-up 1\nuuid u\nspec-hash h\nuser dba\nstage disks d\n',

@@ -1,11 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chownSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { cloudInitFiles } from '../../../src/core/guest/cloud-init.ts';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { readScripts } from './guest-root.ts';
 
 const login = 'ssh-ed25519 AAAANEW';
 const hostKey = { privateKey: 'new\nprivate key\n', publicKey: 'ssh-ed25519 AAAAHOST' };
@@ -18,7 +18,7 @@ const write = (path: string, text: string, mode = 0o600) => writeFileSync(join(r
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'paddock-keys-'));
+  root = temporaryDirectory('paddock-keys-');
   for (const directory of ['etc/ssh', 'home/.ssh', 'root/.ssh', 'srv/my app/.ssh'])
     mkdirSync(join(root, directory), { recursive: true });
   const accounts = [`root:x:0:0::${root}/root`, `dba:x:${ids}::${root}/home`, `app:x:1500:1500::${root}/srv/my app`];
@@ -26,9 +26,6 @@ beforeEach(() => {
   writeFileSync(join(root, 'etc/ssh/ssh_host_ed25519_key'), 'old\n', { mode: 0o600 });
   writeFileSync(join(root, 'etc/ssh/ssh_host_ed25519_key.pub'), 'ssh-ed25519 AAAASOURCE root@meta\n');
   writeFileSync(join(root, 'home/.ssh/authorized_keys'), `${revokedKeys[0]}\r\n${kept}no-pty ${revokedKeys[1]} note`);
-});
-afterEach(() => {
-  rmSync(root, { recursive: true, force: true });
 });
 
 /** The guest's files are below `root`, and it has no SSH server to restart. */
@@ -39,11 +36,8 @@ function run(script: string, input = '') {
   return ran.status;
 }
 
-const source = (parts: readonly string[]) =>
-  parts.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('\n');
-
 function inSetup(programs = '') {
-  const functions = source(['wait', ...guestScripts.disown, 'system-identity', 'set-up-keys']);
+  const functions = readScripts('wait', ...guestScripts.disown, 'system-identity', 'set-up-keys');
   const host = `host ${Buffer.from(hostKey.privateKey).toString('base64')} ${hostKey.publicKey}`;
   const input = [`login ${login}`, host, ...revokedKeys.map((key) => `revoked ${key}`), ''].join('\n');
   return run(`set -u\n${functions}\n${programs}\nreplace_keys dba`, input);
@@ -53,7 +47,7 @@ function atBoot() {
   const files = cloudInitFiles({
     ...{ uuid: 'id', hostname: 'meta', managementMac: 'a', privateNetwork: { mac: 'b', address: 'c' } },
     ...{ login: { user: 'dba', uid: null, publicKey: login }, hostKey, revokedKeys, userData: null },
-    disownScript: `${source(guestScripts.disown)}\ndisown_at_boot() { :; }`,
+    disownScript: `${readScripts(...guestScripts.disown)}\ndisown_at_boot() { :; }`,
   });
   const hook = Buffer.from(files.find(({ name }) => name === 'vendor-data').bytes).toString();
   const keysPart = hook.slice(hook.indexOf('\n(\n'), hook.indexOf('\n)\n', hook.indexOf('\ndisown_at_boot id')) + 3);
@@ -161,7 +155,7 @@ describe.skipIf(process.platform !== 'linux')('a new control key', () => {
   }
   const stage = (...lines: readonly string[]) =>
     run(
-      `set -u\nWORK_DIR=${root} CURRENT_STAGE=control\n${source(guestScripts.disown)}\nstage_control dba`,
+      `set -u\nWORK_DIR=${root} CURRENT_STAGE=control\n${readScripts(...guestScripts.disown)}\nstage_control dba`,
       lines.map((line) => `${line}\n`).join(''),
     );
   const hold = ({ privateKey, publicKey }, peerKey: string) =>

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
 import { firstRows, releaseTest } from '../../setup/tiers.ts';
 import { copyLaunch } from './copy-launch.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { readScripts } from './guest-root.ts';
 
 const success = { kind: 'exit', status: 0 };
 let root = '';
@@ -24,7 +24,7 @@ beforeEach(() => {
 
 /** Runs one session on this host. Unless `input` holds the answer, the connection has dropped. */
 function session(mode, id, input) {
-  const runner = readFileSync(join(shippedScripts, 'run-step.sh'), 'utf8')
+  const runner = readScripts('run-step')
     .replace('/var/lib/paddock/steps', at('disk'))
     .replace('/run/paddock-steps', at('memory'));
   const [program, ...args] = fastShell(runner, [mode, id]);

@@ -1,15 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 function run({ hasSelinux }, commands: string) {
-  const cwd = mkdtempSync(join(tmpdir(), 'paddock-selinux-'));
-  onTestFinished(() => {
-    rmSync(cwd, { recursive: true });
-  });
+  const cwd = temporaryDirectory('paddock-selinux-');
   const script = `. "$0/set-up-report.sh"; . "$0/set-up-shares.sh"
 has_selinux() { ${hasSelinux}; }
 exec 7>&1

@@ -1,13 +1,9 @@
 /** @module-tag network-namespace */
 // The guest's functions for `vm_server_addresses`, with the host's kernel in a network namespace of their own.
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/provision/ansible-project.ts';
-import { checkout } from '../../lab/checkout.ts';
 import { firstRows } from '../../setup/tiers.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const network = `ip link set lo up; ip link add eth0 type veth peer name mgmt0; ip link set eth0 up; ip link set mgmt0 up
 ip address add 10.10.10.10/24 dev eth0; ip address add 10.0.2.15/24 dev mgmt0; ip route add default via 10.0.2.2 metric 100`;
@@ -22,20 +18,15 @@ const first = apply('203.0.113.11/24 2001:db8::11/64 203.0.113.12/32 2001:db8::1
 
 describe.each(firstRows(1, ['iproute2', 'BusyBox']))('with %s', (tool) => {
   function run(script, { tag = 'paddock-route:10.0.2.4:10.10.10.10', serial = 'paddock_seed' } = {}) {
-    const root = temporaryDirectory('paddock-addresses-');
     const files = {
       'etc/paddock/route.sh': '',
       'sys/block/vdb/serial': serial,
       'sys/class/dmi/id/chassis_asset_tag': `${tag}\n`,
     };
-    writeProject(root, { ...files, ...(tool === 'iproute2' && { 'run/systemd/system/unit': '' }) });
-    const functions = ['wait', 'set-up-system', 'boot-route', 'boot-addresses', 'system-addresses'].map((name) =>
-      readFileSync(join(checkout, 'qemu/guest', `${name}.sh`), 'utf8').replaceAll(
-        /(?<!proc)\/(etc|run|sys)\//gu,
-        `${root}/$1/`,
-      ),
-    );
-    const text = [network, ...functions, helpers, tool === 'BusyBox' ? 'ip() { busybox ip "$@"; }' : '', script].join(
+    const { root } = openRoot({ ...files, ...(tool === 'iproute2' && { 'run/systemd/system/unit': '' }) });
+    const scripts = readScripts('wait', 'set-up-system', 'boot-route', 'boot-addresses', 'system-addresses');
+    const functions = scripts.replaceAll(/(?<!proc)\/(etc|run|sys)\//gu, `${root}/$1/`);
+    const text = [network, functions, helpers, tool === 'BusyBox' ? 'ip() { busybox ip "$@"; }' : '', script].join(
       '\n',
     );
     return execFileSync('unshare', ['-rn', 'sh', '-c', text], { encoding: 'utf8' }).trim().split('\n');

@@ -16,7 +16,7 @@ import {
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foreign } from '../../lab/disks/disk-contents.ts';
-import { canUseLoopDevices, openDiskFixture, type DiskFixture } from './disk-fixture.ts';
+import { canUseLoopDevices, type DiskFixture, openDiskFixture, unmountPatiently } from './disk-fixture.ts';
 import { firstRows, sampleRows } from '../../setup/tiers.ts';
 import { needs } from '../../setup/needs.ts';
 
@@ -43,7 +43,7 @@ const warned = (text: string) => [`warning disks /data: ${text}`, done('limited'
 describe('a data disk', needs('root and loop devices', present), () => {
   it('that is empty is formatted once, mounted, and named by its serial for the next boot', () => {
     expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
-    expect([bench.formats(), bench.isMounted()]).toEqual([1, true]);
+    expect([bench.formats(), bench.isMounted(), bench.label()]).toEqual([1, true, null]);
     expect(readFileSync(join(bench.root, 'formats'), 'utf8')).toContain('mkfs.ext4 -q -Enodiscard /');
     expect(readFileSync(join(bench.root, 'etc/fstab'), 'utf8')).toBe(
       `# paddock begin\n/dev/disk/by-id/virtio-serial ${bench.path} paddock discard,nofail 0 0\n# paddock end\n`,
@@ -77,11 +77,6 @@ describe('a data disk', needs('root and loop devices', present), () => {
     expect(bench.label()).toBe('custom');
   });
 
-  it('gets no label without SELinux', () => {
-    expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
-    expect(bench.label()).toBeNull();
-  });
-
   it('that looks empty to the guest but has been written to is not modified', () => {
     expect(bench.setUp({ blank: false })).toEqual(
       warned(
@@ -91,68 +86,28 @@ describe('a data disk', needs('root and loop devices', present), () => {
     expect([bench.formats(), bench.isMounted()]).toEqual([0, false]);
   });
 
+  const unproven =
+    'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it';
+  const run = (line: string) => (file: string) => execFileSync('sh', ['-c', line, file]);
+  const partitionTable = `\x00\x00\x02\x00\x83\xff\xff\xff\x00\x08\x00\x00\x00\x00\x01\x00${'\0'.repeat(48)}\x55\xaa`;
+
   it.each(
     sampleRows(3, [
-      [
-        'text at its start',
-        () => {
-          put('mine', 0);
-        },
-        'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
-      ],
-      [
-        'text near its end',
-        () => {
-          put('mine', 64 * 1024 * 1024 - 5);
-        },
-        'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
-      ],
+      ['text at its start', () => put('mine', 0), unproven],
+      ['text near its end', () => put('mine', 64 * 1024 * 1024 - 5), unproven],
       [
         'a partition table',
-        () => {
-          put('\x00\x00\x02\x00\x83\xff\xff\xff\x00\x08\x00\x00\x00\x00\x01\x00', 446);
-          put('\x55\xaa', 510);
-        },
+        () => put(partitionTable, 446),
         'its disk has a partition table (dos) and was left unchanged',
       ],
-      [
-        'swap',
-        () => {
-          execFileSync('mkswap', ['-q', bench.file]);
-        },
-        'its disk holds swap and was left unchanged',
-      ],
-      [
-        'LUKS',
-        () => {
-          put('LUKS\xba\xbe\x00\x01', 0);
-        },
-        'its disk holds crypto_LUKS and was left unchanged',
-      ],
-      [
-        'LVM',
-        () => {
-          foreign.lvm(bench.file);
-        },
-        'its disk holds LVM2_member and was left unchanged',
-      ],
-      [
-        'ZFS',
-        () => {
-          foreign.zfs(bench.file);
-        },
-        'its disk holds zfs_member and was left unchanged',
-      ],
-      [
-        'vfat',
-        () => {
-          execFileSync('mformat', ['-i', bench.file, '-T', '131072', '-h', '16', '-s', '63', '::']);
-        },
-        'was left unchanged',
-      ],
+      ['swap', run('mkswap -q "$0"'), 'its disk holds swap and was left unchanged'],
+      ['LUKS', () => put('LUKS\xba\xbe\x00\x01', 0), 'its disk holds crypto_LUKS and was left unchanged'],
+      ['LVM', foreign.lvm, 'its disk holds LVM2_member and was left unchanged'],
+      ['ZFS', foreign.zfs, 'its disk holds zfs_member and was left unchanged'],
+      ['vfat', run('mformat -i "$0" -T 131072 -h 16 -s 63 ::'), 'was left unchanged'],
     ]),
   )('that holds %s is left alone', (_what, fill, why) => {
-    fill();
+    fill(bench.file);
     const before = bench.digest();
     const [warning = '', ...rest] = bench.setUp();
     expect(warning).toContain(why);
@@ -207,7 +162,7 @@ describe('a data disk', needs('root and loop devices', present), () => {
     mkdirSync(elsewhere);
     execFileSync('mount', [readFileSync(join(bench.root, 'device'), 'utf8'), elsewhere]);
     expect(bench.setUp()).toEqual(warned('its disk is mounted at /elsewhere, and is left there'));
-    execFileSync('umount', [elsewhere]);
+    unmountPatiently(elsewhere);
     mkdirSync(bench.path, { recursive: true });
     execFileSync('mount', ['-t', 'tmpfs', 'none', bench.path]);
     expect(bench.setUp()).toEqual(warned('another file system is mounted there, so its disk was not mounted'));
@@ -226,7 +181,7 @@ describe('a data disk', needs('root and loop devices', present), () => {
     expect(fstab()).toBe(lines);
     execFileSync('mount', [bench.device, bench.path]);
     expect(bench.setUp({ blank: false })).toEqual([done('ok')]);
-    execFileSync('umount', [elsewhere]);
+    unmountPatiently(elsewhere);
   });
 
   it('that is absent is reported as missing', () => {
@@ -297,17 +252,14 @@ describe('a mount below the mount point of a data disk', needs('root and loop de
     mkdirSync(below(), { recursive: true });
     run('mount', '-t', 'tmpfs', 'none', below());
     writeFileSync(join(below(), 'kept'), 'mine');
-    try {
-      const phrase = 'it would hide the mounts at /data/in; restart the node to mount them in order';
-      expect(bench.setUp()).toEqual(warned(`its disk was formatted but not mounted (${phrase})`));
-      expect(readFileSync(join(below(), 'kept'), 'utf8')).toBe('mine');
-      expect(readFileSync(join(bench.root, 'etc/fstab'), 'utf8')).toContain(` ${bench.path} paddock `);
-      expect(bench.setUp({ blank: false })).toEqual(
-        warned(`its ext4 file system does not mount and was left unchanged (${phrase})`),
-      );
-    } finally {
-      spawnSync('umount', [below()]);
-    }
+    const phrase = 'it would hide the mounts at /data/in; restart the node to mount them in order';
+    expect(bench.setUp()).toEqual(warned(`its disk was formatted but not mounted (${phrase})`));
+    expect(readFileSync(join(below(), 'kept'), 'utf8')).toBe('mine');
+    expect(readFileSync(join(bench.root, 'etc/fstab'), 'utf8')).toContain(` ${bench.path} paddock `);
+    expect(bench.setUp({ blank: false })).toEqual(
+      warned(`its ext4 file system does not mount and was left unchanged (${phrase})`),
+    );
+    unmountPatiently(below());
     expect(bench.setUp({ blank: false })).toEqual([done('ok')]);
   });
 });

@@ -1,23 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { hostname, tmpdir, userInfo } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { filesChecksumCommand, filesListCommand } from '../../../src/core/guest/check.ts';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
+import { readScripts } from './guest-root.ts';
 
-const shippedPath = join(process.cwd(), 'qemu/guest');
 const linux = process.platform === 'linux';
 
 let root = '';
@@ -25,13 +17,10 @@ const ids = `${process.getuid?.()}:${process.getgid?.()}`;
 
 /** A directory that simulates the guest root. It contains /etc, /var and the home of `dba`. */
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'paddock-stages-'));
+  root = temporaryDirectory('paddock-stages-');
   for (const directory of ['etc', 'var', 'work', 'home']) mkdirSync(join(root, directory));
   writeFileSync(join(root, 'etc/passwd'), `dba:x:${ids}::${root}/home:/bin/sh\n`);
   writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost\n');
-});
-afterEach(() => {
-  rmSync(root, { recursive: true, force: true });
 });
 
 const inRoot = (text: string) =>
@@ -47,7 +36,7 @@ function currentChecksum(): string {
 }
 
 function setUp(...lines: readonly string[]): readonly string[] {
-  const text = guestScripts['set-up'].map((name) => readFileSync(join(shippedPath, `${name}.sh`), 'utf8')).join('\n');
+  const text = readScripts(...guestScripts['set-up']);
   const moved = inRoot(text);
   writeFileSync(join(root, 'work/script'), moved.replaceAll(' 0:0', ` ${ids}`));
   const input = [

@@ -1,13 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { mkdirSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
 import { nicFilesRevision } from '../../../src/core/guest/nics.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { firstRows } from '../../setup/tiers.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 const macs = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03'] as const;
 const managementMac = '52:54:00:00:00:ff';
@@ -37,12 +36,7 @@ const releasedNetplan = `network:
 
 /** A directory that simulates a guest with three NICs. Its programs record the calls that change something. */
 function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager' | 'networking.service' | 'wicked') {
-  const root = temporaryDirectory('paddock-nics-');
-  const write = (path: string, text: string) => {
-    mkdirSync(dirname(join(root, path)), { recursive: true });
-    writeFileSync(join(root, path), text, { mode: path.startsWith('bin/') ? 0o755 : 0o644 });
-  };
-  const read = (path: string) => readFileSync(join(root, path), 'utf8');
+  const { root, write, read, has, remove } = openRoot();
   for (const path of ['run/systemd/system', 'etc/systemd/system/multi-user.target.wants', 'etc/systemd/network'])
     mkdirSync(join(root, path), { recursive: true });
   for (const path of ['conf.d', 'system-connections'])
@@ -74,18 +68,16 @@ cd ${root}/sys/class/net && mv -T "$4" "$6" && cd ${root}/${bus} || exit
     sleep: '',
   };
   for (const [name, body] of Object.entries(programs)) write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
-  const script = guestScripts.nics
-    .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
-    .join('')
+  const script = readScripts(...guestScripts.nics)
     .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`)
     .replaceAll(' 0:0', ` ${process.getuid()}:${process.getgid()}`);
   write('script', `set -u\n${script}\nconfigure_nics "$1"\n`);
   return {
     write,
     read,
-    has: (path: string) => existsSync(join(root, path)),
+    has,
     list: (path: string) => readdirSync(join(root, path)),
-    remove: (path: string) => rmSync(join(root, path)),
+    remove,
     ethernets: () => parse(read(netplanFile)).network.ethernets,
     macOf: (name: string) => read(`sys/class/net/${name}/address`).trim(),
     /** Returns the calls. */

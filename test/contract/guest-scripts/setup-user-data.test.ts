@@ -1,35 +1,23 @@
 import { spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { needs } from '../../setup/needs.ts';
+import { readScripts } from './guest-root.ts';
 
-const shippedPath = join(process.cwd(), 'qemu/guest');
 const present = process.platform === 'linux' && spawnSync('python3', ['--version']).status === 0;
 
 let root = '';
 
 /** A directory that simulates the guest root after cloud-init has finished. */
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'paddock-user-data-'));
+  root = temporaryDirectory('paddock-user-data-');
   for (const directory of ['bin', 'run', 'var/log', 'work']) mkdirSync(join(root, directory), { recursive: true });
   writeFileSync(join(root, 'bin', 'cloud-init'), '#!/bin/sh\n');
   chmodSync(join(root, 'bin', 'cloud-init'), 0o755);
   writeFileSync(join(root, 'run', 'result.json'), '{}');
-});
-afterEach(() => {
-  rmSync(root, { recursive: true, force: true });
 });
 
 /** Runs the user data stage with the given cloud-init errors and output log, and returns its output lines. */
@@ -47,7 +35,7 @@ function setUp(
     JSON.stringify({ v1: { ...Object.fromEntries(stages), stage: null } }),
   );
   if (log !== null) writeFileSync(join(root, 'var/log/cloud-init-output.log'), `${log.join('\n')}\n`);
-  const text = guestScripts['set-up'].map((name) => readFileSync(join(shippedPath, `${name}.sh`), 'utf8')).join('\n');
+  const text = readScripts(...guestScripts['set-up']);
   const moved = text
     .replaceAll('/run/cloud-init/', `${root}/run/`)
     .replaceAll('/var/log/', `${root}/var/log/`)

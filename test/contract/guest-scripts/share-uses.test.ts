@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { compactScript } from '../../../src/core/guest/scripts.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { readScripts } from './guest-root.ts';
 
-const read = (name: string) => compactScript(readFileSync(`qemu/guest/${name}.sh`, 'utf8'));
+const read = (name: string) => compactScript(readScripts(name));
 const command = ['sh', '-c', read('find-writer').replace(' - virtiofs ', ' - tmpfs stand-in ')];
 const foundStatus = 3;
 

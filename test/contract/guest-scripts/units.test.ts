@@ -1,11 +1,12 @@
 // The guest's handling of systemd units, with a stand-in for systemctl.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { cloudInitFiles } from '../../../src/core/guest/cloud-init.ts';
 import { parseFailedUnits } from '../../../src/core/guest/failed-units.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { readScripts } from './guest-root.ts';
 
 const root = temporaryDirectory('paddock-units-');
 
@@ -25,7 +26,7 @@ test.each([
 ])('%s after %d restarts keeps failing: %s', (unit, restarts, isFailing) => {
   mkdirSync(join(root, 'run/systemd/units'), { recursive: true });
   writeFileSync(join(root, `run/systemd/units/invocation:${unit}`), '');
-  const script = `${readFileSync('qemu/guest/failed-units.sh', 'utf8')}\nprint_units auto-restart`;
+  const script = `${readScripts('failed-units')}\nprint_units auto-restart`;
   const output = run(script, `[ "$1" != show ] || printf 'NRestarts=${restarts}\\nId=${unit}\\n'`);
   expect(parseFailedUnits(output)).toEqual(isFailing ? [{ unit, state: 'restarting' }] : []);
 });

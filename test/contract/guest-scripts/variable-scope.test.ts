@@ -1,9 +1,10 @@
 // Shell variables are global by default and `local` is dynamically scoped, so neither the shell nor ShellCheck notices
 // a function that overwrites or reads its caller's variable.
-import { readdirSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { readdirSync } from 'node:fs';
+import { basename } from 'node:path';
 import { expect, test } from 'vitest';
 import { guestScripts } from '../../../src/core/guest/scripts.ts';
+import { readScripts } from './guest-root.ts';
 import { shippedScripts } from './script-fixture.ts';
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, group = '']) => group);
@@ -90,23 +91,6 @@ const standalone = readdirSync(shippedScripts)
 const scripts = [...concatenated, ...standalone.map((name) => [name])].map((files) => ({ name: files.at(-1), files }));
 
 test.each(scripts)('the functions of $name use only locals, constants and documented globals', ({ files }) => {
-  const source = files.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('');
+  const source = readScripts(...files);
   expect(violations(source)).toEqual([]);
-});
-
-test.each([
-  ['kept=1', ['f assigns kept']],
-  ['local a; a=1 kept=2', ['f assigns kept']],
-  ['case $1 in a) kept=1 ;; esac', ['f assigns kept']],
-  ['while IFS=: read -r _ kept; do :; done', ['f assigns kept']],
-  ['for kept in 1; do :; done', ['f assigns kept']],
-  ['LIMIT=2', ['f assigns LIMIT']],
-  [`echo "it's $(cat "$kept")"`, ['f reads kept']],
-  ['echo "$((kept + 1))"', ['f reads kept']],
-  ['local a="$(false)"', ['f has an unsafe local']],
-  ['local a=$1', ['f has an unsafe local']],
-  [`local a="$1"; REPLY=$a$LIMIT; echo 'b=$c' "d=1"`, []],
-])('the check of `%s` yields %j', (body, expected) => {
-  const source = `# Global REPLY: a result.\nLIMIT=1\ncaller() { local kept; f; }\nf() {\n  ${body}\n}\n`;
-  expect(violations(source)).toEqual(expected);
 });

@@ -1,21 +1,12 @@
 // The shared wait, and the settings that keep a boot from waiting.
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { writeProject } from '../../lab/provision/ansible-project.ts';
-import { shippedScripts } from './script-fixture.ts';
+import { openRoot, readScripts } from './guest-root.ts';
 
 function run(script: string, files = {}): string[] {
-  const root = temporaryDirectory('paddock-waits-');
-  writeProject(root, { 'run/systemd/system/unit': '', ...files });
-  const functions = ['wait', 'set-up-report', 'set-up-system', 'boot-dad'].map((name) =>
-    readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'),
-  );
-  const text = [...functions, script]
-    .join('\n')
-    .replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|sys|usr)\//gu, `${root}$&`);
+  const { root } = openRoot({ 'run/systemd/system/unit': '', ...files });
+  const functions = readScripts('wait', 'set-up-report', 'set-up-system', 'boot-dad');
+  const text = [functions, script].join('\n').replaceAll(/(?<=[ >=])\/(?:etc|run|var|proc|sys|usr)\//gu, `${root}$&`);
   const output = execFileSync('sh', ['-uc', text.replace('/lib/systemd/systemd-sysctl', 'echo sysctl')]);
   return output.toString().replaceAll(root, '').trim().split('\n');
 }

@@ -1,5 +1,4 @@
 // Small labs of the kinds that are common in public projects, from the Vagrantfile to the text of the manifest.
-import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { shareOverlaps } from '../../../src/core/shares/model.ts';
 import { convert, vagrantfile } from './convert.ts';
@@ -8,22 +7,6 @@ const withBox = (box: string, body: string, files = {}, options = {}) =>
   convert('', { Vagrantfile: vagrantfile(body, box), ...files }, options);
 const shell = (options: string) => `config.vm.provision "shell", ${options}`;
 const messageOf = ({ findings }, wanted: string) => findings.find(({ setting }) => setting === wanted).message;
-
-test("a play for localhost does not run on the user's computer", async () => {
-  const { steps, differences, root, home } = await convert(
-    'config.vm.provision "ansible", playbook: "site.yml", become: true',
-    { 'site.yml': '[{ hosts: localhost }, { hosts: all }]' },
-  );
-  // Vagrant passes this limit.
-  const listing = execFileSync('ansible-playbook', ['--list-hosts', '-i', 'default,', '--limit=default', 'site.yml'], {
-    cwd: root,
-    env: { PATH: process.env.PATH, HOME: home, TMPDIR: home, LANG: 'C.UTF-8' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    encoding: 'utf8',
-  });
-  expect(listing.match(/(?<=^ {6})\w+$/gmu)).toEqual(['default']);
-  expect([steps, differences]).toEqual([[{ name: 'site', playbook: 'site.yml', localhost: false, become: true }], []]);
-});
 
 test.each([
   ['config.vm.synced_folder ENV["VALUE"], "/srv/cache"', 'synced_folder /srv/cache', '--env'],

@@ -1,15 +1,13 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { convertVagrantfile } from '../../../src/api/convert.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 /** A project directory with these files, and a home directory beside it. With a .gitignore, Git tracks the others. */
 export function writeProject(files) {
-  const folder = mkdtempSync(join(tmpdir(), 'paddock-vagrant-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = temporaryDirectory('paddock-vagrant-');
   const [root, home] = [join(folder, 'project'), join(folder, 'user')];
   for (const directory of [root, home]) mkdirSync(directory);
   for (const [name, text] of Object.entries(files)) {

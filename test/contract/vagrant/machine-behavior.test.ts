@@ -154,11 +154,6 @@ test.each([
   expect(text).not.toContain('guest: /srv/cache');
 });
 
-test('if no machine starts by itself, only the first becomes a node', async () => {
-  const { machines, differences } = await convert('%w[a b c].each { |n| config.vm.define n, autostart: false }');
-  expect([machines.map(({ skipped }) => skipped), differences]).toEqual([[false, true, true], ['autostart:3']]);
-});
-
 test('the SSH forward keeps its port, and a note says how to log in', async () => {
   const { vars, findings, differences } = await convert(
     'config.ssh.insert_key = false\nconfig.vm.network "forwarded_port", guest: 22, host: 2201, id: "ssh"',

@@ -1,9 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync, truncateSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { isBlankImage } from '../../../../src/backends/qemu/storage/volumes.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { needs } from '../../../setup/needs.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
@@ -14,12 +14,8 @@ const make = (size: string): void => void execFileSync('qemu-img', ['create', '-
 const write = (at: string): void => void execFileSync('qemu-io', ['-c', `write -q -P 1 ${at} 64k`, file]);
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'paddock-blank-'));
+  folder = temporaryDirectory('paddock-blank-');
   file = join(folder, 'disk.qcow2');
-});
-
-afterEach(() => {
-  rmSync(folder, { recursive: true });
 });
 
 describe('an image', needs('qemu-img', present), () => {

@@ -3,7 +3,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   readdirSync,
   rmSync,
@@ -11,9 +10,9 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { createBackendFixture } from '../hypervisor/fixture.ts';
 import { until } from '../../../lab/until.ts';
 import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
@@ -31,15 +30,12 @@ let folder: string;
 let begun: number;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'paddock-export-'));
+  folder = temporaryDirectory('paddock-export-');
   links.refusedWith = null;
   begun = 0;
   mkdirSync(join(folder, 'bin'));
   mkdirSync(join(folder, 'out'));
   writeFileSync(join(folder, 'disk.qcow2'), '');
-});
-afterEach(() => {
-  rmSync(folder, { recursive: true, force: true });
 });
 
 /** A fake qemu-img that writes to its last argument and then runs `then`. */

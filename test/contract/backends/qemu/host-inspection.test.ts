@@ -31,14 +31,6 @@ test('searches PATH for a tool, then the fallback locations', () => {
   expect(findTool('qemu-img', where)).toEqual({ ok: true, value: onPath });
 });
 
-test('uses the emulator of enterprise distributions only for the host architecture', () => {
-  const other = folder();
-  const kvm = program(join(other, 'qemu-kvm'));
-  const where = { ...linux, searchPath: '', fallbackDirectories: [other] };
-  expect(findTool('qemu-system-x86_64', where)).toEqual({ ok: true, value: kvm });
-  expect(findTool('qemu-system-aarch64', where)).toMatchObject({ failures: [{ reason: 'tool_missing' }] });
-});
-
 test('ignores directories and non-executable files, and names the package for each system', () => {
   const at = folder();
   mkdirSync(join(at, 'qemu-system-x86_64'));

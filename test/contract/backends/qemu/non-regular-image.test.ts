@@ -1,16 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { detectFormat } from '../../../../src/backends/qemu/storage/volumes.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let folder = '';
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'paddock-odd-'));
-});
-afterAll(() => {
-  rmSync(folder, { recursive: true });
+  folder = temporaryDirectory('paddock-odd-');
 });
 
 test('rejects a FIFO at an image path without waiting for a writer', async () => {

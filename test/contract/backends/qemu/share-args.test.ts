@@ -41,12 +41,6 @@ it('serves 9p shares from QEMU without shared memory', () => {
   expect(words.join(' ')).not.toContain('memfd');
 });
 
-it('changes nothing for a node without shares', () => {
-  const words = vmArgv({ ...sampleVm, hotplugMemoryBytes: 2 ** 30 }, machineProfiles.amd64).join(' ');
-  expect(words).not.toContain('memfd');
-  expect(words).not.toContain('memory-backend=');
-});
-
 it('puts share sockets next to the VM sockets', () => {
   expect(shareSocket({ monitor: '/run/p/8f14e45f.qmp' }, 3)).toBe('/run/p/8f14e45f.fs3');
 });

@@ -1,10 +1,11 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { isTruncatedImage } from '../../../../src/backends/qemu/storage/volumes.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { needs } from '../../../setup/needs.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
@@ -20,12 +21,8 @@ const io = (...commands: readonly string[]) =>
 const twoRegions = ['write -q -P 1 0 1M', 'write -q -P 2 600M 1M'] as const;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'paddock-cut-off-'));
+  folder = temporaryDirectory('paddock-cut-off-');
   file = join(folder, 'disk.qcow2');
-});
-
-afterEach(() => {
-  rmSync(folder, { recursive: true });
 });
 
 describe('an image', needs('qemu-img', present), () => {

@@ -1,16 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
-import { onTestFinished } from 'vitest';
 import { loadManifest } from '../../../../src/api/manifest.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { messages } from '../../../unit/core/manifest/resolve-text.ts';
 
 /** A temporary directory with these files, removed after the test. */
 export function directoryWith(files: Record<string, string>) {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-inventory-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory('paddock-inventory-');
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), text);

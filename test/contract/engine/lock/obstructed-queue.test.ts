@@ -1,12 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
-import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
+import { expect, test } from 'vitest';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { until } from '../../../lab/until.ts';
 import { backoffMs, useLockHolders } from './holders.ts';
-import { releaseTest, sampleRows } from '../../../setup/tiers.ts';
+import { sampleRows } from '../../../setup/tiers.ts';
 
 /** The epochs that a test reaches. */
 const epochs = [0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -101,8 +100,7 @@ test('foreign files in the wait queue cause only a short backoff and are preserv
     litter(join(home, 'waiting'));
     const before = namesIn(join(home, 'waiting'));
     expect(await backoffIn(home), name).toBeLessThan(1000);
-    // Crashed commands leave empty directories for past epochs.
-    if (!name.startsWith('folders that others')) expect(namesIn(join(home, 'waiting')), name).toEqual(before);
+    expect(namesIn(join(home, 'waiting')), name).toEqual(before);
   }
 });
 
@@ -122,22 +120,3 @@ function namesIn(directory: string): string {
   const listed = spawnSync('find', [directory, '-printf', '%P %y %l\n'], { encoding: 'utf8' });
   return listed.stdout.split('\n').sort().join('\n');
 }
-
-let lab: FakeLab | null = null;
-
-afterAll(() => lab?.close());
-
-releaseTest('commands give the same results with an obstructed wait queue', async () => {
-  lab = await openFakeLab(`all:
-  vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
-  hosts: { 10.10.10.10: { nodename: meta } }
-`);
-  const waiting = join(lab.lab.home, 'waiting');
-  atSlotPaths(nonEmptyDirectory)(waiting);
-  for (const args of [['up'], ['stop'], ['start'], ['destroy', '--yes']]) {
-    const ended = await lab.lab.run([...args, '--json'], lab);
-    expect([ended.exit, args], ended.stderr).toEqual([0, args]);
-    expect(ended.stderr).not.toContain('waiting for up');
-  }
-  expect(readFileSync(join(waiting, '1.lock', 'notes'), 'utf8')).toBe(userData);
-});

@@ -1,19 +1,19 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { checkCopyPaths } from '../../../../src/host/ssh/copy-paths.ts';
 import { createScriptFiles } from '../../../../src/host/files/scripts.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let directory: string;
 const at = (name: string): string => join(directory, name);
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-paths-'));
+  directory = temporaryDirectory('paddock-paths-');
   mkdirSync(at('folder'));
   writeFileSync(at('file'), 'echo here\n');
   writeFileSync(at('empty'), '');
@@ -21,10 +21,6 @@ beforeAll(() => {
   symlinkSync('nowhere', at('dangling'));
   symlinkSync('circle', at('circle'));
   execFileSync('mkfifo', [at('pipe')]);
-});
-
-afterAll(() => {
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const unusable = [

@@ -1,20 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { maxManifestBytes, createManifestFiles, manifestNames } from '../../../../src/host/files/inputs.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let cwd = '';
 
 beforeEach(() => {
-  cwd = mkdtempSync(join(tmpdir(), 'paddock manifest, ü-'));
-});
-
-afterEach(() => {
-  rmSync(cwd, { recursive: true, force: true });
+  cwd = temporaryDirectory('paddock manifest, ü-');
 });
 
 const text = 'all: { hosts: { 10.10.10.10: } }\n';

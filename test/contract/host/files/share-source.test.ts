@@ -1,8 +1,8 @@
-import { chownSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chownSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { inspectShare } from '../../../../src/host/state/node-files.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const shareProblem = async (source: string, uid: number) => (await inspectShare(source, uid)).problem;
 
@@ -10,12 +10,8 @@ let base = '';
 const uid = process.getuid?.() ?? 0;
 
 beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'paddock-share-'));
+  base = temporaryDirectory('paddock-share-');
   mkdirSync(join(base, 'a/b'), { recursive: true });
-});
-
-afterEach(() => {
-  rmSync(base, { recursive: true, force: true });
 });
 
 it('accepts a directory owned by the caller', async () => {

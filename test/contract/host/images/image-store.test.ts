@@ -3,7 +3,6 @@ import {
   chmodSync,
   cpSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -11,9 +10,8 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createImageStore } from '../../../../src/host/images/store.ts';
@@ -23,9 +21,10 @@ import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { ImageStore } from '../../../../src/ports/images.ts';
 import type { StoredImage } from '../../../../src/core/image/records.ts';
 import { inspectImage } from '../../../../src/backends/qemu/storage/volumes.ts';
-import type { Result } from '../../../../src/core/errors/result.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { needs } from '../../../setup/needs.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
+import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
 
@@ -37,7 +36,7 @@ let directory = '';
 let store: ImageStore;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock images, "ü" '));
+  directory = temporaryDirectory('paddock images, "ü" ');
   mkdirSync(join(directory, 'recipes/tiny'), { recursive: true });
   writeFileSync(join(directory, 'recipes/tiny/recipe.json'), '{ "summary": "x", "boot": "bios" }');
   recipe('echo making; qemu-img create -q -f qcow2 "$1" 8M');
@@ -57,9 +56,6 @@ beforeEach(() => {
         arch: 'amd64',
       } as Parameters<typeof inspectImage>[1]),
   });
-});
-afterEach(() => {
-  rmSync(directory, { recursive: true });
 });
 
 function recipe(script: string): void {
@@ -89,13 +85,6 @@ function encrypted(name: string): string {
   }
 }
 
-function valueOf<T>(result: Result<T>): T {
-  if (!result.ok) throw new Error(JSON.stringify(result.failures));
-  return result.value;
-}
-
-const reasons = (result: Result<unknown>): readonly string[] =>
-  result.ok ? [] : result.failures.map((each) => each.reason);
 const importing = (file: string, name = 'one') =>
   store.importFile({ file, name, arch: 'amd64', boot: 'both', signal, onLine() {}, onProgress() {} });
 const building = (options: { readonly force?: boolean; readonly onLine?: (line: string) => void } = {}) =>
@@ -105,7 +94,7 @@ const images = (): readonly string[] => readdirSync(join(directory, 'cache/image
 describe('the image store', needs('qemu-img', present), () => {
   it('reads a missing cache as empty without creating it', async () => {
     expect(await store.list()).toEqual({ ok: true, value: { images: [], damagedRecords: [], templates: [] } });
-    expect(reasons(await store.resolve('local-none', 'amd64'))).toEqual(['image_unknown']);
+    expect(reasonsOf(await store.resolve('local-none', 'amd64'))).toEqual(['image_unknown']);
     expect(() => statSync(join(directory, 'cache'))).toThrow();
   });
 
@@ -118,7 +107,7 @@ describe('the image store', needs('qemu-img', present), () => {
     );
     expect(await store.resolve('local-one', 'amd64')).toEqual({ ok: true, value: image });
     expect(valueOf(await store.list()).images).toEqual([{ ...image, problem: null }]);
-    expect(reasons(await store.resolve('local-one', 'arm64'))).toEqual(['image_unknown']);
+    expect(reasonsOf(await store.resolve('local-one', 'arm64'))).toEqual(['image_unknown']);
   });
 
   it('refuses a truncated qcow2 image', async () => {
@@ -131,8 +120,8 @@ describe('the image store', needs('qemu-img', present), () => {
     const raw = join(directory, 'disk.img');
     const bytes = Buffer.alloc(1024 * 1024, 7);
     writeFileSync(raw, bytes);
-    expect(reasons(await importing(raw))).toEqual(['image_refused']);
-    expect(reasons(await importing('/etc/passwd'))).toEqual(['image_refused']);
+    expect(reasonsOf(await importing(raw))).toEqual(['image_refused']);
+    expect(reasonsOf(await importing('/etc/passwd'))).toEqual(['image_refused']);
     bytes.set([0x55, 0xaa], 510);
     writeFileSync(raw, bytes);
     const image = valueOf(await importing(raw));
@@ -148,7 +137,7 @@ describe('the image store', needs('qemu-img', present), () => {
     const source = qcow2('source.qcow2');
     const image = valueOf(await importing(source));
     expect(await importing(source)).toEqual({ ok: true, value: image });
-    expect(reasons(await importing(qcow2('other.qcow2', '-o', 'cluster_size=4096')))).toEqual(['image_exists']);
+    expect(reasonsOf(await importing(qcow2('other.qcow2', '-o', 'cluster_size=4096')))).toEqual(['image_exists']);
     expect(valueOf(await store.list()).images).toEqual([{ ...image, problem: null }]);
   });
 
@@ -163,9 +152,9 @@ describe('the image store', needs('qemu-img', present), () => {
       await importing(text),
       await importing(directory),
     ];
-    expect(refused.map(reasons)).toEqual(Array.from(refused, () => ['image_refused']));
-    expect(reasons(await importing(join(directory, 'absent.qcow2')))).toEqual(['image_refused']);
-    expect(reasons(await importing(base, '../escape'))).toEqual(['image_name_wrong']);
+    expect(refused.map(reasonsOf)).toEqual(Array.from(refused, () => ['image_refused']));
+    expect(reasonsOf(await importing(join(directory, 'absent.qcow2')))).toEqual(['image_refused']);
+    expect(reasonsOf(await importing(base, '../escape'))).toEqual(['image_name_wrong']);
     expect(images()).toEqual([]);
   });
 
@@ -175,9 +164,9 @@ describe('the image store', needs('qemu-img', present), () => {
     const memo = images().find((name) => name.endsWith('.verified.json'));
     expect(memo).toBeDefined();
     damage(image);
-    expect(reasons(await store.verify(image))).toEqual(['image_damaged']);
+    expect(reasonsOf(await store.verify(image))).toEqual(['image_damaged']);
     rmSync(image.file);
-    expect(reasons(await store.verify(image))).toEqual(['image_damaged']);
+    expect(reasonsOf(await store.verify(image))).toEqual(['image_damaged']);
   });
 
   it('detects a change that preserves size and modification time', async () => {
@@ -186,7 +175,7 @@ describe('the image store', needs('qemu-img', present), () => {
     const { atime, mtime } = statSync(image.file);
     damage(image);
     utimesSync(image.file, atime, mtime);
-    expect(reasons(await store.verify(image))).toEqual(['image_damaged']);
+    expect(reasonsOf(await store.verify(image))).toEqual(['image_damaged']);
   });
 
   it('repairs a damaged image on reimport', async () => {
@@ -211,7 +200,7 @@ describe('the image store', needs('qemu-img', present), () => {
   it('concurrent imports under one name produce one image', async () => {
     const source = qcow2('source.qcow2');
     const imported = await Promise.all(Array.from({ length: 5 }, () => importing(source)));
-    expect(imported.map(reasons).flat()).toEqual([]);
+    expect(imported.map(reasonsOf).flat()).toEqual([]);
     expect(valueOf(await store.list()).images).toHaveLength(1);
     expect(images().filter((name) => name.startsWith('.'))).toEqual([]);
   });
@@ -250,8 +239,8 @@ describe('the image store', needs('qemu-img', present), () => {
   });
 
   it('refuses an architecture that the recipe does not support', async () => {
-    expect(reasons(await building({ arch: 'arm64' }))).toEqual(['recipe_needs']);
-    expect(reasons(await store.availability('local-tiny', 'arm64'))).toEqual(['recipe_needs']);
+    expect(reasonsOf(await building({ arch: 'arm64' }))).toEqual(['recipe_needs']);
+    expect(reasonsOf(await store.availability('local-tiny', 'arm64'))).toEqual(['recipe_needs']);
   });
 
   it('reports the missing tools and errors of a recipe', async () => {
@@ -279,7 +268,7 @@ describe('the image store', needs('qemu-img', present), () => {
       signal: stop.signal,
       force: false,
     });
-    expect(reasons(built)).toEqual(['interrupted']);
+    expect(reasonsOf(built)).toEqual(['interrupted']);
     expect(images()).toEqual([]);
   });
 
@@ -302,8 +291,8 @@ describe('the image store', needs('qemu-img', present), () => {
     const listed = valueOf(await store.list());
     expect(listed.images.map((image) => image.alias)).toEqual(['local-one']);
     expect(listed.damagedRecords).toEqual([join(directory, 'cache/images/local-bad.amd64.json')]);
-    expect(reasons(await store.resolve('local-bad', 'amd64'))).toEqual(['image_record_damaged']);
-    expect(reasons(await store.resolve('local-one', 'amd64'))).toEqual([]);
+    expect(reasonsOf(await store.resolve('local-bad', 'amd64'))).toEqual(['image_record_damaged']);
+    expect(reasonsOf(await store.resolve('local-one', 'amd64'))).toEqual([]);
   });
 
   it('lists an image as damaged and rebuilds it', async () => {

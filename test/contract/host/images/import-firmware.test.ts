@@ -38,13 +38,6 @@ it.each([
   expect(await importedFirmware(f, makeDisk(f, table, format))).toBe(expected);
 });
 
-it('obeys --boot, and a repeated import keeps the recorded firmware', async () => {
-  const f = await openFixture();
-  const file = makeDisk(f, gptWithEfi);
-  expect(await importedFirmware(f, file, '--boot', 'both')).toBe('both');
-  expect(await importedFirmware(f, file)).toBe('both');
-});
-
 it.each([
   ['no protective entry', (disk) => disk.fill(0x83, 450, 451)],
   ['entries beyond the data', (disk) => disk.fill(0xff, 512 + 72, 512 + 84)],

@@ -1,12 +1,12 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { cachePaths } from '../../../../src/core/image/records.ts';
 import { keepVerified, verifyImage } from '../../../../src/host/images/cache.ts';
 import { pruneBases, storeBase } from '../../../../src/host/images/lab-copies.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const digest = `sha256:${createIdentifiers().sha256('image')}`;
 const damaged = { ok: false, failures: [{ reason: 'image_damaged' }] };
@@ -14,8 +14,7 @@ const damaged = { ok: false, failures: [{ reason: 'image_damaged' }] };
 const nextTick = () => sleep(20);
 
 async function verifiedImage() {
-  const folder = mkdtempSync(join(tmpdir(), 'paddock-verified-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryDirectory('paddock-verified-');
   for (const name of ['images', 'lab']) mkdirSync(join(folder, name));
   const file = join(folder, cachePaths.image(digest));
   writeFileSync(file, 'image');

@@ -1,13 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { rewriteScript } from '../../../../src/host/network/hosts-file.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 test('the script writes text literally, and refuses a file that has changed', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-hosts-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory('paddock-hosts-');
   const file = join(directory, 'hosts');
   const rewrite = (from, to) => spawnSync('sh', ['-e'], { input: rewriteScript(file, { from, to }) }).status;
   const text = "# it's $(echo a) `echo b` %s \\n\n".repeat(10_000);

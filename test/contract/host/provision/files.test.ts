@@ -1,23 +1,13 @@
 import { execFileSync } from 'node:child_process';
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { renderStepInput } from '../../../../src/core/provision/launch.ts';
 import { inspectStepFile, inspectTree, readCertificates } from '../../../../src/host/provision/files.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 import { copyLaunch } from '../../guest-scripts/copy-launch.ts';
 import { packed } from './packed.ts';
@@ -34,13 +24,12 @@ const inspect = (name, kind) =>
   });
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'paddock-steps-'));
+  root = temporaryDirectory('paddock-steps-');
   for (const name of ['conf/sub', 'conf/node_modules', 'empty', 'guest']) mkdirSync(at(name), { recursive: true });
   writeFileSync(at(`conf/sub/${odd}`), 'a\r\n');
   writeFileSync(at('conf/secret'), '\uFEFFpw\r\n');
   symlinkSync('/etc/hostname', at('conf/link'));
 });
-afterEach(() => rmSync(root, { recursive: true }));
 
 /** Runs the launch text as run-step.sh does, with `guest` as the home directory. */
 function launch(command, variables = {}) {

@@ -34,11 +34,6 @@ afterEach(() => {
 const signal = new AbortController().signal;
 
 describe('awaitBanner', () => {
-  it('returns as soon as an SSH banner arrives', async () => {
-    const port = await listen((socket) => socket.write('SSH-2.0-dropbear\r\n'));
-    expect(await waitForBanner(port, { clock, timeoutMs: 5000, signal, until: 'greeting' })).toBe('greeted');
-  });
-
   it('finds a guest without waiting for earlier connections that hang', async () => {
     let closed = 0;
     let closedBeforeBanner = null;

@@ -1,11 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
   existsSync,
-  linkSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -15,11 +14,11 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { createSshConfigFiles } from '../../../../src/host/ssh/config.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let directory = '';
 let home = '';
@@ -29,13 +28,10 @@ const files = () => createSshConfigFiles({ absolute: (relative) => join(director
 const line = () => `Include "${join(directory, 'lab', 'keys', 'ssh_config')}"`;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-ssh-'));
+  directory = temporaryDirectory('paddock-ssh-');
   home = join(directory, 'user');
   config = join(home, '.ssh', 'config');
   mkdirSync(home);
-});
-afterEach(() => {
-  rmSync(directory, { recursive: true });
 });
 
 /** Lists the home directory of the user with modes, contents and symlink targets. */
@@ -179,81 +175,18 @@ describe('a missing configuration', () => {
 
 describe('configurations that are never modified', () => {
   const elsewhere = () => join(home, 'dotfiles');
-  const cases: readonly (readonly [string, string, () => void])[] = [
-    [
-      'a relative link',
-      'symbolic link',
-      () => {
-        writeFileSync(elsewhere(), 'Host *\n');
-        mkdirSync(join(home, '.ssh'));
-        symlinkSync('../dotfiles', config);
-      },
-    ],
-    [
-      'a dangling link',
-      'symbolic link',
-      () => {
-        mkdirSync(join(home, '.ssh'));
-        symlinkSync('/nowhere/config', config);
-      },
-    ],
-    [
-      'a loop of links',
-      'symbolic link',
-      () => {
-        mkdirSync(join(home, '.ssh'));
-        symlinkSync('config', config);
-      },
-    ],
-    [
-      'a hard link',
-      'another hard link',
-      () => {
-        writeConfig('Host *\n');
-        linkSync(config, elsewhere());
-      },
-    ],
-    [
-      'a read-only file',
-      'read-only',
-      () => {
-        writeConfig('Host *\n', 0o400);
-      },
-    ],
-    [
-      'a file in a read-only directory',
-      'read-only',
-      () => {
-        writeConfig('Host *\n');
-        chmodSync(join(home, '.ssh'), 0o500);
-      },
-    ],
-    [
-      'a directory in its place',
-      'not a regular file',
-      () => {
-        mkdirSync(config, { recursive: true });
-      },
-    ],
-    [
-      'a .ssh that is a link',
-      'is a symbolic link or not a directory',
-      () => {
-        mkdirSync(elsewhere());
-        symlinkSync('dotfiles', join(home, '.ssh'));
-      },
-    ],
-    [
-      'a .ssh that is a file',
-      'not a directory',
-      () => {
-        writeFileSync(join(home, '.ssh'), '');
-      },
-    ],
-  ];
-
-  it.each(cases)('%s', async (_what, why, make) => {
-    make();
+  it.each([
+    ['a relative link', 'symbolic link', 'ln -s ../dotfiles .ssh/config'],
+    ['a dangling link', 'symbolic link', 'ln -s /nowhere/config .ssh/config'],
+    ['a loop of links', 'symbolic link', 'ln -s config .ssh/config'],
+    ['a hard link', 'another hard link', 'ln dotfiles .ssh/config'],
+    ['a read-only file', 'read-only', 'install -m 400 dotfiles .ssh/config'],
+    ['a file in a read-only directory', 'read-only', 'cp dotfiles .ssh/config; chmod 500 .ssh'],
+    ['a directory in its place', 'not a regular file', 'mkdir .ssh/config'],
+    ['a .ssh that is a link', 'is a symbolic link or not a directory', 'mv .ssh moved; ln -s moved .ssh'],
+    ['a .ssh that is a file', 'not a directory', 'rmdir .ssh; touch .ssh'],
+  ])('%s', async (_what, why, script) => {
+    execFileSync('sh', ['-ec', `umask 077; mkdir .ssh; echo 'Host *' >dotfiles; ${script}`], { cwd: home });
     const before = tree();
     const included = await files().include(config);
     expect(included).toMatchObject({ ok: false, failures: [{ reason: 'ssh_config_left_alone', line: line() }] });
@@ -269,7 +202,6 @@ describe('configurations that are never modified', () => {
     rmSync(home, { recursive: true });
     expect(await files().include(config)).toMatchObject({ ok: false, failures: [{ reason: 'ssh_config_left_alone' }] });
     expect(existsSync(home)).toBe(false);
-    mkdirSync(home);
   });
 
   it('a symlink whose target has the Include line only inside a Host block', async () => {

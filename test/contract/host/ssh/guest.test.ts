@@ -1,6 +1,5 @@
-import { lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { lstatSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
@@ -10,6 +9,7 @@ import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import type { AttachRequest, ProgramOutput, ProgramRequest, Programs } from '../../../../src/ports/host.ts';
 import { system } from '../../../../src/host/system/platform.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 import { shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
@@ -21,7 +21,7 @@ let server: Server;
 let port = 0;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-guest-'));
+  directory = temporaryDirectory('paddock-guest-');
   server = createServer((socket) => socket.on('error', () => undefined).end('SSH-2.0-fake\r\n'));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
@@ -29,7 +29,6 @@ beforeEach(async () => {
 });
 afterEach(() => {
   server.close();
-  rmSync(directory, { recursive: true });
 });
 
 /** A fake ssh with one reply per attempt. The last reply repeats. */

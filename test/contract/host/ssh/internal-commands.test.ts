@@ -1,6 +1,6 @@
 // Keeps the remote command of each of Paddock's own sessions short enough for macOS. To add a case, add a call to `cases`.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
@@ -16,6 +16,7 @@ import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { internalCommandLimit } from '../../../fakes/command-limit.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { runningLab } from '../../../unit/cli/snapshot-lab.ts';
+import { readScripts } from '../../guest-scripts/guest-root.ts';
 import { fixtureTarget as target, shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const root = temporaryDirectory('paddock-length-');
@@ -37,14 +38,7 @@ const loginTarget = { ...target, login, enterDirectory };
 const copy = (direction, sources, destination) => (guest) =>
   guest.copy(target, { direction, sources, destination, recursive: true, preserve: true, progress: 'never', signal });
 const capture = (command) => (guest) => guest.capture(target, { command, isInternal: true, signal, onOutput });
-const asRoot = (name) => [
-  'sudo',
-  '-n',
-  'sh',
-  '-c',
-  compactScript(readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')),
-  'sh',
-];
+const asRoot = (name) => ['sudo', '-n', 'sh', '-c', compactScript(readScripts(name)), 'sh'];
 const step = (work) => (guest) => guest.runStep(target, { id: target.uuid, work, signal, onOutput });
 
 /** Each name starts with the method of the `Guest` port. */

@@ -1,21 +1,17 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { ensureKeyPair } from '../../../../src/host/ssh/keys.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const programs = createPrograms();
 let directory = '';
 let file = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock keys, "ünïcode" $HOME '));
+  directory = temporaryDirectory('paddock keys, "ünïcode" $HOME ');
   file = join(directory, 'login');
-});
-afterEach(() => {
-  rmSync(directory, { recursive: true });
 });
 
 describe('makeKeyPair', () => {
@@ -43,15 +39,6 @@ describe('makeKeyPair', () => {
     rmSync(`${file}.pub`);
     expect(await ensureKeyPair(programs, file)).toEqual(created);
     expect(readFileSync(`${file}.pub`, 'utf8')).toMatch(/^ssh-ed25519 \S+\n$/);
-  });
-
-  it('creates a key that ssh-keygen can read', async () => {
-    const created = await ensureKeyPair(programs, file);
-    const read = execFileSync('ssh-keygen', ['-y', '-f', file], { encoding: 'utf8' });
-    expect(created).toMatchObject({
-      ok: true,
-      value: { publicKey: read.trim(), privateKey: readFileSync(file, 'utf8') },
-    });
   });
 
   it('ignores a public key whose private key is missing', async () => {

@@ -1,15 +1,13 @@
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, writeFileSync } from 'node:fs';
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { checkGuestTools } from '../../../../src/host/ssh/exec.ts';
 import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 test('reports every tool missing from PATH and ignores non-executable files', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-tools-'));
-  onTestFinished(() => {
-    rmSync(directory, { recursive: true });
-  });
+  const directory = temporaryDirectory('paddock-tools-');
   const missing = () => {
     const checked = checkGuestTools(`relative:${directory}:/nowhere`);
     return checked.ok ? [] : checked.failures.map((each) => ('tool' in each ? each.tool : each.reason));

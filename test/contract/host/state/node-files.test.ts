@@ -1,14 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  linkSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -139,36 +130,34 @@ describe('seed volumes', () => {
 });
 
 describe('removal', () => {
+  it.each(['remove_root_disk', 'remove_data_disk', 'remove_retained_disk'])(
+    'by %s includes the file of a crash',
+    async (kind) => {
+      const { files, home } = open();
+      const disk = join(home, 'root.qcow2');
+      for (const left of [[disk, `${disk}.new`], [`${disk}.new`]]) {
+        for (const file of [...left, join(home, 'another')]) writeFileSync(file, '');
+        expect(await files.removeFile(running(kind), disk)).toEqual(done);
+        expect(readdirSync(home)).toEqual(['another']);
+      }
+    },
+  );
+
   it('of a missing file succeeds', async () => {
     const { files, folder } = open();
     expect(await files.removeFile(running('remove_seed'), join(folder, 'seed.img'))).toEqual(done);
   });
 
   it.each([
-    [
-      'symlink',
-      (path: string, other: string) => {
-        symlinkSync(other, path);
-      },
-    ],
-    [
-      'folder',
-      (path: string) => {
-        mkdirSync(path);
-      },
-    ],
-    [
-      'hard-linked file',
-      (path: string, other: string) => {
-        linkSync(other, path);
-      },
-    ],
-  ])('preserves a %s and its target', async (kind, make) => {
+    ['symlink', 'ln -s "$0" "$1"'],
+    ['folder', 'mkdir "$1"'],
+    ['hard-linked file', 'ln "$0" "$1"'],
+  ])('preserves a %s and its target', async (kind, script) => {
     const { files, home } = open();
     mkdirSync(join(home, 'nodes'), { recursive: true });
     const [path, other] = [join(home, 'nodes/root.qcow2'), join(home, 'precious')];
     writeFileSync(other, 'precious');
-    make(path, other);
+    execFileSync('sh', ['-c', script, other, path]);
     expect(await files.removeFile(running('remove_root_disk'), path)).toEqual({
       ok: false,
       failures: [{ reason: 'foreign_file', path, kind }],

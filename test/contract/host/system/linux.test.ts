@@ -1,16 +1,13 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createProcesses, digestCpuFeatures } from '../../../../src/host/system/linux.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 
 /** Creates a fake /proc. It uses the pid of this process so that the kernel also finds the pid. */
 function fakeProc(stat: string | null, cmdline = 'node\0'): ReturnType<typeof createProcesses> {
-  const root = mkdtempSync(join(tmpdir(), 'paddock-proc-'));
-  onTestFinished(() => {
-    rmSync(root, { recursive: true });
-  });
+  const root = temporaryDirectory('paddock-proc-');
   const directory = join(root, String(process.pid));
   mkdirSync(directory);
   mkdirSync(join(root, 'sys/kernel/random'), { recursive: true });

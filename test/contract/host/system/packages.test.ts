@@ -1,17 +1,14 @@
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { type NeededTool, neededTools } from '../../../../src/core/spec/host-tools.ts';
 import { createHostPackages } from '../../../../src/host/system/packages.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let directory = '';
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'paddock-packages-'));
-});
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
+  directory = temporaryDirectory('paddock-packages-');
 });
 
 const shares: NeededTool = { tool: 'virtiofsd', packages: ['virtiofsd', 'qemu-system-common'], purpose: 'shares' };

@@ -1,7 +1,8 @@
+import { execFileSync } from 'node:child_process';
 import {
-  appendFileSync,
   existsSync,
-  mkdtempSync,
+  lstatSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -11,14 +12,16 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { emptyState } from '../../../../../src/core/state/model.ts';
+import { ensureDirectory } from '../../../../../src/host/files/atomic-write.ts';
+import { checkErasable, listNodeDirectories } from '../../../../../src/host/state/lab-directory.ts';
 import { temporaryFileName } from '../../../../../src/host/state/read.ts';
 import { createProcesses } from '../../../../../src/host/system/linux.ts';
 import { isReserveFile } from '../../../../../src/host/state/commit.ts';
 import { modelDocument } from '../../../../fakes/model-document.ts';
+import { temporaryDirectory } from '../../../../fakes/temporary-directory.ts';
 import { temporaryHome } from '../../../../fakes/temporary-home.ts';
 import { openFileStore } from './open-file-store.ts';
 import { commit, describeStateStore } from './store-contract.ts';
@@ -157,44 +160,14 @@ describe('state files', () => {
   });
 
   it.each([
-    [
-      'cut short',
-      (path: string) => {
-        writeFileSync(path, readFileSync(path).subarray(0, 300));
-      },
-      'is not a JSON object',
-    ],
-    [
-      'empty',
-      (path: string) => {
-        writeFileSync(path, '');
-      },
-      'is not a JSON object',
-    ],
-    [
-      'edited',
-      (path: string) => {
-        writeFileSync(path, readFileSync(path, 'utf8').replace('10.10.10.10', '10.10.10.99'));
-      },
-      'the checksum does not match',
-    ],
-    [
-      'longer',
-      (path: string) => {
-        appendFileSync(path, '{}');
-      },
-      'is not a JSON object',
-    ],
-    [
-      'another version',
-      (path: string) => {
-        writeFileSync(path, readFileSync(path.replace('3.json', '2.json')));
-      },
-      'holds version 2',
-    ],
+    ['cut short', (text) => text.slice(0, 300), 'is not a JSON object'],
+    ['empty', () => '', 'is not a JSON object'],
+    ['edited', (text) => text.replace('10.10.10.10', '10.10.10.99'), 'the checksum does not match'],
+    ['longer', (text) => `${text}{}`, 'is not a JSON object'],
+    ['another version', (_, previous) => previous, 'holds version 2'],
   ])('are reported as damaged, with the last good version, if the newest is %s', async (_, harm, problem) => {
     const home = await homeWith(3);
-    harm(file(home, 3));
+    writeFileSync(file(home, 3), harm(...[3, 2].map((version) => readFileSync(file(home, version), 'utf8'))));
     const store = openFileStore(home);
     expect(await store.read()).toEqual({
       ok: false,
@@ -240,10 +213,80 @@ describe('state files', () => {
 
   it('can be created in a symlinked lab directory', async () => {
     const home = temporaryHome();
-    const real = mkdtempSync(join(tmpdir(), 'paddock-test-real-'));
+    const real = temporaryDirectory('paddock-test-real-');
     symlinkSync(real, home);
     expect((await openFileStore(home).commit(null, modelDocument())).ok).toBe(true);
     expect(existsSync(file(real, 1))).toBe(true);
-    rmSync(real, { recursive: true });
+  });
+});
+
+/** Entries that can occupy the path of a state file. Each is created at an unused path. */
+const foreignEntries = Object.entries({
+  'named pipe': 'mkfifo "$0"',
+  folder: 'mkdir "$0"',
+  symlink: 'ln -s 0000000001.json "$0"',
+  // A relative path fits the socket path limit.
+  socket: `python3 -c 'import socket, sys; socket.socket(socket.AF_UNIX).bind(sys.argv[1])' "$0"`,
+});
+
+describe.each(foreignEntries)('a %s in place of the newest version', (kind, script) => {
+  const make = (path) => execFileSync('sh', ['-c', script, basename(path)], { cwd: dirname(path) });
+
+  it('is reported, hides no older version, and can be superseded only by a rebuild', async () => {
+    const home = await homeWith(2);
+    const store = openFileStore(home, { keep: 2 });
+    make(file(home, 3));
+    expect(await store.read()).toEqual({
+      ok: false,
+      failures: [{ reason: 'state_damaged', file: file(home, 3), problem: `is a ${kind}`, lastGood: file(home, 2) }],
+    });
+    const good = await store.readLastGood();
+    expect(good).toMatchObject({ ok: true, value: { version: 2 } });
+    let document = await store.rebuild(modelDocument());
+    expect(document).toMatchObject({ ok: true, value: { version: 4 } });
+    expect(await checkErasable({ absolute: (path) => join(home, path) }, [])).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file', path: file(home, 3), kind }],
+    });
+    for (let more = 0; more < 8; more += 1) {
+      if (!document.ok) throw new Error(JSON.stringify(document.failures));
+      document = await store.commit(document.value, document.value);
+    }
+    // The entry is never deleted and does not prevent pruning of older versions.
+    expect(lstatSync(file(home, 3)).isFile()).toBe(false);
+    expect(readdirSync(join(home, 'state')).filter((name) => name < '0000000009' && name.startsWith('0'))).toEqual([
+      '0000000003.json',
+    ]);
+  });
+
+  it('makes a commit stale if it appears after the read', async () => {
+    const home = await homeWith(2);
+    const store = openFileStore(home);
+    const base = await store.read();
+    if (!base.ok) throw new Error(JSON.stringify(base.failures));
+    unlinkSync(file(home, 2));
+    make(file(home, 2));
+    expect(await store.commit(base.value, modelDocument())).toMatchObject({ failures: [{ reason: 'state_stale' }] });
+  });
+
+  it('is also reported in place of a lab subdirectory', async () => {
+    const home = temporaryHome();
+    mkdirSync(home);
+    const nodes = join(home, 'nodes');
+    make(nodes);
+    if (kind === 'folder') return;
+    const named = { ok: false, failures: [{ reason: 'foreign_file', path: nodes, kind }] };
+    expect(await listNodeDirectories(nodes)).toEqual(named);
+    expect(await ensureDirectory(join(nodes, 'meta-00000001'), { within: home })).toEqual(named);
+  });
+});
+
+it('reports a file in place of a lab subdirectory', async () => {
+  const home = temporaryHome();
+  mkdirSync(home);
+  writeFileSync(join(home, 'nodes'), '');
+  expect(await listNodeDirectories(join(home, 'nodes'))).toEqual({
+    ok: false,
+    failures: [{ reason: 'foreign_file', path: join(home, 'nodes'), kind: 'file' }],
   });
 });

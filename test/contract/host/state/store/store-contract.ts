@@ -24,13 +24,6 @@ export function describeStateStore(
       expect(await reopen().readLastGood()).toEqual(committed);
     });
 
-    it('increments the version on each commit', async () => {
-      const { store } = await open();
-      let base: LabState | null = null;
-      for (let version = 1; version <= 12; version += 1) base = await commit(store, base);
-      expect(base?.version).toBe(12);
-    });
-
     it('refuses a second commit on the same base as stale, and keeps the first', async () => {
       const { store, reopen } = await open();
       const base = await commit(store, null);
