@@ -1,12 +1,10 @@
 // What the commands say to a user who comes from Vagrant.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
 import { beforeEach, expect, test } from 'vitest';
-import { runCli } from '../../../src/cli/run.ts';
 import { boxFileRefusal } from '../../../src/core/image/boxes.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { collector } from '../../unit/cli/collector.ts';
+import { runInProcess } from '../../unit/cli/run-in-process.ts';
 
 const vagrantfile = 'Vagrant.configure("2") do |config|\n  config.vm.network "private_network", ip: "10.0.0.5"\nend\n';
 const conversion = ['paddock init --from Vagrantfile'];
@@ -16,12 +14,9 @@ const write = (name: string, text: string) => writeFileSync(join(root, 'project'
 const writeImage = (image: string) => write('paddock.yml', `all: { hosts: { 10.10.10.10: { vm_image: ${image} } } }\n`);
 
 async function run(line: string) {
-  const [stdout, stderr] = [collector(), collector()];
-  const env = { PATH: process.env.PATH, HOME: root };
-  const streams = { stdin: new PassThrough(), stdout: stdout.stream, stderr: stderr.stream };
-  const host = { process: { ...streams, env, cwd: () => join(root, 'project') }, signal: new AbortController().signal };
-  const exit = await runCli(['--json', ...line.split(' ')], host);
-  return { exit, ...JSON.parse(stdout.text()) };
+  const options = { cwd: join(root, 'project'), env: { PADDOCK_HOME: undefined } };
+  const { exit, stdout } = await runInProcess(['--json', ...line.split(' ')], root, options);
+  return { exit, ...JSON.parse(stdout) };
 }
 
 beforeEach(() => {

@@ -37,45 +37,7 @@ export function canUseLoopDevices(): boolean {
   return status === 0;
 }
 
-export interface DiskFixture {
-  readonly root: string;
-  readonly device: string;
-  /** The backing file of the disk. */
-  readonly file: string;
-  /** The mount point. */
-  readonly path: string;
-  /** Runs the setup script for this disk and returns its output lines. */
-  readonly setUp: (disk?: {
-    readonly fs?: string;
-    readonly blank?: boolean;
-    readonly path?: string;
-  }) => readonly string[];
-  /** The program that the last setup suggested for a repair. */
-  readonly remedy: () => string | null;
-  /** Runs the reformat script. The proof identifies the damage that was found earlier. */
-  readonly reset: (proof: string, fs?: string) => string;
-  /** Resizes the disk and runs the grow script. */
-  readonly grow: (toMib: number, options?: { readonly isRaw: boolean }) => string;
-  /** Runs the boot mount helper as mount(8) would, and returns its output and exit status. */
-  readonly boot: (options?: string) => string;
-  /** Shadows a program on PATH. */
-  readonly wrap: (name: string, body: string) => void;
-  /** Makes the scripts run without this program. */
-  readonly hide: (name: string) => void;
-  readonly loseDevice: () => void;
-  /** Simulates SELinux, in which the policy's label for a path is `policy:PATH`. */
-  readonly enableSelinux: () => void;
-  /** The label of the directory that is now at the mount point, or null. */
-  readonly label: () => string | null;
-  /** Shortens the checker timeout and the lock timeout of the boot mount to one second. */
-  readonly hurry: () => void;
-  readonly digest: () => string;
-  /** The number of mkfs runs. */
-  readonly formats: () => number;
-  readonly isMounted: () => boolean;
-  readonly unmount: () => void;
-  readonly close: () => void;
-}
+export type DiskFixture = ReturnType<typeof openDiskFixture>;
 
 /** Whether the disk is mounted at the path, regardless of other mounts there. */
 function isAt(device: string, path: string): boolean {
@@ -103,9 +65,11 @@ function unmountEverywhere(path: string): void {
 }
 
 /** Creates a disk for the guest scripts. Loop devices have no serial, so the scripts find it in a lookup table. */
-export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } = {}): DiskFixture {
+export function openDiskFixture({ sizeMib = 64 } = {}) {
   const root = mkdtempSync(join(tmpdir(), 'paddock-disk-'));
+  /** The backing file of the disk. */
   const file = join(root, 'disk.img');
+  /** The mount point. */
   const path = join(root, 'data');
   for (const directory of ['bin', 'etc', 'var', 'work']) mkdirSync(join(root, directory));
   writeFileSync(file, '');
@@ -117,7 +81,8 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
     .trim()
     .split(/\s+/u);
   writeFileSync(join(root, 'sectors'), counts[6] ?? '');
-  const wrap: DiskFixture['wrap'] = (name, body) => {
+  /** Shadows a program on PATH. */
+  const wrap = (name: string, body: string) => {
     writeFileSync(join(root, 'bin', name), `#!/bin/sh\n${body}\n`);
     chmodSync(join(root, 'bin', name), 0o755);
   };
@@ -145,6 +110,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
   };
   return {
     ...{ root, device, file, path, wrap, unmount },
+    /** Runs the setup script for this disk and returns its output lines. */
     setUp: ({ fs = 'auto', blank = true, path: at = path } = {}) => {
       writeFileSync(join(root, 'work', 'script'), script(root, 'set-up'));
       const disk = `disk serial ${fs} ${blank ? 'blank' : 'unproven'} ${at}`;
@@ -158,22 +124,27 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       remedy = /^remedy serial (.*)$/mu.exec(output)?.[1] ?? null;
       return lines.filter((line) => !line.startsWith('remedy '));
     },
+    /** The program that the last setup suggested for a repair. */
     remedy: () => remedy,
+    /** Runs the reformat script. The proof identifies the damage that was found earlier. */
     reset: (proof, fs = 'auto') => {
       writeFileSync(join(root, 'work', 'script'), script(root, 'reset-disk'));
       return run(['serial', fs, proof, path], '');
     },
+    /** Resizes the disk and runs the grow script. */
     grow: (toMib, options) => {
       truncateSync(file, toMib * mib);
       execFileSync('losetup', ['-c', device]);
       writeFileSync(join(root, 'work', 'script'), script(root, 'grow-disks'));
       return run([`serial=${options?.isRaw === true ? 'raw=' : ''}${toMib * mib}`], '');
     },
+    /** Runs the boot mount helper as mount(8) would, and returns its output and exit status. */
     boot: (options = 'discard') => {
       const line = [join(root, 'mount.paddock'), device, path, '-o', options];
       const { stdout, stderr, status } = spawnSync('sh', line, { encoding: 'utf8', timeout: 300_000 });
       return `${stdout}${stderr}`.replaceAll(root, '') + String(status);
     },
+    /** Makes the scripts run without this program. */
     hide: (name) => {
       const few = join(root, 'few');
       mkdirSync(few);
@@ -185,17 +156,21 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       }
       system = few;
     },
+    /** Shortens the checker timeout and the lock timeout of the boot mount to one second. */
     hurry: () => {
       writeFileSync(join(root, 'limit'), '1');
     },
+    /** Simulates SELinux, in which the policy's label for a path is `policy:PATH`. */
     enableSelinux: () => {
       writeFileSync(join(root, 'enforce'), '1');
     },
+    /** The label of the directory that is now at the mount point, or null. */
     label: () => (existsSync(join(path, '.label')) ? readFileSync(join(path, '.label'), 'utf8') : null),
     loseDevice: () => {
       rmSync(join(root, 'device'));
     },
     digest: () => digestOf(file),
+    /** The number of mkfs runs. */
     formats: () =>
       existsSync(join(root, 'formats')) ? readFileSync(join(root, 'formats'), 'utf8').trim().split('\n').length : 0,
     isMounted: () => spawnSync('mountpoint', ['-q', path]).status === 0,

@@ -1,38 +1,26 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { createClock } from '../../../src/host/system/clock-ids.ts';
 import { provisionGuest } from '../../../src/host/ssh/exec.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
 import type { GuestProvisionRequest } from '../../../src/ports/guest.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
 import { releaseTest } from '../../setup/tiers.ts';
+import { readScripts } from './guest-root.ts';
+import { fixtureTarget, openScriptFixture, shippedScripts } from './script-fixture.ts';
 
-const shippedPath = join(import.meta.dirname, '../../../qemu/guest/run-provision.sh');
-const target = {
-  name: 'node-1' as NodeName,
-  uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid,
-  user: 'dba',
-  port: 22,
-};
 let directory = '';
 
-/** Simulates a guest on this host: `ssh` passes its last argument to a shell, and `sudo` allows everything. */
+let program;
+
 beforeEach(() => {
-  directory = temporaryDirectory('paddock-provision-');
-  for (const name of ['bin', 'tmp', 'scripts']) mkdirSync(join(directory, name));
+  ({ folder: directory, program } = openScriptFixture());
+  mkdirSync(join(directory, 'tmp'));
   program('ssh', 'for last in "$@"; do :; done\nexec sh -c "$last"');
   program('sudo', 'shift\nAS_ROOT=yes exec env AS_ROOT=yes "$@"');
-  cpSync(shippedPath, join(directory, 'scripts', 'run-provision.sh'));
 });
-
-function program(name: string, body: string): void {
-  writeFileSync(join(directory, 'bin', name), `#!/bin/sh\n${body}\n`);
-  chmodSync(join(directory, 'bin', name), 0o755);
-}
 
 async function run(script: string, changes: Partial<GuestProvisionRequest> = {}) {
   const bounded = createPrograms();
@@ -51,10 +39,10 @@ async function run(script: string, changes: Partial<GuestProvisionRequest> = {})
     programs,
     clock: createClock(),
     keysDirectory: directory,
-    scriptsDirectory: join(directory, 'scripts'),
+    scriptsDirectory: shippedScripts,
     terminal: { stdin: false, stdout: false },
   };
-  const ended = await provisionGuest(world, target, {
+  const ended = await provisionGuest(world, fixtureTarget, {
     script: new TextEncoder().encode(script),
     sudo: false,
     timeoutSeconds: 30,
@@ -148,7 +136,7 @@ describe('a script', () => {
 
 describe('run-provision.sh', () => {
   const start = (script: string, bytes = script.length) => {
-    const text = readFileSync(shippedPath, 'utf8');
+    const text = readScripts('run-provision');
     const env = { ...process.env, TMPDIR: join(directory, 'tmp') };
     const child = spawn('sh', ['-c', text, 'paddock', '60', String(bytes)], { env, stdio: ['pipe', 'pipe', 'pipe'] });
     child.stdin.on('error', () => undefined).write(script);

@@ -1,11 +1,11 @@
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { createClock } from '../../../src/host/system/clock-ids.ts';
 import type { GuestDependencies } from '../../../src/host/ssh/exec.ts';
 import { createPrograms } from '../../../src/host/system/exec.ts';
 import { createProcesses } from '../../../src/host/system/linux.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 export const shippedScripts = join(process.cwd(), 'qemu/guest');
 
@@ -16,28 +16,22 @@ export const fixtureTarget = {
   port: 1,
 };
 
-export interface ScriptFixture {
-  readonly folder: string;
-  readonly world: GuestDependencies;
-  /** Shadows a program on PATH. */
-  readonly program: (name: string, body: string) => void;
-  /** Sets the content of the `report` script. */
-  readonly script: (text: string) => void;
-  readonly close: () => void;
-}
+export type ScriptFixture = ReturnType<typeof openScriptFixture>;
 
 /**
  * Simulates a guest on this host: `ssh` passes its last argument to a shell, and `sudo` allows everything. Paths in
  * /run and /var/lib are redirected to the fixture directory.
  */
-export function openScriptFixture(): ScriptFixture {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-script-'));
+export function openScriptFixture() {
+  const directory = temporaryDirectory('paddock-script-');
   for (const name of ['bin', 'run', 'scripts', 'var']) mkdirSync(join(directory, name));
-  const program: ScriptFixture['program'] = (name, body) => {
+  /** Shadows a program on PATH. */
+  const program = (name: string, body: string) => {
     writeFileSync(join(directory, 'bin', name), `#!/bin/sh\n${body}\n`);
     chmodSync(join(directory, 'bin', name), 0o755);
   };
-  const script: ScriptFixture['script'] = (text) => {
+  /** Sets the content of the `report` script. */
+  const script = (text: string) => {
     writeFileSync(join(directory, 'scripts', 'report.sh'), text);
   };
   program(
@@ -64,8 +58,5 @@ export function openScriptFixture(): ScriptFixture {
     scriptsDirectory: join(directory, 'scripts'),
     terminal: { stdin: false, stdout: false },
   };
-  const close = (): void => {
-    rmSync(directory, { recursive: true, force: true });
-  };
-  return { folder: directory, world, program, script, close };
+  return { folder: directory, world, program, script };
 }

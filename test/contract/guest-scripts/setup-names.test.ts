@@ -86,15 +86,6 @@ describe('guest setup', needs('Linux', linux), () => {
     );
   });
 
-  it('keeps user lines after a block with no end marker, and removes managed lines including old addresses', () => {
-    const earlier = '10.10.10.10 meta\n10.9.9.11 node-1 db\n10.9.9.12 node-2\n';
-    const others = '192.0.2.1 mine\n192.0.2.2 node\n2001:db8::1 node-1\n# node-1\n\n';
-    writeFileSync(join(root, 'etc/hosts'), `127.0.0.1 localhost\n# paddock begin\n${earlier}${others}`);
-    const now = ['10.10.10.10 meta', '10.10.10.11 node-1 web', '10.10.10.12 node-2'];
-    setUp('stage names d', ...now.map((line) => `host ${line}`));
-    expect(file('etc/hosts')).toBe(`127.0.0.1 localhost\n${others}# paddock begin\n${now.join('\n')}\n# paddock end\n`);
-  });
-
   it.each(['', '# paddock begin', '# paddock end', '# paddock shares begin', '# paddock shares end'])(
     'preserves the other fstab block even if "%s" is missing',
     (lost) => {
@@ -117,20 +108,6 @@ describe('guest setup', needs('Linux', linux), () => {
     },
   );
 
-  it('removes managed lines if both markers are missing', () => {
-    writeFileSync(join(root, 'etc/hosts'), '127.0.1.1 meta\n10.10.10.11 node-1 db\n192.0.2.1 mine\n');
-    setUp('stage names d', 'host 10.10.10.10 meta db', 'host 10.10.10.11 node-1');
-    expect(file('etc/hosts')).toBe(
-      '192.0.2.1 mine\n# paddock begin\n10.10.10.10 meta db\n10.10.10.11 node-1\n# paddock end\n',
-    );
-  });
-
-  it('removes managed lines if the start marker is missing', () => {
-    writeFileSync(join(root, 'etc/hosts'), '127.0.1.1 meta\n10.9.9.10 meta\n# paddock end\n192.0.2.2 too\n');
-    setUp('stage names d', 'host 10.10.10.10 meta');
-    expect(file('etc/hosts')).toBe('192.0.2.2 too\n# paddock begin\n10.10.10.10 meta\n# paddock end\n');
-  });
-
   it('recognizes managed disk entries after a broken block, even for unmounted disks', () => {
     const disk = '/dev/disk/by-id/virtio-data /data paddock discard,nofail 0 0';
     writeFileSync(join(root, 'etc/fstab'), `# paddock begin\n${disk}\n/dev/sdb /mine ext4 defaults 0 0\n`);
@@ -138,13 +115,23 @@ describe('guest setup', needs('Linux', linux), () => {
     expect(file('etc/fstab')).toBe('/dev/sdb /mine ext4 defaults 0 0\n# paddock begin\n# paddock end\n');
   });
 
-  it('removes only the names of the lab from 127.0.1.1', () => {
-    const kept = '127.0.1.1\tother # meta\n127.0.1.10 meta\n';
-    writeFileSync(join(root, 'etc/hosts'), `127.0.1.1 meta\r\n127.0.1.1\tmeta.example meta # note\n${kept}`);
-    setUp('stage names d', 'host 10.10.10.10 meta');
-    expect(file('etc/hosts')).toBe(
-      `127.0.1.1 meta.example # note\n${kept}# paddock begin\n10.10.10.10 meta\n# paddock end\n`,
-    );
+  const others = '192.0.2.1 mine\n192.0.2.2 node\n2001:db8::1 node-1\n# node-1\n\n';
+  const unrelated = '127.0.1.1\tother # meta\n127.0.1.10 meta\n';
+
+  it.each([
+    ['the end marker is missing', `# paddock begin\n10.10.10.10 meta\n10.9.9.11 node-1 web\n${others}`, others],
+    ['the start marker is missing', `127.0.1.1 meta\n10.9.9.10 meta\n# paddock end\n${others}`, others],
+    ['both markers are missing', `127.0.1.1 meta\n10.10.10.11 node-1 db\n${others}`, others],
+    [
+      'they are on 127.0.1.1',
+      `127.0.1.1 meta\r\n127.0.1.1\tmeta.example meta # note\n${unrelated}`,
+      `127.0.1.1 meta.example # note\n${unrelated}`,
+    ],
+  ])('removes only the names of the lab, also with old addresses, if %s', (_, before, kept) => {
+    const hosts = ['10.10.10.10 meta db', '10.10.10.11 node-1'];
+    writeFileSync(join(root, 'etc/hosts'), `127.0.0.1 localhost\n${before}`);
+    setUp('stage names d', ...hosts.map((line) => `host ${line}`));
+    expect(file('etc/hosts')).toBe(`127.0.0.1 localhost\n${kept}# paddock begin\n${hosts.join('\n')}\n# paddock end\n`);
   });
 
   it('gives the boot script of an old mini image the condition of the recipe', () => {

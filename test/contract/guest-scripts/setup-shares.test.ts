@@ -1,14 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { openScriptFixture, shippedScripts } from './script-fixture.ts';
 
 test.each([
   { path: 'run', testProgram: 'exit 1', mode: 'rw' },
   { path: 'missing', testProgram: 'exit 0', mode: 'ro' },
 ])("a share is $mode by the kernel's answer, whatever the test program says", ({ path, testProgram, mode }) => {
-  const { folder, program, close } = openScriptFixture();
-  onTestFinished(close);
+  const { folder, program } = openScriptFixture();
   program('sudo', 'shift 3\nexec env "$@"');
   program('test', testProgram);
   const script = `. "$0/set-up-shares.sh"
@@ -22,8 +21,7 @@ echo "$REPLY"`;
 });
 
 test('a boot loads the transport of 9p before it mounts a share', () => {
-  const { folder, close } = openScriptFixture();
-  onTestFinished(close);
+  const { folder } = openScriptFixture();
   const script = `. "$0/set-up-shares.sh"
 WORK_DIR=$1 GUARD_SOURCE=guard
 for name in mount_table_path load_share_driver mount_share set_mount_mode has_systemd; do eval "$name() { :; }"; done

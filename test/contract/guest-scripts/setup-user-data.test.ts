@@ -55,10 +55,10 @@ const scripts = "('scripts_user', RuntimeError('Runparts: 1 failures (user-data)
 const warned = (text: string) => [`warning user_data cloud-init ${text}`, 'done user_data limited d'];
 
 describe('user data', needs('python3 on Linux', present), () => {
-  it('causes no warning on success', () => {
-    expect(setUp({ init: [], 'modules-final': [] }, [begin('modules:final'), 'hello'])).toEqual([
-      'done user_data ok d',
-    ]);
+  it('causes no warning on success, and keeps no record of mere warnings', () => {
+    const log = [begin('modules:final'), 'hello', own('WARNING', 'deprecated')];
+    expect(setUp({ init: [], 'modules-final': [] }, log)).toEqual(['done user_data ok d']);
+    expect(existsSync(join(root, 'var/paddock/user-data-errors'))).toBe(false);
   });
 
   it('reports a failure with its stage and last output line', () => {
@@ -133,11 +133,6 @@ describe('user data', needs('python3 on Linux', present), () => {
       warned('init: boom'),
       false,
     ]);
-  });
-
-  it('keeps no record of mere warnings', () => {
-    setUp({ init: [] }, [begin('init'), own('WARNING', 'deprecated')]);
-    expect(existsSync(join(root, 'var/paddock/user-data-errors'))).toBe(false);
   });
 
   it('causes a warning if its status is unavailable', () => {

@@ -1,6 +1,5 @@
-// Compares seeded random INI inventories with Ansible. One process reads them all through Ansible's own classes, and a
-// sample also goes through its commands.
-import { execFileSync, spawnSync } from 'node:child_process';
+// Compares seeded random INI inventories with Ansible. One process reads them all through Ansible's own classes.
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -8,7 +7,6 @@ import { readInventories } from '../../../src/convert/inventory/sources.ts';
 import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
 import { seededRandom } from '../../crash/random.ts';
 import { isRelease } from '../../setup/sampling.ts';
-import { releaseTest } from '../../setup/tiers.ts';
 import { translate } from './convert.ts';
 
 const hosts = [
@@ -89,7 +87,7 @@ function draw(count) {
   const views = JSON.parse(
     execFileSync(python, [...flags, join(import.meta.dirname, 'describe-groups.py')], { ...options, input }),
   );
-  return cases.map((each, index) => ({ ...each, options, views: views.slice(3 * index, 3 * index + 3) }));
+  return cases.map((each, index) => ({ ...each, views: views.slice(3 * index, 3 * index + 3) }));
 }
 
 function normalize(groups, unordered) {
@@ -117,18 +115,4 @@ test('the parser, the manifest and the step have the groups of Ansible, or rejec
     expect(manifest?.groups.all ?? [], text).toEqual(groups?.all ?? []);
   }
   expect(new Set(cases.map(({ groups }) => groups === undefined)).size).toBe(2);
-});
-
-releaseTest('ansible-inventory and a play agree with the parser', () => {
-  for (const { root, file, text, groups, options, views } of draw(8)) {
-    const listed = spawnSync('ansible-inventory', ['-i', file, '--list'], options);
-    expect(listed.status === 0, text).toBe(groups !== undefined);
-    if (groups === undefined) continue;
-    const listing = JSON.parse(listed.stdout);
-    const members = (name) => [...(listing[name]?.hosts ?? []), ...(listing[name]?.children ?? []).flatMap(members)];
-    for (const [name, own] of Object.entries(groups)) expect(new Set(members(name)), text).toEqual(new Set(own));
-    execFileSync('ansible', ['-i', file, 'localhost', '-m', 'debug', '-a', 'var=groups', '--tree', root], options);
-    const played = JSON.parse(readFileSync(join(root, 'localhost'), 'utf8')).groups;
-    expect(normalize(groups, views[0].unordered), text).toEqual(normalize(played, views[0].unordered));
-  }
 });

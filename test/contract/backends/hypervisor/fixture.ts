@@ -5,7 +5,6 @@ import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import type { ActionKind, ActionOf } from '../../../../src/core/plan/actions.ts';
 import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import type { Hypervisor, VmConfig, VmTarget } from '../../../../src/ports/backend.ts';
-import type { ShareServers } from '../../../../src/ports/shares.ts';
 import { createShareServers } from '../../../../src/backends/shares/servers.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import type { Running } from '../../../../src/core/state/permits.ts';
@@ -17,20 +16,7 @@ import { sampleVm } from '../qemu/sample-vm.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 /** A directory with the files of one node, and a backend that operates on them. */
-export interface BackendFixture {
-  readonly folder: string;
-  readonly host: QemuHost;
-  readonly hypervisor: Hypervisor;
-  readonly shareServers: ShareServers;
-  readonly uuid: Uuid;
-  readonly target: VmTarget;
-  readonly spec: (change?: Partial<VmConfig>) => Promise<VmConfig>;
-  /** Launches the VM and registers it for cleanup. */
-  readonly launch: (spec?: VmConfig) => Promise<Result<ProcessIdentity>>;
-  /** Changes when the file is replaced, but not when it is written. */
-  readonly fileId: (file: string) => unknown;
-  readonly cleanUp: () => void;
-}
+export type BackendFixture = ReturnType<typeof createBackendFixture>;
 
 const node = 'node-1' as NodeName;
 
@@ -61,7 +47,7 @@ export async function launched(bench: BackendFixture): Promise<VmTarget> {
 export function createBackendFixture(
   change: Partial<QemuHost> = {},
   makeHypervisor: (host: QemuHost) => Hypervisor = qemuHypervisor,
-): BackendFixture {
+) {
   const directory = temporaryDirectory("pad, d'é-");
   const host: QemuHost = {
     programs: createPrograms(),
@@ -115,6 +101,7 @@ export function createBackendFixture(
       ...own,
     };
   };
+  /** Launches the VM and registers it for cleanup. */
   const launch = async (given?: VmConfig): Promise<Result<ProcessIdentity>> => {
     const launched = await hypervisor.launch(runningStep({ kind: 'start_vm' }), given ?? (await spec()), () =>
       Promise.resolve(true),
@@ -127,6 +114,7 @@ export function createBackendFixture(
     rmSync(directory, { recursive: true, force: true });
   };
   const target: VmTarget = { uuid, name: node, sockets, process: null, rootDisk };
+  /** Changes when the file is replaced, but not when it is written. */
   const fileId = (file: string) => statSync(file).ino;
   return {
     folder: directory,

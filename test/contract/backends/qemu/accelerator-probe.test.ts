@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, it, test } from 'vitest';
 import {
   acceleratorProbes,
   machineProfiles,
@@ -6,6 +6,7 @@ import {
   type ProbeExit,
   describeProbeFailure,
 } from '../../../../src/backends/qemu/host/features.ts';
+import { acceleratorOf } from '../../../../src/backends/qemu/process/process-table.ts';
 
 const amd64 = {
   probe: acceleratorProbes.amd64,
@@ -79,4 +80,14 @@ test('the bytes of both probes lie inside their images', () => {
     expect(at + hex.length / 2).toBeLessThanOrEqual(imageBytes);
     expect(imageBytes % 65_536).toBe(0);
   }
+});
+
+it.each([
+  [['qemu', '-accel', 'kvm', '-cpu', 'host'], 'kvm'],
+  [['qemu', '-accel', 'tcg,thread=single'], 'tcg'],
+  [['qemu', '-accel', 'xen'], null],
+  [['kvm', '-accel'], null],
+  [['kvm'], null],
+] as const)('the accelerator for %j is %s', (argv, accelerator) => {
+  expect(acceleratorOf(argv)).toBe(accelerator);
 });

@@ -33,8 +33,10 @@ const suspendedDad = `-smbios type=11,value=io.systemd.credential.binary:sysctl.
   '-net.ipv6.conf.default.accept_dad = 0\n-net.ipv6.conf.e*.accept_dad = 0\n',
 )}`;
 
-test('builds the exact arguments for an amd64 node without firmware', () => {
-  expect(lines(vmArgv(sampleVm, machineProfiles.amd64))).toEqual([
+test('builds the exact command for an amd64 node without firmware', () => {
+  const { executable, argv, logFile } = vmProcess({ ...sampleVm, features: { emulator: '/opt/q/qemu-system-x86_64' } });
+  expect([executable, logFile]).toEqual(['/opt/q/qemu-system-x86_64', sampleVm.logFile]);
+  expect(lines(argv)).toEqual([
     '-name guest=node-1',
     '-uuid 8f14e45f-ceea-467f-a8d5-0123456789ab',
     '-S',
@@ -247,13 +249,6 @@ test('QEMU listens for SSH and UDP, and leaves TCP forwards to the relay', () =>
   expect(JSON.parse(netdev ?? '{}')).toMatchObject({
     hostfwd: [{ str: 'tcp:127.0.0.1:40122-:22' }, { str: 'udp:127.0.0.1:5353-:53' }],
   });
-});
-
-test('runs the detected emulator with the arguments of the profile', () => {
-  const process = vmProcess({ ...sampleVm, features: { emulator: '/opt/q/qemu-system-x86_64' } });
-  expect(process.executable).toBe('/opt/q/qemu-system-x86_64');
-  expect(process.argv).toEqual(vmArgv(sampleVm, machineProfiles.amd64));
-  expect(process.logFile).toBe(sampleVm.logFile);
 });
 
 test('the balloon reports free pages without taking a PCI slot', () => {

@@ -19,6 +19,16 @@ function read(file: string | null, directory: string | null = cwd, stdin: Readab
   return createManifestFiles(stdin).read({ file, cwd: directory });
 }
 
+test.each([
+  [null, manifestNames, false],
+  ['lab.yml', ['lab.yml'], true],
+])('the missing manifest %s is reported with the searched names', async (file, searchedPaths, isExplicit) => {
+  expect(await read(file)).toEqual({
+    ok: false,
+    failures: [{ reason: 'manifest_not_found', searchedPaths, isExplicit }],
+  });
+});
+
 describe('discovery', () => {
   test('uses the first file name that exists', async () => {
     for (const name of manifestNames.toReversed()) {
@@ -45,13 +55,6 @@ describe('discovery', () => {
     });
   });
 
-  test('reports the names that it searched for', async () => {
-    expect(await read(null)).toEqual({
-      ok: false,
-      failures: [{ reason: 'manifest_not_found', searchedPaths: manifestNames, isExplicit: false }],
-    });
-  });
-
   test('reports a deleted working directory', async () => {
     expect(await read(null, null)).toMatchObject({ ok: false, failures: [{ reason: 'working_directory_gone' }] });
     expect(await read('lab.yml', null)).toMatchObject({
@@ -70,13 +73,6 @@ describe('a named file', () => {
     expect(await read('lab.yml')).toEqual({
       ok: true,
       value: { file: 'lab.yml', path: join(cwd, 'lab.yml'), folder: cwd, text, sha256 },
-    });
-  });
-
-  test('must exist', async () => {
-    expect(await read('lab.yml')).toEqual({
-      ok: false,
-      failures: [{ reason: 'manifest_not_found', searchedPaths: ['lab.yml'], isExplicit: true }],
     });
   });
 
@@ -111,20 +107,13 @@ describe('the encoding', () => {
     ['UTF-8 beyond ASCII', Buffer.from('# ü 機\n'), true],
     ['UTF-16 with a mark', Buffer.from(`\uFEFF${text}`, 'utf16le'), false],
     ['big-endian UTF-16', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(), false],
+    ['invalid UTF-8', Buffer.from([0x61, 0x3a, 0x20, 0xff, 0xe9]), false],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0, 0x3a, 0, 0, 0]), false],
   ])('%s', async (_name, bytes, isRead) => {
     writeFileSync(join(cwd, 'lab.yml'), bytes);
     const result = await read('lab.yml');
     if (isRead) expect(result).toMatchObject({ ok: true, value: { text: bytes.toString('utf8') } });
     else expect(result).toEqual({ ok: false, failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml' }] });
-  });
-
-  test('rejects invalid UTF-8', async () => {
-    writeFileSync(join(cwd, 'lab.yml'), Buffer.from([0x61, 0x3a, 0x20, 0xff, 0xe9]));
-    expect(await read('lab.yml')).toEqual({
-      ok: false,
-      failures: [{ reason: 'manifest_not_utf8', path: 'lab.yml' }],
-    });
   });
 });
 

@@ -17,7 +17,7 @@ import { ansibleScripts } from '../../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 
 // With -G, OpenSSH prints its effective configuration and does not connect.
-const ssh = `#!/bin/sh
+export const sshStandIn = `#!/bin/sh
 config=$(PATH=\${PATH#*:} ssh -G -F /dev/null "$@") || exit 255
 case $config in *proxycommand* | *proxyjump*) exit 255 ;; esac
 for command; do :; done
@@ -29,7 +29,7 @@ export async function runPlaybookStep(
   root: string,
   { generation = 0, results = [], onBoth = false, path = process.env.PATH },
 ) {
-  writeFileSync(join(root, 'ssh'), ssh, { mode: 0o755 });
+  writeFileSync(join(root, 'ssh'), sshStandIn, { mode: 0o755 });
   const env = {
     PATH: `${root}:${path}`,
     HOME: root,

@@ -8,6 +8,7 @@ import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleScripts } from '../../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 import { provisioningOf } from '../../../unit/engine/provision/steps-lab.ts';
+import { sshStandIn } from './playbook-step.ts';
 
 const manifest = `all:
   hosts:
@@ -17,13 +18,6 @@ const manifest = `all:
     balancer: { ansible_host: 10.10.10.98, ansible_ssh_port: 22, ansible_ssh_args: -C, vm_skip: true }
     10.10.10.99: { vm_skip: true }
     builder: { ansible_connection: local }
-`;
-// With -G, OpenSSH prints its effective configuration and does not connect.
-const ssh = `#!/bin/sh
-config=$(PATH=\${PATH#*:} ssh -G -F /dev/null "$@") || exit 255
-case $config in *proxycommand* | *proxyjump*) exit 255 ;; esac
-for command; do :; done
-PORT=$(echo "$config" | sed -n 's/^port //p') exec sh -c "$command"
 `;
 const { nodes, blockedHosts } = provisioningOf(manifest);
 const hosts = nodes.map((node, index) => ({
@@ -54,7 +48,7 @@ async function runOnHost(peers = []) {
 
 beforeEach(() => {
   cwd = temporaryDirectory('paddock-playbook-');
-  write('ssh', ssh);
+  write('ssh', sshStandIn);
   env = {
     PATH: `${cwd}:${process.env.PATH}`,
     HOME: cwd,
@@ -72,7 +66,7 @@ test('on the host, a delegated task reaches only nodes and this machine', async 
 test('a playbook has the facts of a peer, even if another peer is unreachable', async () => {
   // The real module would query this machine's name servers.
   mkdirSync(join(cwd, 'modules'));
-  write('modules/setup', `#!/bin/sh\nprintf '{"ansible_facts": {"port": %s}}' "$PORT"\n`);
+  write('modules/setup', `#!/bin/sh\nprintf '{"ansible_facts": {"port": %s}}' "$(echo "$ROUTE" | cut -d ' ' -f 3)"\n`);
   write('ansible.cfg', '[defaults]\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n');
   const task = { raw: 'echo {{ hostvars.b.ansible_facts.port }} >>result' };
   write('site.yml', JSON.stringify([{ hosts: 'a,localhost', gather_facts: false, tasks: [task] }]));

@@ -1,5 +1,6 @@
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { waitForBanner } from '../../../../src/host/ssh/banner.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
@@ -7,29 +8,24 @@ import { releaseTest } from '../../../setup/tiers.ts';
 const clock = createClock();
 /** A test that waits for this timeout fails, because its own timeout is shorter. */
 const neverMs = 3_600_000;
-const open: { server: Server; sockets: Set<Socket> }[] = [];
+
+let server: Server;
 
 /** A server on a free loopback port. `onConnection` simulates the guest. */
 async function listen(onConnection: (socket: Socket) => void): Promise<number> {
   const sockets = new Set<Socket>();
-  const server = createServer((socket) => {
-    sockets.add(socket);
-    socket.on('error', () => undefined);
+  server = createServer((socket) => {
+    sockets.add(socket.on('error', () => undefined));
     onConnection(socket);
   });
-  open.push({ server, sockets });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const address = server.address();
-  if (address === null || typeof address === 'string') throw new Error('no port');
-  return address.port;
-}
-
-afterEach(() => {
-  for (const { server, sockets } of open.splice(0)) {
-    server.close();
+  const own = server;
+  onTestFinished(() => {
+    own.close();
     for (const socket of sockets) socket.destroy();
-  }
-});
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return server.address().port;
+}
 
 const signal = new AbortController().signal;
 
@@ -151,18 +147,13 @@ describe('awaitBanner', () => {
 
   it('gives up well before the timeout if connections are always refused', async () => {
     const port = await listen(() => undefined);
-    await new Promise((resolve) => open.splice(0)[0]?.server.close(resolve));
+    await once(server.close(), 'close');
     expect(await waitForBanner(port, { clock, timeoutMs: neverMs, signal, until: 'greeting' })).toBe('refused');
   });
 
   it('returns immediately when aborted', async () => {
     const port = await listen(() => undefined);
-    const stop = new AbortController();
-    setTimeout(() => {
-      stop.abort();
-    }, 100);
-    expect(await waitForBanner(port, { clock, timeoutMs: neverMs, signal: stop.signal, until: 'greeting' })).toBe(
-      'silent',
-    );
+    const options = { clock, timeoutMs: neverMs, signal: AbortSignal.timeout(100), until: 'greeting' } as const;
+    expect(await waitForBanner(port, options)).toBe('silent');
   });
 });

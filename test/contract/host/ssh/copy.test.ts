@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { bsdtarSendArgv } from '../../../../src/core/guest/copy.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
@@ -11,13 +10,7 @@ import { createProcesses } from '../../../../src/host/system/linux.ts';
 import type { AttachRequest, ProgramRequest } from '../../../../src/ports/host.ts';
 import { useDarwinTools } from '../../../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-
-const target = {
-  name: 'meta' as NodeName,
-  uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid,
-  user: 'dba',
-  port: 2222,
-};
+import { fixtureTarget as target } from '../../guest-scripts/script-fixture.ts';
 
 function guest(exitStatus: number, stdout: 'terminal' | 'pipe', says = '') {
   const ran: ProgramRequest[] = [];
@@ -61,7 +54,9 @@ describe('copy', () => {
     const { port, ran } = guest(1, 'pipe');
     expect(await port.copy(target, options('auto'))).toEqual({
       ok: false,
-      failures: [{ reason: 'copy_failed', node: 'meta', exitStatus: 1, output: 'scp: /x: No such file or directory' }],
+      failures: [
+        { reason: 'copy_failed', node: 'node-1', exitStatus: 1, output: 'scp: /x: No such file or directory' },
+      ],
     });
     expect(ran[0]).toMatchObject({ executable: 'scp', cwd: '/keys', packages: 'openssh-client' });
     expect(ran[0]?.arguments).toContain('-q');
@@ -102,7 +97,7 @@ describe('copy', () => {
     const { port, ran } = guest(1, 'pipe', `Filesystem 1024-blocks Used\n${blocks}\nFilesystem Inodes\n${files}\n`);
     const copied = await port.copy(target, { ...options('auto'), direction: 'to_node', sources: ['/etc/passwd'] });
     const output = `scp: /x: No such file or directory${reported}`;
-    expect(copied).toEqual(fail({ reason: 'copy_failed', node: 'meta', exitStatus: 1, output }));
+    expect(copied).toEqual(fail({ reason: 'copy_failed', node: 'node-1', exitStatus: 1, output }));
     expect(ran.map(({ executable }) => executable)).toEqual(['scp', 'ssh']);
   });
 

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { lstatSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
@@ -23,9 +24,8 @@ let port = 0;
 beforeEach(async () => {
   directory = temporaryDirectory('paddock-guest-');
   server = createServer((socket) => socket.on('error', () => undefined).end('SSH-2.0-fake\r\n'));
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const address = server.address();
-  port = typeof address === 'object' && address !== null ? address.port : 0;
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  port = server.address().port;
 });
 afterEach(() => {
   server.close();
@@ -59,15 +59,17 @@ function createTestGuest(programs: Programs, terminal = { stdin: false, stdout: 
 
 const target = () => ({ name: 'node-1' as NodeName, uuid, user: 'dba', port });
 
+const awaitReady = (programs: Programs, options = {}, clock = createClock()) =>
+  createTestGuest(programs, undefined, clock).awaitReady(target(), { timeoutMs: 600_000, signal, ...options });
+const closed = output(255, '', 'Connection closed by 127.0.0.1 port 2222');
+const reset = output(255, '', 'Connection reset by 127.0.0.1 port 2222');
+const refusal = 'dba@127.0.0.1: Permission denied (publickey).';
+const denied = output(255, '', refusal);
+
 describe('awaitReady', () => {
   it('retries transient errors until it reads the instance ID', async () => {
-    const { programs, asked } = fakeSsh(
-      output(255, '', 'Connection closed by 127.0.0.1 port 2222'),
-      output(255, '', 'dba@127.0.0.1: Permission denied (publickey).'),
-      output(1, '', 'cat: no such file'),
-      output(0, `${uuid}\n`),
-    );
-    expect(await createTestGuest(programs).awaitReady(target(), { timeoutMs: 20_000, signal })).toEqual(
+    const { programs, asked } = fakeSsh(closed, denied, output(1, '', 'cat: no such file'), output(0, `${uuid}\n`));
+    expect(await awaitReady(programs, { timeoutMs: 20_000 })).toEqual(
       ok({
         info: {
           instanceId: uuid,
@@ -87,13 +89,12 @@ describe('awaitReady', () => {
     ['another instance id', output(0, '1b9c1c7e-1111-4222-8333-444455556666\n')],
   ])('immediately treats %s as a different guest', async (_what, answer) => {
     const { programs, asked } = fakeSsh(answer);
-    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 20_000, signal });
+    const ready = await awaitReady(programs, { timeoutMs: 20_000 });
     expect(ready).toMatchObject({ ok: false, failures: [{ reason: 'guest_identity', node: 'node-1' }] });
     expect(asked).toHaveLength(1);
   });
 
   it('does not probe a guest again while its logins find no server', async () => {
-    const reset = output(255, '', 'Connection reset by 127.0.0.1 port 2222');
     const { programs } = fakeSsh(...Array(40).fill(reset), output(0, `${uuid}\n`));
     let probes = 0;
     server.on('connection', () => {
@@ -108,49 +109,37 @@ describe('awaitReady', () => {
   });
 
   it.each([0, 1])('probes a guest that should be up only after a failed login: %i', async (failedLogins) => {
-    const reset = output(255, '', 'Connection reset by 127.0.0.1 port 2222');
     const { programs } = fakeSsh(...Array(failedLogins).fill(reset), output(0, `${uuid}\n`));
     let isProbed = false;
     server.on('connection', () => (isProbed = true));
-    const ready = await createTestGuest(programs).awaitReady(target(), {
-      timeoutMs: 600_000,
-      signal,
-      runsFromMemory: true,
-    });
+    const ready = await awaitReady(programs, { runsFromMemory: true });
     expect([ready.ok, isProbed]).toEqual([true, failedLogins > 0]);
   });
 
   it('reports the last error on timeout', async () => {
-    const { programs } = fakeSsh(output(255, '', 'dba@127.0.0.1: Permission denied (publickey).'));
-    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 800, signal });
+    const { programs } = fakeSsh(denied);
+    const ready = await awaitReady(programs, { timeoutMs: 800 });
     expect(ready).toMatchObject({
       ok: false,
-      failures: [{ reason: 'guest_not_ready', lastError: 'dba@127.0.0.1: Permission denied (publickey).' }],
+      failures: [{ reason: 'guest_not_ready', lastError: refusal }],
     });
   });
 
   releaseTest('names a refused key although the deadline cuts the last login short', async () => {
     const cutOff = fail(failure('command_failed', { command: { timedOut: true } }));
-    const { programs } = fakeSsh(output(255, '', 'Permission denied (publickey).'), cutOff);
-    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 5000, signal });
+    const { programs } = fakeSsh(denied, cutOff);
+    const ready = await awaitReady(programs, { timeoutMs: 5000 });
     expect(ready).toMatchObject({ failures: [{ lockout: { cause: 'login_key' } }] });
   });
 
-  it('gives up well before the timeout if the login key is always refused', async () => {
-    const { programs } = fakeSsh(
-      output(255, '', 'Connection closed by 127.0.0.1 port 2222'),
-      output(255, '', 'dba@127.0.0.1: Permission denied (publickey).'),
-    );
+  it.each([
+    ['always refused', [closed, denied], 130_000],
+    ['refused between dropped connections', Array(100).fill([denied, closed]).flat(), 140_000],
+  ])('gives up well before the timeout if the login key is %s', async (_, answers, limitMs) => {
     const clock = createManualClock();
-    const ready = await createTestGuest(programs, undefined, clock).awaitReady(target(), {
-      timeoutMs: 600_000,
-      signal,
-    });
-    expect(ready.ok ? null : ready.failures[0]).toMatchObject({
-      reason: 'guest_not_ready',
-      lastError: expect.stringContaining('denied') as string,
-    });
-    expect(clock.monotonicMs()).toBeLessThan(130_000);
+    const ready = await awaitReady(fakeSsh(...answers).programs, {}, clock);
+    expect(ready).toMatchObject({ failures: [{ reason: 'guest_not_ready', lastError: refusal }] });
+    expect(clock.monotonicMs()).toBeLessThan(limitMs);
   });
 
   it.each([
@@ -158,7 +147,7 @@ describe('awaitReady', () => {
     [15_000, 250],
     [90_000, 400],
   ])('after waiting %i ms, retries a login in %i ms', async (elapsedMs, delayMs) => {
-    const { programs } = fakeSsh(output(255, '', 'Connection closed by 127.0.0.1'), output(0, `${uuid}\n`));
+    const { programs } = fakeSsh(closed, output(0, `${uuid}\n`));
     const real = createClock();
     const delays = [];
     let nowMs = 0;
@@ -176,29 +165,17 @@ describe('awaitReady', () => {
   });
 
   it('retries a refused login too slowly to be blocked by sshd', async () => {
-    const { programs, asked } = fakeSsh(output(255, '', 'Permission denied (publickey).'));
+    const { programs, asked } = fakeSsh(denied);
     const clock = createManualClock();
-    await createTestGuest(programs, undefined, clock).awaitReady(target(), { timeoutMs: 60_000, signal });
+    await awaitReady(programs, { timeoutMs: 60_000 }, clock);
     expect(asked.length).toBeGreaterThan(5);
     expect(asked.length * 6000 - clock.monotonicMs()).toBeLessThan(15_000);
-  });
-
-  it('reports a refused key although sshd drops the connections in between', async () => {
-    const pair = [output(255, '', 'Permission denied (publickey).'), output(255, '', 'Connection closed by 127.0.0.1')];
-    const { programs } = fakeSsh(...Array.from({ length: 100 }, () => pair).flat());
-    const clock = createManualClock();
-    const ready = await createTestGuest(programs, undefined, clock).awaitReady(target(), {
-      timeoutMs: 600_000,
-      signal,
-    });
-    expect(ready).toMatchObject({ failures: [{ lastError: 'Permission denied (publickey).' }] });
-    expect(clock.monotonicMs()).toBeLessThan(140_000);
   });
 
   releaseTest('reports that QEMU is gone when nothing listens', async () => {
     server.close();
     const { programs } = fakeSsh();
-    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 60_000, signal });
+    const ready = await awaitReady(programs, { timeoutMs: 60_000 });
     expect(ready).toMatchObject({
       ok: false,
       failures: [{ reason: 'guest_not_ready', lastError: 'nothing is listening on its ssh port, so QEMU has exited' }],
@@ -208,15 +185,12 @@ describe('awaitReady', () => {
   it('reports a missing ssh', async () => {
     const missing = fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
     const { programs } = fakeSsh(missing);
-    expect(await createTestGuest(programs).awaitReady(target(), { timeoutMs: 5000, signal })).toEqual(missing);
+    expect(await awaitReady(programs, { timeoutMs: 5000 })).toEqual(missing);
   });
 
   it('reports an interruption when aborted', async () => {
     const { programs } = fakeSsh();
-    const ready = await createTestGuest(programs).awaitReady(target(), {
-      timeoutMs: 5000,
-      signal: AbortSignal.abort(),
-    });
+    const ready = await awaitReady(programs, { timeoutMs: 5000, signal: AbortSignal.abort() });
     expect(ready).toMatchObject({ ok: false, failures: [{ reason: 'interrupted' }] });
   });
 });

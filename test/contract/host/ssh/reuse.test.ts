@@ -1,7 +1,7 @@
 // A plain file stands in for the control socket, and a local shell for the guest.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { queryPooled, runScriptPooled } from '../../../../src/host/ssh/connections.ts';
 import { fixtureTarget, openScriptFixture } from '../../guest-scripts/script-fixture.ts';
 
@@ -9,7 +9,6 @@ const { signal } = new AbortController();
 
 function openPool(onReuse) {
   const fixture = openScriptFixture();
-  onTestFinished(fixture.close);
   fixture.program(
     'ssh',
     `for word; do

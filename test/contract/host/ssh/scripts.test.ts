@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { runGuestScript } from '../../../../src/host/ssh/exec.ts';
@@ -19,13 +19,6 @@ beforeEach(() => {
   bench = openScriptFixture();
   directory = bench.folder;
 });
-afterEach(() => {
-  bench.close();
-});
-
-function program(name: string, body: string): void {
-  bench.program(name, body);
-}
 
 function run(script: string, changes: Partial<ScriptRequest> = {}): Promise<Result<ScriptResult>> {
   bench.script(script);
@@ -55,7 +48,7 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
     ['the input', 's/input/imput/', 'the script was corrupted in transfer'],
     ['the end', '$d', 'the script was corrupted in transfer'],
   ])('does not run when %s is corrupted in transit', async (_what, edit, detail) => {
-    program('ssh', `for last in "$@"; do :; done\nsed '${edit}' | sh -c "$last"`);
+    bench.program('ssh', `for last in "$@"; do :; done\nsed '${edit}' | sh -c "$last"`);
     expect(await run(`touch ${directory}/ran; exit 0\n`, { stdin: 'input\nlast\n' })).toMatchObject({
       failures: [{ reason: 'guest_script_refused', detail }],
     });
@@ -63,23 +56,23 @@ describe('a script in a guest', needs('Linux and flock', linux), () => {
   });
 
   it('is refused if sudo requires a password', async () => {
-    program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
+    bench.program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
     expect(await run('exit 0\n')).toMatchObject({
       failures: [{ reason: 'guest_script_refused', node: 'node-1', detail: 'sudo: a password is required' }],
     });
   });
 
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
-    program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
+    bench.program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
     const late = await run("sh -c 'sleep 600 & sleep 600'\n", { timeoutMs: 1000 });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
     // The next script waits for the lock, which a surviving child would still hold.
-    program('timeout', 'shift 3; exec "$@"');
+    bench.program('timeout', 'shift 3; exec "$@"');
     expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
   });
 
   releaseTest('is killed on timeout by the timeout of uutils, which signals only its own process group', async () => {
-    program(
+    bench.program(
       'timeout',
       `exec python3 -c '
 import os, signal, subprocess, sys
@@ -99,7 +92,7 @@ except subprocess.TimeoutExpired:
   });
 
   it('has an unknown outcome when the connection breaks', async () => {
-    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | sed "/paddock: end/d"; exit 255');
+    bench.program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | sed "/paddock: end/d"; exit 255');
     expect(await run('echo done\n')).toMatchObject({
       failures: [{ reason: 'guest_script_cut_off', connectionLost: true }],
     });
@@ -117,12 +110,12 @@ except subprocess.TimeoutExpired:
     ['Host key verification failed.', 'guest_identity'],
     ['ssh: connect to host 127.0.0.1 port 1: Connection refused', 'guest_not_ready'],
   ])('reports an ssh connection failure: %s', async (output, reason) => {
-    program('ssh', `echo '${output}' >&2; exit 255`);
+    bench.program('ssh', `echo '${output}' >&2; exit 255`);
     expect(await run('exit 0\n')).toMatchObject({ failures: [{ reason }] });
   });
 
   it('does not report a wait if the guest refused immediately', async () => {
-    program('ssh', "echo 'Connection closed by 127.0.0.1 port 1' >&2; exit 255");
+    bench.program('ssh', "echo 'Connection closed by 127.0.0.1 port 1' >&2; exit 255");
     const refused = await run('exit 0\n');
     expect(refused.ok ? [] : refused.failures.map((each) => describeFailure(each).message)).toEqual([
       expect.stringMatching(/^node node-1: the guest's SSH port is closed\. /u),

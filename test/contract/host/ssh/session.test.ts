@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { tryNewLogin } from '../../../../src/host/ssh/new-login.ts';
 import { checkAndRunScript, waitForGuest } from '../../../../src/host/ssh/readiness.ts';
@@ -20,9 +20,6 @@ let bench: ScriptFixture;
 beforeEach(() => {
   bench = openScriptFixture();
   isInstance(fixtureTarget.uuid);
-});
-afterEach(() => {
-  bench.close();
 });
 
 function isInstance(id: string): void {

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { startupMarkerLine } from '../../../../src/core/guest/startup-files.ts';
 import { dropUntil } from '../../../../src/host/ssh/markers.ts';
@@ -38,7 +38,6 @@ beforeEach(() => {
   const programs = { run: (each) => real.run(redirect(each)), relay: (each) => real.relay(redirect(each)) };
   guest = createGuest({ ...fixture.world, programs });
 });
-afterEach(() => fixture.close());
 
 const copy = (options) => guest.copy(target, { direction: 'to_node', progress: 'never', signal, ...options });
 

@@ -184,39 +184,21 @@ describe('truncateLogs', () => {
     expect(readFileSync(join(path, 'nodes/meta-00000000/qemu.log'), 'utf8')).toBe('short');
   });
 
-  it('does not follow a link', async () => {
-    const path = temporaryHome();
-    write(join(path, 'big'), 'b'.repeat(9 * mebibyte));
-    mkdirSync(join(path, 'nodes/meta-00000000'), { recursive: true });
-    symlinkSync(join(path, 'big'), join(path, 'nodes/meta-00000000/serial.log'));
-    expect(await home(path).truncateLogs(['nodes/meta-00000000'])).toMatchObject({
-      ok: false,
-      failures: [{ reason: 'foreign_file', kind: 'symlink' }],
-    });
-    expect(statSync(join(path, 'big')).size).toBe(9 * mebibyte);
-  });
-
-  it.each(['nodes', 'nodes/meta-00000000'])('does not follow %s when it is a link', async (linked) => {
-    const [path, other] = [temporaryHome(), temporaryHome()];
-    const log = join(other, linked === 'nodes' ? 'meta-00000000/serial.log' : 'serial.log');
-    write(log, 'b'.repeat(9 * mebibyte));
-    mkdirSync(dirname(join(path, linked)), { recursive: true });
-    symlinkSync(other, join(path, linked));
-    expect(await home(path).truncateLogs(['nodes/meta-00000000'])).toMatchObject({
-      ok: false,
-      failures: [{ reason: 'foreign_file', path: join(path, linked), kind: 'symlink' }],
-    });
-    expect(statSync(log).size).toBe(9 * mebibyte);
-  });
-
-  it('skips a hard-linked log', async () => {
-    const path = temporaryHome();
-    const log = join(path, 'nodes/meta-00000000/serial.log');
-    write(log, 'b'.repeat(9 * mebibyte));
-    linkSync(log, join(path, 'kept'));
-    expect((await home(path).truncateLogs(['nodes/meta-00000000'])).ok).toBe(false);
-    expect(statSync(log).size).toBe(9 * mebibyte);
-  });
+  it.each(['nodes', 'nodes/meta-00000000', 'nodes/meta-00000000/serial.log'])(
+    'follows no link at %s, and skips a log with a hard link',
+    async (linked) => {
+      const [path, other] = [temporaryHome(), temporaryHome()];
+      const log = join(other, 'nodes/meta-00000000/serial.log');
+      write(log, 'b'.repeat(9 * mebibyte));
+      mkdirSync(dirname(join(path, linked)), { recursive: true });
+      symlinkSync(join(other, linked), join(path, linked));
+      const failures = [{ reason: 'foreign_file', path: join(path, linked), kind: 'symlink' }];
+      expect(await home(path).truncateLogs(['nodes/meta-00000000'])).toMatchObject({ ok: false, failures });
+      linkSync(log, join(other, 'hard link'));
+      expect((await home(other).truncateLogs(['nodes/meta-00000000'])).ok).toBe(false);
+      expect(statSync(log).size).toBe(9 * mebibyte);
+    },
+  );
 
   it('checks only recorded directories and silently skips the rest', async () => {
     const path = temporaryHome();

@@ -3,24 +3,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { nodeFileFormat } from '../../../../src/core/migrations/files.ts';
-import type { ActionKind, ActionOf } from '../../../../src/core/plan/actions.ts';
 import { labPaths } from '../../../../src/core/state/paths.ts';
-import type { Running } from '../../../../src/core/state/permits.ts';
 import { createLayout } from '../../../../src/host/state/layout.ts';
 import { createNodeFiles } from '../../../../src/host/state/node-files.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { testUuid } from '../../../fakes/model-document.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
-
-const stillOwned = () => Promise.resolve({ ok: true, value: undefined });
-
-/** Builds a `Running` value in place of the engine. The file operations do not check its origin. */
-function running<K extends ActionKind>(kind: K): Running<ActionOf<K>> {
-  const action: unknown = { kind, node: 'meta' as NodeName & string, uuid: testUuid(1), stillOwned };
-  return action as Running<ActionOf<K>>;
-}
+import { runningStep } from '../../backends/hypervisor/fixture.ts';
 
 function open() {
   const home = temporaryHome();
@@ -36,15 +26,17 @@ function open() {
   return { home, layout: layout.value, files, folder: join(home, 'nodes/meta-00000000') };
 }
 
+const running = (kind) => runningStep({ kind });
+const writeRecord = (files, folder, text) => files.writeNodeRecord(running('write_node_record'), folder, text);
 const done = { ok: true, value: undefined };
 
 describe('the record of a node', () => {
   it('is written privately and idempotently', async () => {
     const { files, folder, home } = open();
     const before = process.umask(0);
-    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}')).toEqual(done);
+    expect(await writeRecord(files, folder, '{"a":1}')).toEqual(done);
     process.umask(before);
-    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}')).toEqual(done);
+    expect(await writeRecord(files, folder, '{"a":1}')).toEqual(done);
     expect(readFileSync(join(folder, 'node.json'), 'utf8')).toBe('{"a":1}');
     expect([statSync(folder).mode & 0o777, statSync(join(folder, 'node.json')).mode & 0o777]).toEqual([0o700, 0o600]);
     expect(existsSync(join(home, 'disks'))).toBe(true);
@@ -52,8 +44,7 @@ describe('the record of a node', () => {
 
   it('is recognized and kept in the format of an earlier release', async () => {
     const { files, folder } = open();
-    const write = (format, name) =>
-      files.writeNodeRecord(running('write_node_record'), folder, JSON.stringify({ format, name }));
+    const write = (format, name) => writeRecord(files, folder, JSON.stringify({ format, name }));
     await write(1, 'meta');
     expect(await write(nodeFileFormat.current, 'meta')).toEqual(done);
     expect(await write(nodeFileFormat.current, 'db')).toMatchObject({ failures: [{ reason: 'foreign_file' }] });
@@ -62,13 +53,13 @@ describe('the record of a node', () => {
 
   it('is refused if it belongs to another node or is a symlink', async () => {
     const { files, folder, home } = open();
-    await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}');
-    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":2}')).toMatchObject({
+    await writeRecord(files, folder, '{"a":1}');
+    expect(await writeRecord(files, folder, '{"a":2}')).toMatchObject({
       ok: false,
       failures: [{ reason: 'foreign_file' }],
     });
     symlinkSync('/tmp', join(home, 'nodes/linked'));
-    expect(await files.writeNodeRecord(running('write_node_record'), join(home, 'nodes/linked'), '{}')).toMatchObject({
+    expect(await writeRecord(files, join(home, 'nodes/linked'), '{}')).toMatchObject({
       ok: false,
       failures: [{ reason: 'foreign_file', kind: 'symlink' }],
     });
@@ -107,7 +98,7 @@ describe('the host key', () => {
 describe('seed volumes', () => {
   it('replace an earlier seed file but not a symlink or directory', async () => {
     const { files, folder } = open();
-    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    await writeRecord(files, folder, '{}');
     const seed = join(folder, 'seed.img');
     await files.writeSeed(running('write_seed'), seed, Uint8Array.of(1, 2));
     expect(await files.writeSeed(running('write_seed'), seed, Uint8Array.of(3))).toEqual(done);
@@ -122,7 +113,7 @@ describe('seed volumes', () => {
 
   it('recover from a temporary file left by a crash', async () => {
     const { files, folder } = open();
-    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    await writeRecord(files, folder, '{}');
     writeFileSync(join(folder, 'seed.img.new'), 'half');
     expect(await files.writeSeed(running('write_seed'), join(folder, 'seed.img'), Uint8Array.of(4))).toEqual(done);
     expect(readdirSync(folder).sort()).toEqual(['node.json', 'seed.img']);
@@ -167,7 +158,7 @@ describe('removal', () => {
 
   it('of a node directory deletes the known files and the directory', async () => {
     const { files, folder } = open();
-    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    await writeRecord(files, folder, '{}');
     for (const name of ['serial.log', 'qemu.log', 'seed.img.new']) writeFileSync(join(folder, name), 'x');
     expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toEqual(done);
     expect(existsSync(folder)).toBe(false);
@@ -178,7 +169,7 @@ describe('removal', () => {
     'of a node directory is blocked by %s and deletes nothing',
     async (name) => {
       const { files, folder } = open();
-      await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+      await writeRecord(files, folder, '{}');
       writeFileSync(join(folder, name), 'mine');
       expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toEqual({
         ok: false,
@@ -190,7 +181,7 @@ describe('removal', () => {
 
   it('of a node directory is blocked by a symlink with a known name', async () => {
     const { files, folder } = open();
-    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    await writeRecord(files, folder, '{}');
     symlinkSync('/etc/hostname', join(folder, 'serial.log'));
     expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toMatchObject({
       ok: false,

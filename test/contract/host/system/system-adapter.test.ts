@@ -1,10 +1,10 @@
-import { spawn, type ChildProcess } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { closeSync, fstatSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import { darwin } from '../../../../src/host/system/darwin.ts';
 import { linux } from '../../../../src/host/system/linux.ts';
@@ -15,35 +15,20 @@ import {
 } from '../../../../src/host/system/process-identity.ts';
 import { useDarwinTools } from '../../../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { until } from '../../../lab/until.ts';
 
 useDarwinTools();
-
-const children: ChildProcess[] = [];
 
 /** `spawn` can return before the kernel publishes the new program's arguments, so this waits for them or for an exit. */
 async function start(command: string, args: readonly string[]): Promise<number> {
   const child = spawn(command, args, { stdio: 'ignore' });
-  children.push(child);
+  onTestFinished(() => void child.kill('SIGKILL'));
   const { pid } = child;
-  if (pid === undefined) throw new Error(`${command} did not start`);
-  await until(
-    () => linux.createProcesses().inspect(pid),
-    (seen) => seen.kind !== 'present' || seen.argv[0] === command,
-  );
+  await until(`${command} to start`, () => {
+    const seen = linux.createProcesses().inspect(pid);
+    return seen.kind !== 'present' || seen.argv[0] === command;
+  });
   return pid;
-}
-
-afterEach(() => {
-  for (const child of children.splice(0)) child.kill('SIGKILL');
-});
-
-async function until<T>(look: () => T, holds: (value: T) => boolean): Promise<T> {
-  for (let tries = 0; tries < 6000; tries += 1) {
-    const value = look();
-    if (holds(value)) return value;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error('timed out waiting for the condition');
 }
 
 describe.each([
@@ -71,14 +56,7 @@ describe.each([
 
     it('detects an exited process', async () => {
       const pid = await start('true', []);
-      expect(
-        (
-          await until(
-            () => createProcesses().inspect(pid),
-            (seen) => seen.kind !== 'present',
-          )
-        ).kind,
-      ).toMatch(/absent|zombie/);
+      await expect.poll(() => createProcesses().inspect(pid).kind).toMatch(/absent|zombie/);
     });
 
     it('detects an unreaped zombie', async () => {
@@ -86,19 +64,13 @@ describe.each([
       const seconds = `1000.${process.pid}`;
       const pid = await start('sh', ['-c', `sleep "${seconds}" & kill -STOP $$; wait`]);
       const processes = createProcesses();
-      const [child] = await until(
-        () => processes.findByArguments(['sleep', seconds]),
-        (found) => found.length === 1,
-      );
-      expect(pid).not.toBe(child?.identity.pid);
+      await expect.poll(() => processes.findByArguments(['sleep', seconds])).toHaveLength(1);
+      const [{ identity }] = processes.findByArguments(['sleep', seconds]);
+      expect(identity.pid).not.toBe(pid);
       await expect.poll(() => readFileSync(`/proc/${pid}/stat`, 'utf8')).toContain(') T ');
-      process.kill(child.identity.pid);
-      const seen = await until(
-        () => processes.inspect(child?.identity.pid ?? 0),
-        (each) => each.kind !== 'present',
-      );
-      expect(seen).toEqual({ kind: 'zombie' });
-      expect(processes.checkLiveness(child?.identity ?? processes.self())).toBe('gone');
+      process.kill(identity.pid);
+      await expect.poll(() => processes.inspect(identity.pid)).toEqual({ kind: 'zombie' });
+      expect(processes.checkLiveness(identity)).toBe('gone');
     });
   });
 

@@ -1,6 +1,7 @@
 // The mini recipe against stand-ins for the package layouts of releases other than the host's.
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { checkout } from '../../../lab/checkout.ts';
@@ -43,4 +44,13 @@ it.each([
 it.each(['x/kernel/boot/vmlinuz-7', 'modules/vmlinuz'])('finds the kernel at %s', (kernel) => {
   const files = [kernel, 'x/kernel/usr/share/doc/copyright', 'modules/modules.order'];
   expect(runInRecipe('tree=./modules; find_kernel', files)).toBe(`./${kernel}`);
+});
+
+it.each(['SHA256', 'SHA512'])('the mini recipe recognizes a cached file by its %s', (algorithm) => {
+  const script = join(checkout, 'qemu/images/mini/lib/packages.sh');
+  const status = (bytes) => {
+    const checksum = `${algorithm}:${createHash(algorithm).update(bytes).digest('hex')}`;
+    return spawnSync('sh', ['-c', '. "$0"; has_checksum "$0" "$1"', script, checksum]).status;
+  };
+  expect([status(readFileSync(script)), status('other')]).toEqual([0, 1]);
 });

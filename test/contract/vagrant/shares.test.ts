@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import * as compose from '../../../src/api/compose.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { convert } from './convert.ts';
+import { convert, vagrantfile } from './convert.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -29,4 +29,15 @@ it.each([
   vi.spyOn(compose, 'probeShareServer').mockResolvedValue({ ok: false, failures: [] });
   const { vars, differences } = await convert(`config.vm.box = "ubuntu/jammy64"; ${body}`);
   expect([vars.node_admin_uid, differences]).toEqual([uid, []]);
+});
+
+it.each([
+  ['rockylinux/9', [{ copy: './', to: '/vagrant' }], ['synced_folder /vagrant:0']],
+  ['almalinux/9', [{ copy: './', to: '/vagrant' }], ['synced_folder /vagrant:0']],
+  ['debian/bookworm64', [], []],
+])('on macOS, /vagrant of %s is a copy only if the image lacks 9p', async (box, expected, expectedDifferences) => {
+  vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
+  const { vars, steps, differences } = await convert('', { Vagrantfile: vagrantfile('', box) });
+  expect([steps, differences]).toMatchObject([expected, expectedDifferences]);
+  expect('vm_shares' in vars).toBe(expected.length === 0);
 });
