@@ -218,7 +218,7 @@ releaseTest(
   },
 );
 
-test('a damaged record stops every command', async () => {
+releaseTest('a damaged record stops every command', async () => {
   const record = join(hosts.homes.client, '.paddock-labs/my-project/remote.json');
   const text = readFileSync(record, 'utf8');
   hosts.write(record, text.slice(0, 20));

@@ -119,10 +119,12 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     expect(guest.configure(nics)).toEqual([]);
   });
 
-  it.each([
-    ['the inventory NIC', ['private0', '-'], macs[0]],
-    ['another NIC', ['-', 'private0'], '01:00:00:00:00:00'],
-  ])("keeps cloud-init's address off other NICs if %s is named private0", (_, [first, second], macaddress) => {
+  it.each(
+    firstRows(1, [
+      ['the inventory NIC', ['private0', '-'], macs[0]],
+      ['another NIC', ['-', 'private0'], '01:00:00:00:00:00'],
+    ]),
+  )("keeps cloud-init's address off other NICs if %s is named private0", (_, [first, second], macaddress) => {
     const guest = openGuest('netplan');
     guest.configure([`${macs[0]} ${first} 10.10.10.10/24`, `${macs[1]} ${second} 192.168.1.1/28`]);
     expect(guest.ethernets()).toMatchObject({
@@ -245,29 +247,31 @@ describe.skipIf(process.platform !== 'linux')('the name of the management NIC', 
     expect(guest.macOf('eth0')).toBe(managementMac);
   });
 
-  it.each([
-    {
-      manager: 'systemd-networkd',
-      file: 'etc/systemd/network/10-cloud-init-eth0.network',
-      before: `[Match]\nMACAddress=${managementMac}\nName=eth0\n`,
-      after: `[Match]\nMACAddress=${managementMac}\nDriver=virtio_net\n`,
-      order: ['networkctl reload', rename, 'networkctl reload'],
-    },
-    {
-      manager: 'NetworkManager',
-      file: 'etc/sysconfig/network-scripts/ifcfg-eth0',
-      before: `# Created by cloud-init\nDEVICE=eth0\nHWADDR=${managementMac}\n`,
-      after: `# Created by cloud-init\nHWADDR=${managementMac}\n`,
-      order: ['nmcli connection reload', rename, 'nmcli connection reload'],
-    },
-    {
-      manager: 'networking.service',
-      file: 'etc/network/interfaces.d/50-cloud-init',
-      before: 'auto eth0\niface eth0 inet dhcp\n',
-      after: `auto mac/${managementMac}/1=eth0\niface eth0 inet dhcp\n`,
-      order: ['systemctl stop networking.service', rename, 'systemctl start networking.service'],
-    },
-  ])('no longer selects the configuration of $manager', ({ manager, file, before, after, order }) => {
+  it.each(
+    firstRows(1, [
+      {
+        manager: 'systemd-networkd',
+        file: 'etc/systemd/network/10-cloud-init-eth0.network',
+        before: `[Match]\nMACAddress=${managementMac}\nName=eth0\n`,
+        after: `[Match]\nMACAddress=${managementMac}\nDriver=virtio_net\n`,
+        order: ['networkctl reload', rename, 'networkctl reload'],
+      },
+      {
+        manager: 'NetworkManager',
+        file: 'etc/sysconfig/network-scripts/ifcfg-eth0',
+        before: `# Created by cloud-init\nDEVICE=eth0\nHWADDR=${managementMac}\n`,
+        after: `# Created by cloud-init\nHWADDR=${managementMac}\n`,
+        order: ['nmcli connection reload', rename, 'nmcli connection reload'],
+      },
+      {
+        manager: 'networking.service',
+        file: 'etc/network/interfaces.d/50-cloud-init',
+        before: 'auto eth0\niface eth0 inet dhcp\n',
+        after: `auto mac/${managementMac}/1=eth0\niface eth0 inet dhcp\n`,
+        order: ['systemctl stop networking.service', rename, 'systemctl start networking.service'],
+      },
+    ]),
+  )('no longer selects the configuration of $manager', ({ manager, file, before, after, order }) => {
     const guest = openGuest(manager);
     guest.write(file, before);
     expect(guest.configure(takeName).filter((call) => order.includes(call))).toEqual(order);

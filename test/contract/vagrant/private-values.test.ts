@@ -122,7 +122,7 @@ test.each(firstRows(1, ['-p#{v}', '#{v.shellescape}']))(
   },
 );
 
-test('a playbook reads a private extra variable from its environment', async () => {
+releaseTest('a playbook reads a private extra variable from its environment', async () => {
   const { steps } = await convertWith('ENV["GIVEN"]', ansible('extra_vars: { token: v, size: 2 }'));
   expect(steps).toMatchObject([
     { extra_vars: { token: "{{ lookup('env', 'GIVEN') }}", size: 2 }, env: { GIVEN: { from_env: 'GIVEN' } } },

@@ -223,7 +223,7 @@ describe('the image store', needs('qemu-img', present), () => {
     expect(forced).toEqual(['changed']);
   });
 
-  it('builds one image per architecture, and names a foreign architecture in its advice', async () => {
+  releaseTest('builds one image per architecture, and names a foreign architecture in its advice', async () => {
     const description = { summary: 'x', boot: 'both', architectures: ['amd64', 'arm64'] };
     writeFileSync(join(directory, 'recipes/tiny/recipe.json'), JSON.stringify(description));
     recipe('case $3 in amd64) size=8M ;; arm64) size=9M ;; esac; qemu-img create -q -f qcow2 "$1" $size');
@@ -295,7 +295,7 @@ describe('the image store', needs('qemu-img', present), () => {
     expect(reasonsOf(await store.resolve('local-one', 'amd64'))).toEqual([]);
   });
 
-  it('lists an image as damaged and rebuilds it', async () => {
+  releaseTest('lists an image as damaged and rebuilds it', async () => {
     const image = valueOf(await building());
     damage(image);
     const problems = async () => valueOf(await store.list()).images.map((each) => each.problem);

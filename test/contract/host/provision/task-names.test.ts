@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { local, watchFiles } from '../../../lab/provision/local-tasks.ts';
+import { releaseTest } from '../../../setup/tiers.ts';
 import { openComputer, say, versions } from './rehearsal.ts';
 
 const inNode = { raw: 'test -n "$ROUTE"' };
@@ -73,38 +74,41 @@ test('only the listed tasks, roles and plays run here, and a local play stays in
   ]);
 });
 
-test('with a generated inventory, local tasks run and are counted, and connections stay in the lab', async () => {
-  const { project, run, write } = openComputer();
-  const refused = (task) => [
-    { ...task, register: 'outcome', ignore_unreachable: true, ignore_errors: true },
-    { assert: { that: '"paddock: " in outcome | string' } },
-  ];
-  const tasks = [
-    here('Counted'),
-    local(say('{{ hostvars.a.ansible_ssh_host }} {{ primary }}')),
-    { ...inNode, connection: 'local' },
-    ...refused({ ...inNode, delegate_to: '127.0.0.3' }),
-    ...refused({ ...inNode, vars: { ansible_connection: 'libssh' } }),
-    ...refused({ name: 'Sent', 'ansible.posix.synchronize': { src: 'hosts', dest: '127.0.0.3:/dev/null' } }),
-    { set_fact: { color: 'red', cacheable: true } },
-    { meta: 'refresh_inventory' },
-    { set_fact: { ansible_connection: 'local' } },
-    inNode,
-  ];
-  write(tasks, {
-    'ansible.cfg': '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts',
-    'live/hosts': 'a paddock_private_interface=eth1',
-    'live/group_vars/all.yml': { primary: '127.0.0.2' },
-    'host_vars/a.yml': { ansible_ssh_host: '127.0.0.2' },
-    'connection_plugins/libssh.py':
-      'from ansible.plugins.connection import local\nclass Connection(local.Connection):\n    transport = "libssh"\n',
-  });
-  const changes = watchFiles(project);
-  const { exitCode, output, said, reported } = await run(undefined, {
-    inventories: ['live'],
-    args: ['-e', 'ansible_connection=ssh'],
-  });
-  expect(changes()).toEqual([]);
-  expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['10.10.10.10 10.10.10.10'] });
-  expect([reported('local').map(({ task }) => task), reported('skipped')]).toEqual([['Counted', 'Sent'], []]);
-});
+releaseTest(
+  'with a generated inventory, local tasks run and are counted, and connections stay in the lab',
+  async () => {
+    const { project, run, write } = openComputer();
+    const refused = (task) => [
+      { ...task, register: 'outcome', ignore_unreachable: true, ignore_errors: true },
+      { assert: { that: '"paddock: " in outcome | string' } },
+    ];
+    const tasks = [
+      here('Counted'),
+      local(say('{{ hostvars.a.ansible_ssh_host }} {{ primary }}')),
+      { ...inNode, connection: 'local' },
+      ...refused({ ...inNode, delegate_to: '127.0.0.3' }),
+      ...refused({ ...inNode, vars: { ansible_connection: 'libssh' } }),
+      ...refused({ name: 'Sent', 'ansible.posix.synchronize': { src: 'hosts', dest: '127.0.0.3:/dev/null' } }),
+      { set_fact: { color: 'red', cacheable: true } },
+      { meta: 'refresh_inventory' },
+      { set_fact: { ansible_connection: 'local' } },
+      inNode,
+    ];
+    write(tasks, {
+      'ansible.cfg': '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts',
+      'live/hosts': 'a paddock_private_interface=eth1',
+      'live/group_vars/all.yml': { primary: '127.0.0.2' },
+      'host_vars/a.yml': { ansible_ssh_host: '127.0.0.2' },
+      'connection_plugins/libssh.py':
+        'from ansible.plugins.connection import local\nclass Connection(local.Connection):\n    transport = "libssh"\n',
+    });
+    const changes = watchFiles(project);
+    const { exitCode, output, said, reported } = await run(undefined, {
+      inventories: ['live'],
+      args: ['-e', 'ansible_connection=ssh'],
+    });
+    expect(changes()).toEqual([]);
+    expect({ exitCode, said }, output).toEqual({ exitCode: 0, said: ['10.10.10.10 10.10.10.10'] });
+    expect([reported('local').map(({ task }) => task), reported('skipped')]).toEqual([['Counted', 'Sent'], []]);
+  },
+);

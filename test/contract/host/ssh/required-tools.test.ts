@@ -1,5 +1,5 @@
 import { chmodSync, writeFileSync } from 'node:fs';
-import os, { tmpdir } from 'node:os';
+import os from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checkGuestTools } from '../../../../src/host/ssh/exec.ts';

@@ -17,7 +17,7 @@ import { createGuest } from '../../../../src/host/ssh/guest.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createPrograms, isInstalled } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { firstRows, sampleRows } from '../../../setup/tiers.ts';
+import { firstRows, releaseTest, sampleRows } from '../../../setup/tiers.ts';
 import { fixtureTarget, shippedScripts } from '../../guest-scripts/script-fixture.ts';
 
 const { signal } = new AbortController();
@@ -227,7 +227,7 @@ test('the longest launcher fits in a command line', async () => {
   expect(line.length).toBeLessThan(safeCommandBytes);
 });
 
-test('concurrent first commands all run', async () => {
+releaseTest('concurrent first commands all run', async () => {
   const { exec, store } = openGuest();
   const numbers = ['1', '2', '3', '4', '5', '6'];
   expect(await Promise.all(numbers.map((each) => exec(['cat'], {}, each)))).toEqual(numbers.map((n) => `${n}[0]`));
