@@ -26,7 +26,6 @@ function run(call) {
 describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`', () => {
   beforeEach(() => {
     const files = {
-      'etc/passwd': `dba:x:${ids}::${root}/home:/bin/sh\n`,
       'etc/group': 'dba:x:1000:\n',
       'etc/machine-id': 'old\n',
       'etc/hosts': '127.0.0.1 localhost\n# paddock begin\n10.10.10.10 meta\n# paddock end\n',
@@ -40,6 +39,7 @@ describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`
       'var/lib/cloud/instances/new/user-data.txt': 'private\n',
     };
     root = fileTree(files);
+    appendFileSync(join(root, 'etc/passwd'), `dba:x:${ids}::${root}/home:/bin/sh\n`);
   });
 
   it('is left alone under the same instance ID, as in a clone', () => {
