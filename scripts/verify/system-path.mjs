@@ -1,4 +1,4 @@
-// The PATH of the default tier. It hides programs that only this machine has, so that no test can depend on them.
+// The PATH of the quick tier. It hides programs that only this machine has, so that no test can depend on them.
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';

@@ -97,14 +97,10 @@ export const releaseOnly = [
   'contract/engine/destroy-unresponsive',
   // sequence/random, sequence/selection and unit/engine/commands/checkpoints
   'contract/engine/cached-shares',
-  'sequence/added-disks',
   'sequence/checkpoints',
   'sequence/faults',
   'sequence/image-override',
-  'sequence/raw-disks',
-  'sequence/rebuilds',
   'sequence/regressions',
-  'sequence/removed-disks',
   'sequence/reports',
   // crash/every-point and crash/every-command/recreate
   'unit/engine/recovery/interrupted-resize',

@@ -84,7 +84,7 @@ afterAll(() => {
   process.stderr.write(
     `${injected} commits had an injected fault (seed ${seed}); disk-full errors were ${isMounted ? 'real' : 'simulated, because mounting needs root'}\n`,
   );
-  if (isMounted) spawnSync('umount', [mountPoint]);
+  if (isMounted) spawnSync('umount', ['--lazy', mountPoint]);
   rmSync(mountPoint, { recursive: true, force: true });
 });
 

@@ -8,7 +8,7 @@ import { toStored } from '../../src/core/state/stored-format.ts';
 import type { ArchiveOptions, SaveManifestOptions, ArchivedOperations, StateStore } from '../../src/ports/state.ts';
 import { isRelease } from '../setup/sampling.ts';
 
-/** Validation takes a third of a model test's time, so the default tier samples the commits within an operation. */
+/** Validation takes a third of a model test's time, so the quick tier samples the commits within an operation. */
 const validationStride = !isRelease ? 9 : 1;
 
 export interface MemoryStore extends StateStore {

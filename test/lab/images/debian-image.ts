@@ -1,14 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
-import { isRelease } from '../../setup/sampling.ts';
 import { buildCommand } from '../build-command.ts';
 import { checkout, program } from '../checkout.ts';
 import { imageCache } from './mini-image.ts';
-
-/** The reason to skip the Debian tests, or null. Each takes minutes under TCG. */
-export const debianSkipReason: string | null = !isRelease
-  ? 'a full Debian takes minutes; npm run verify -- PATH runs it'
-  : null;
 
 /** Builds the command and the debian image where they are missing or stale, and returns the image cache. */
 export function prepareDebianImage(): string {

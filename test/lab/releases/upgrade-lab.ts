@@ -19,9 +19,6 @@ interface UpgradeOptions
   readonly directory?: string;
 }
 
-/** Matches an open node whose VM a release before 0.11 has started, if it has no other warning. */
-export const unfilteredNode = { warningDetails: [{ reason: 'host_unfiltered' }] };
-
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
 export function openUpgradeLab(version: Version, manifest: string, upgradeOptions: UpgradeOptions = {}) {
   const { under = [], env = {}, directory = '.', ...options } = upgradeOptions;

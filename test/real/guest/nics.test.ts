@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { nicManifest } from '../../lab/network/nic-scenario.ts';
+import { nicManifest } from '../../lab/network/nic-manifest.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 

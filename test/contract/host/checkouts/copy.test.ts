@@ -71,7 +71,7 @@ git for-each-ref --format='%(objectname) %(refname) %(symref)'; git rev-list --a
 const workingFiles = (tree) => Object.entries(filesOf(tree)).filter(([name]) => !/(?:^|\/)\.git(?:\/|$)/u.test(name));
 
 async function expectEqualCopy(kind: string, script: string, inner: readonly string[]): Promise<void> {
-  for (let round = 0; round < byTier({ quick: 1, release: 1, full: 4 }); round += 1) {
+  for (let round = 0; round < byTier({ quick: 1, release: 2 }); round += 1) {
     const host = openCheckout(script);
     const trees = ['.', ...inner];
     const firstSeed = seed * 1000 + round * 100 + kind.length;
