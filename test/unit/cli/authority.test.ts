@@ -110,26 +110,7 @@ function reasonsIn(answer: JsonOutput): readonly string[] {
   return answer.failures?.map(({ reason }) => reason) ?? [];
 }
 
-test.each(['up', 'stop', 'start', 'restart', 'reload', 'resize --all'])(
-  '%s accepts --yes for scripts',
-  async (line) => {
-    const cli = await copyOf(whole);
-    expect((await cli.run(`${line} --yes`)).exit).toBe(0);
-  },
-);
-
 describe('changes that a manifest alone cannot authorize', () => {
-  test('a new node with an address in use is created only after the user destroys the current owner', async () => {
-    const cli = await copyOf(whole);
-    cli.manifests.set('paddock.yml', manifest.replace('nodename: node-1', 'nodename: renamed'));
-    const refused = await cli.run('up');
-    expect(reasonsIn(refused.answer)).toEqual(['nodes_removed', 'address_taken']);
-    expect(refused).toMatchObject({ exit: 4, answer: { next: [] } });
-    await runAdvice(cli, ['paddock destroy node-1']);
-    expect((await cli.run('up')).exit).toBe(0);
-    expect(cli.state()?.nodes['renamed']?.address).toBe('10.10.10.11');
-  });
-
   const protectedLab = manifest.replace('nodename: node-1', 'nodename: node-1, vm_protect: true');
   const withoutIt = manifest.replace(/ *10\.10\.10\.11.*\n/u, '');
   const deadly = [

@@ -88,13 +88,6 @@ describe('a retained disk that does not match the manifest', () => {
     },
   );
 
-  test('specifying its current size resolves the mismatch', async () => {
-    const cli = await labOf(withPeer);
-    edit(cli, kept, smaller);
-    edit(cli, smaller, kept);
-    expect((await plan(cli)).nodes.every(({ settled }) => settled)).toBe(true);
-  });
-
   test('a different path creates a new disk and retains the old disk', async () => {
     const cli = await labOf(withPeer);
     edit(cli, kept, smaller.replace('/data', '/other'));

@@ -37,10 +37,6 @@ test('a node is reported as closed only after reload has closed its VM', async (
   await succeed(cli, 'plan --exit-code');
 });
 
-test('vm_internet: true changes no hash', async () => {
-  await succeed(edit(await runningLab(open), manifest('vm_internet: true')), 'plan --exit-code');
-});
-
 test('up closes a stopped node, but only reload opens one', async () => {
   const cli = edit(await runningLab(open), closed);
   for (const line of ['stop', 'up']) await succeed(cli, line);

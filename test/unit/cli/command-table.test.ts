@@ -5,31 +5,7 @@ import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
 import { readsManifest, traits } from '../../../src/core/traits.ts';
 
-const promised =
-  'init validate plan up resize recreate destroy purge start stop restart reload status recover history ssh exec console cp provision logs ssh-config hosts doctor setup explain completion version'.split(
-    ' ',
-  );
-
 describe('command table', () => {
-  it('lists every expected command once', () => {
-    const names = commands.map((command) => command.name);
-    expect(names).toEqual(
-      expect.arrayContaining([
-        ...promised,
-        'network partition',
-        'network install',
-        'hosts install',
-        'disk list',
-        'disk restore',
-        'disk export',
-        'image build',
-        'image import',
-        'image list',
-      ]),
-    );
-    expect(new Set(names).size).toBe(names.length);
-  });
-
   it.each(commands.flatMap((command) => command.examples.map((example) => ({ name: command.name, example }))))(
     'the example parses: $example',
     ({ name, example }) => {

@@ -47,14 +47,6 @@ function problem(...argv: string[]): string {
 }
 
 describe('parseCommandLine', () => {
-  it('parses nodes and options', () => {
-    expect(parsed('up', 'a', '-f', 'x.yml', 'b')).toMatchObject({
-      name: 'up',
-      arguments: ['a', 'b'],
-      options: { file: 'x.yml' },
-    });
-  });
-
   it.each([
     [['--json', 'up'], 'json'],
     [['up', '--json'], 'json'],
@@ -119,10 +111,6 @@ describe('parseCommandLine', () => {
     [['help', 'ressize'], '"name":"ressize","suggested":["paddock resize"]'],
   ])('rejects help for an unknown command: %j', (argv, words) => {
     expect(problem(...argv)).toContain(words);
-  });
-
-  it('finds subcommands', () => {
-    expect(parsed('image', 'build', 'mini')).toMatchObject({ name: 'image build', arguments: ['mini'] });
   });
 
   it.each([

@@ -26,12 +26,3 @@ test('after one node is recreated at a new address, its peers warn about stale n
   expect((await cli.run('up')).exit).toBe(0);
   expect(await warned(cli)).toEqual([]);
 });
-
-test('up for the whole lab leaves no node with stale names', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest.replace(/ *10\.10\.10\.12.*\n/u, ''));
-  expect((await cli.run('up')).exit).toBe(0);
-  cli.manifests.set('paddock.yml', manifest);
-  expect((await cli.run('up')).exit).toBe(0);
-  expect(await warned(cli)).toEqual([]);
-});

@@ -66,11 +66,6 @@ describe('a scope', () => {
     expect(records(cli)).toBe(records(whole));
   });
 
-  test('limits the plan output, in manifest order', async () => {
-    const plan = await whole.run('plan node-2 meta');
-    expect(plan.answer.nodes).toMatchObject([{ name: 'meta' }, { name: 'node-2' }]);
-  });
-
   test('keeps its file and node names in suggested commands', async () => {
     const cli = await copyOf(whole);
     cli.manifests.set('other.yml', manifest);

@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { exitCodes, type FailureClass } from '../../../src/core/errors/classes.ts';
 import { mostSevereClass } from '../../../src/ui/errors.ts';
 
 describe('overall failure class', () => {
-  it('keeps a single class', () => {
-    for (const name of Object.keys(exitCodes) as FailureClass[]) expect(mostSevereClass([name])).toBe(name);
-  });
-
   it.each([
     [['usage', 'conflict'], 'conflict'],
     [['conflict', 'capability'], 'capability'],

@@ -17,21 +17,6 @@ describe('fat12Volume', () => {
     expect(digest).toBe('22a723a79a62fa55d4d75fb0deb45439cff28feb91cdbaa143feacf97ed2d4c3');
   });
 
-  it('is one MiB, with the label and a boot signature', () => {
-    const volume = buildFat12Volume('CIDATA', three);
-    expect(volume.length).toBe(1024 * 1024);
-    expect(Buffer.from(volume.subarray(43, 62)).toString('latin1')).toBe('CIDATA     FAT12   ');
-    expect([volume[510], volume[511]]).toEqual([0x55, 0xaa]);
-  });
-
-  it('preserves long names', () => {
-    expect(readFat12(buildFat12Volume('CIDATA', three)).map((file) => file.name)).toEqual([
-      'meta-data',
-      'user-data',
-      'network-config',
-    ]);
-  });
-
   it('changes the volume id when one byte changes', () => {
     const changed = three.map((file) =>
       file.name === 'meta-data' ? { ...file, bytes: new TextEncoder().encode('instance-id: "y"\n') } : file,

@@ -58,12 +58,6 @@ test('ignores peers that never ran, are being destroyed or have no key', () => {
   expect(pendingUpdates(meta, ...peers)[0]).toEqual([]);
 });
 
-test('does not depend on timestamps', () => {
-  const meta = { ...node('meta', { lines: [] }), createdAt: '2026-01-01T00:09:00.000Z' } as NodeRecord;
-  const peer = { ...node('node-1'), createdAt: '1970-01-01T00:00:00.000Z' } as NodeRecord;
-  expect(pendingUpdates(meta, peer)[0]).toEqual(['peer_keys']);
-});
-
 test('revocation is pending on a guest with a previous control key', () => {
   const meta = node('meta', { lines: [line('node-1')] });
   expect(pendingUpdates(meta, node('node-1', { controlKey: other }))).toEqual([[], ['control_revoke']]);

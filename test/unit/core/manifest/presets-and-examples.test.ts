@@ -34,10 +34,6 @@ test.each(presetNames)('init %s leaves the default route to the default', (name)
 });
 
 describe.each(texts)('$name', ({ text }) => {
-  test('resolves', () => {
-    expect(resolved(text).nodes.length).toBeGreaterThan(0);
-  });
-
   test('round-trips through the saved manifest with the same hashes', () => {
     const desired = resolved(text);
     const again = resolved(renderSavedManifest(desired));

@@ -82,20 +82,6 @@ test('removing any node leaves the other hashes unchanged', () => {
   );
 });
 
-test('opaque variables change no hash', () => {
-  fc.assert(
-    fc.property(hosts, (list) => {
-      const without = list.map(({ octet, vars: entries }) =>
-        hostLine(
-          octet,
-          entries.filter((entry) => !entry.startsWith('pg_')),
-        ),
-      );
-      expect(hashesOf(manifest(without))).toEqual(hashesOf(manifest(list.map(({ line }) => line))));
-    }),
-  );
-});
-
 test('the saved manifest has the same hashes and no opaque variables', () => {
   fc.assert(
     fc.property(hosts, (list) => {

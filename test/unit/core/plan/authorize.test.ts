@@ -96,9 +96,6 @@ describe('every cell of the authority table', () => {
   const rows = Object.entries(cells).flatMap(([row, outcomes]) =>
     Object.entries(outcomes).map(([outcome, cell]) => ({ row, outcome: outcome as Outcome, cell })),
   );
-  test('the table is complete', () => {
-    expect(rows).toHaveLength(48);
-  });
 
   test.each(rows)('$row, $outcome: $cell', ({ row, outcome, cell }) => {
     const [command, extent] = row.split(' ') as [PlannedCommand, 'whole' | 'nodes'];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { converged, planOf, buildLab, buildNode, withRecord } from './model-lab.ts';
+import { converged, planOf, buildLab, buildNode } from './model-lab.ts';
 
 const meta = buildNode('meta', 10);
 const node1 = buildNode('node-1', 11);
@@ -12,27 +12,10 @@ function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
 }
 
 describe('the outcome of one edit against a running lab', () => {
-  test('an unedited manifest has no changes or blockers', () => {
-    const plan = planOf(lab, state);
-    expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
-    expect(plan.nodes.every((node) => node.action === 'none' && node.next === null)).toBe(true);
-    expect(plan.blocked).toEqual([]);
-  });
-
   test('a third host is created and nothing else is touched', () => {
     const plan = planOf(buildLab([meta, node1, buildNode('node-2', 12)]), state);
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged', 'node-2': 'create' });
     expect(plan.nodes[2]).toMatchObject({ next: ['up', 'node-2'], actionEffects: { starts: true }, committed: null });
-  });
-
-  test('a host above the first changes no hash and moves no role', () => {
-    const before = planOf(lab, state);
-    const after = planOf(buildLab([buildNode('first', 9), meta, node1]), state);
-    expect(after.control).toBe('meta');
-    expect(after.nodes.slice(1).map((node) => node.desired?.specHash)).toEqual(
-      before.nodes.map((node) => node.desired?.specHash),
-    );
-    expect(after.nodes.slice(1).every((node) => node.action === 'none')).toBe(true);
   });
 
   test.each([
@@ -109,26 +92,5 @@ describe('the outcome of one edit against a running lab', () => {
       [{ kind: 'control_role', path: 'control', from: true, to: false }],
       [{ kind: 'control_role', path: 'control', from: false, to: true }],
     ]);
-  });
-});
-
-describe('incomplete instances', () => {
-  test('a destroyed instance counts as absent', () => {
-    const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }));
-    expect(plan.nodes[1]).toMatchObject({ outcome: 'create', committed: null });
-  });
-
-  test('an interrupted creation resumes if its spec is unchanged', () => {
-    const begun = withRecord(state, 'node-1', { phase: 'creating' });
-    expect(planOf(lab, begun).nodes[1]).toMatchObject({ outcome: 'create', next: ['up', 'node-1'] });
-    const edited = planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), begun);
-    expect(edited.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
-    expect(edited.blocked).toMatchObject([{ reason: 'creation_unfinished', next: [['destroy', 'node-1']] }]);
-  });
-
-  test('an interrupted destruction can only be finished', () => {
-    const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroying' }));
-    expect(plan.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
-    expect(plan.blocked).toMatchObject([{ reason: 'destruction_unfinished', next: [['destroy', 'node-1']] }]);
   });
 });

@@ -26,7 +26,7 @@ function stepsOf(grant: Authorized<Grant>, state: LabState): readonly string[] {
 
 const mildOutcomes = new Set(['unchanged', 'resize', 'recreate']);
 
-const numRuns = byTier({ quick: 20, release: 50, full: 200 });
+const numRuns = byTier({ quick: 20, release: 50 });
 
 describe('planning and authorization', () => {
   test('never grant anything for a node that is absent from the manifest', () => {

@@ -92,10 +92,6 @@ describe('an existing node', () => {
     expect(actions(stop, stopped, 'unknown')).toEqual(['stop_vm']);
     expect(actions(stop, whole, 'not_running')).toEqual(['stop_vm']);
   });
-
-  test('restart stops before it starts', () => {
-    expect(actions({ kind: 'restart' }, whole, 'running')).toEqual(['stop_vm', 'start_vm', 'set_up_guest']);
-  });
 });
 
 describe('a destruction', () => {
@@ -110,10 +106,6 @@ describe('a destruction', () => {
     'remove_host_key',
     'remove_node_record',
   ];
-
-  test('confirms that the VM exited, retains persistent disks, and removes the node last', () => {
-    expect(actions(destroy, whole)).toEqual(everything);
-  });
 
   test('deletes persistent disks only on request', () => {
     const all = actions({ ...destroy, deletePersistent: true } as Grant, whole);

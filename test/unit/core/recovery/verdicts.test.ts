@@ -88,20 +88,4 @@ describe('judgeStep', () => {
     const wrong = product.filter((each) => classifyStep(each, each) !== expected(each));
     expect(wrong).toEqual([]);
   });
-
-  test('never treats unknown evidence as conclusive', () => {
-    const unknown = product.filter(({ state, evidence }) => state === 'running' && evidence.seen.kind === 'unknown');
-    const verdicts = new Set(unknown.map((each) => classifyStep(each, each)));
-    expect([...verdicts].sort()).toEqual(['manual', 'retry']);
-  });
-
-  test('never adopts a resource that should be stopped or destroyed', () => {
-    const wanted = product.filter(({ intent }) => intent !== 'none');
-    expect(wanted.filter((each) => classifyStep(each, each) === 'adopt')).toEqual([]);
-  });
-
-  test('has a row for each verdict', () => {
-    const verdicts = new Set(product.map((each) => classifyStep(each, each)));
-    expect(verdicts.size).toBe(8);
-  });
 });

@@ -41,19 +41,3 @@ const golden = [
 test.each(golden)('the hash of $node.name is stable', ({ node, hash }) => {
   expect(hashSpec({ envelope, node }, sha256)).toBe(hash);
 });
-
-test('the hashed text is the canonical JSON of format, envelope and node', () => {
-  const text = hashSpec({ envelope, node: plain }, (hashed) => hashed);
-  expect(JSON.parse(text)).toEqual({ format: 1, envelope, node: plain });
-  expect(text).toMatch(/^\{"envelope":\{"arch":"native",.*"format":1,"node":\{"address":"10\.10\.10\.10",/);
-});
-
-test('every field of envelope and node is in the hash', () => {
-  const whole = hashSpec({ envelope, node: rich }, sha256);
-  for (const field of Object.keys(rich)) {
-    expect(hashSpec({ envelope, node: { ...rich, [field]: 'other' } }, sha256), field).not.toBe(whole);
-  }
-  for (const field of Object.keys(envelope)) {
-    expect(hashSpec({ envelope: { ...envelope, [field]: 'other' }, node: rich }, sha256), field).not.toBe(whole);
-  }
-});

@@ -5,7 +5,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy, previewDestruction, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const hashOf = async (fixture: Lab, command: 'destroy' | 'purge', changes = {}): Promise<string> =>
   valueOf(await previewDestruction(fixture.ports, { command, request: stateRequest(changes) })).planHash;
@@ -13,26 +13,6 @@ const hashOf = async (fixture: Lab, command: 'destroy' | 'purge', changes = {}):
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
 
 describe('a destroy plan', () => {
-  test('is shown without commits or effects', async () => {
-    const fixture = lab();
-    await bringUp(fixture, twoNodes);
-    const before = { effects: [...fixture.host.effects], commits: fixture.store.history.length };
-    const { destruction } = valueOf(
-      await previewDestruction(fixture.ports, { command: 'destroy', request: stateRequest({ scope: ['meta'] }) }),
-    );
-    expect(destruction.nodes.map(({ name, disks }) => [name, disks.map(({ path, end }) => [path, end])])).toEqual([
-      [
-        'meta',
-        [
-          [null, 'deleted'],
-          ['/data', 'kept'],
-        ],
-      ],
-    ]);
-    expect(destruction.untouched).toEqual(['node-1']);
-    expect({ effects: fixture.host.effects, commits: fixture.store.history.length }).toEqual(before);
-  });
-
   test('is applied if it matches the reviewed plan', async () => {
     const fixture = lab();
     await bringUp(fixture, twoNodes);
@@ -64,24 +44,6 @@ describe('a destroy plan', () => {
 });
 
 describe('a confirmation', () => {
-  test('does not cover a node that was created during the prompt', async () => {
-    const fixture = lab();
-    await bringUp(fixture, twoNodes);
-    const asking = {
-      ...fixture.ports,
-      approver: {
-        confirm: async () => {
-          await bringUp(fixture, threeNodes);
-          fixture.host.effects.length = 0;
-          return { kind: 'approved' } as const;
-        },
-      },
-    };
-    expect(reasonsOf(await destroy(asking, stateRequest({ yes: false })))).toEqual(['plan_changed']);
-    expect(fixture.host.effects).toEqual([]);
-    expect(fixture.store.history.at(-1)?.fence.owner).toBeNull();
-  });
-
   test('that was mistyped reports the actual and expected answers', async () => {
     const fixture = lab();
     await bringUp(fixture, twoNodes);

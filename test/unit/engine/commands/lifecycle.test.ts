@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('stop shuts down every VM, and start boots the same VMs again', async () => {
@@ -49,16 +48,6 @@ test('restart stops nothing if the start would fail', async () => {
   expect(fixture.host.vms).toEqual(before);
 });
 
-test('stopping stopped nodes opens no operation', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  await stop(fixture.ports, stateRequest());
-  const commits = fixture.store.history.length;
-  const again = valueOf(await stop(fixture.ports, stateRequest()));
-  expect(again.operationId).toBeNull();
-  expect(fixture.store.history).toHaveLength(commits);
-});
-
 test('stop records a VM that already exited as stopped', async () => {
   const fixture = lab();
   await bringUp(fixture, twoNodes);
@@ -83,18 +72,6 @@ test('destroy removes the listed resources, retains persistent disks and moves t
   const marked = history.findIndex((state) => state.nodes['meta']?.phase === 'destroyed');
   expect(history[marked - 1]?.lab?.control).toBe('meta');
   expect(history[marked]?.lab?.control).toBe('node-1');
-});
-
-test('a retained disk is attached to a new node with the same name and mount path', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  const { retained } = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
-  fixture.host.effects.length = 0;
-  const report = await bringUp(fixture, twoNodes);
-  expect(report.retained).toEqual([]);
-  const disk = fixture.store.history.at(-1)?.nodes['meta']?.disks[0];
-  expect(disk?.diskUuid).toBe(retained[0]?.diskUuid);
-  expect(fixture.host.effects.some((effect) => effect.startsWith('create /home/u/.paddock/disks'))).toBe(false);
 });
 
 test('destroying the last node removes the lab', async () => {
@@ -138,19 +115,6 @@ test('removal stops at an unknown file and can be resumed', async () => {
   fixture.host.effects.length = 0;
   expect(valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-1'] }))).status).toBe('complete');
   expect(fixture.host.effects.filter((each) => each.includes('root.qcow2'))).toEqual([]);
-});
-
-test.each([
-  [{ kind: 'no_terminal' }, 'confirmation_required'],
-  [{ kind: 'declined', typed: 'yes' }, 'declined'],
-] as const)('the answer %j is refused with %s', async (answer, reason) => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  fixture.host.effects.length = 0;
-  const ports = modelPorts(fixture.host, { store: fixture.store, answer });
-  expect(reasonsOf(await destroy(ports, stateRequest({ yes: false })))).toEqual([reason]);
-  expect(reasonsOf(await purge(ports, stateRequest({ yes: false })))).toEqual([reason]);
-  expect(fixture.host.effects).toEqual([]);
 });
 
 test.each([

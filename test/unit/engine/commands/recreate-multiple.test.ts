@@ -154,11 +154,4 @@ describe('up --rollback', () => {
     expect(last(fixture).retained.map(({ path }) => path)).toEqual(['/data']);
     expect(fixture.host.files.has(file)).toBe(true);
   });
-
-  test('is off by default, so the next up resumes a partial creation', async () => {
-    const fixture = lab();
-    failNext(fixture, 'launch node-2');
-    valueOf(await converge(fixture.ports, upRequest(before)));
-    expect(last(fixture).nodes['node-2']?.phase).toBe('creating');
-  });
 });

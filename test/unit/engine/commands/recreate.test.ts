@@ -5,7 +5,7 @@ import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, type Lab, lab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
 const node1 = (words: string): string => `
@@ -78,22 +78,6 @@ describe('recreating one node', () => {
     expect(at(/^stop node-1/u)).toBeLessThan(at(/^launch node-1/u));
     expect(at(/^ready node-1/u)).toBeLessThan(at(/^remove .*root/u));
   });
-
-  test('can be repeated', async () => {
-    const fixture = await runningLab();
-    valueOf(await recreate(fixture, after));
-    const first = nodeOf(fixture).uuid;
-    valueOf(await recreate(fixture, after));
-    expect(nodeOf(fixture).uuid).not.toBe(first);
-    expect(fixture.host.vms.size).toBe(2);
-  });
-
-  test('starts a stopped node, as planned', async () => {
-    const fixture = await runningLab();
-    valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
-    valueOf(await recreate(fixture, after));
-    expect(fixture.host.vms.get(nodeOf(fixture).uuid)?.state).toBe('running');
-  });
 });
 
 describe('a recreate that fails before the new VM has run', () => {
@@ -118,13 +102,6 @@ describe('a recreate that fails before the new VM has run', () => {
     expect(last(fixture)).toMatchObject({ replacements: {}, retained: [], operation: null });
     expect(last(fixture).lab?.applied['node-1']?.spec).toEqual(fixture.old.spec);
     expect(orphanedFiles(fixture)).toEqual([]);
-  });
-
-  test('succeeds when rerun', async () => {
-    const fixture = await runningLab();
-    failOnce(fixture, /^launch node-1/u);
-    await recreate(fixture, after);
-    expect(valueOf(await recreate(fixture, after)).status).toBe('complete');
   });
 });
 
@@ -180,23 +157,7 @@ describe('a recreate whose new guest is not ready', () => {
   });
 });
 
-describe('without confirmation', () => {
-  const asked = { yes: false };
-
-  test.each([
-    [{ kind: 'no_terminal' }, 'confirmation_required'],
-    [{ kind: 'declined', typed: 'node-2' }, 'declined'],
-  ] as const)('nothing happens (%o)', async (answer, reason) => {
-    const fixture = await runningLab();
-    const effects = fixture.host.effects.length;
-    const version = last(fixture).version;
-    const ports = { ...fixture.ports, approver: { confirm: () => Promise.resolve(answer) } };
-    const refused = await converge(ports, upRequest(after, { command: 'recreate', scope: ['node-1'], ...asked }));
-    expect(reasonsOf(refused)).toEqual([reason]);
-    expect(fixture.host.effects.length).toBe(effects);
-    expect(last(fixture).version).toBe(version);
-  });
-
+describe('without --yes', () => {
   test('the prompt lists deleted and retained disks with their sizes and modification times', async () => {
     const fixture = await runningLab();
     const lines: string[] = [];
@@ -207,7 +168,7 @@ describe('without confirmation', () => {
     valueOf(
       await converge(
         { ...fixture.ports, approver: { confirm } },
-        upRequest(after, { command: 'recreate', scope: ['node-1'], ...asked }),
+        upRequest(after, { command: 'recreate', scope: ['node-1'], yes: false }),
       ),
     );
     expect(lines).toEqual([

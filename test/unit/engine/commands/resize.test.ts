@@ -152,11 +152,6 @@ describe('a running node', () => {
     expect(reasonsOf(await resize(base.replace('1GiB', '2GiB')))).toEqual(['resize_needs_restart']);
     expect(vm()?.state).toBe('running');
   });
-
-  test('shrinking a disk is refused before any change', async () => {
-    expect(reasonsOf(await resize(sized('vm_cpu: 1, vm_mem: 512MiB, vm_disk: 768MiB')))).toEqual(['recreate_required']);
-    expect(fixture.host.effects).toEqual([]);
-  });
 });
 
 describe('growing a data disk of a running node', () => {

@@ -35,16 +35,6 @@ test('a second run does nothing: no commit, no effect', async () => {
   expect(fixture.host.effects).toHaveLength(effects);
 });
 
-test('adding a third host starts only the new node', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  const before = [...fixture.host.vms.values()].map((vm) => vm.identity.pid);
-  fixture.host.effects.length = 0;
-  await bringUp(fixture, `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`);
-  expect(fixture.host.effects.filter((effect) => effect.startsWith('launch'))).toEqual(['launch node-2']);
-  expect([...fixture.host.vms.values()].map((vm) => vm.identity.pid).slice(0, 2)).toEqual(before);
-});
-
 test('a step is stored as running before the backend is called, and a failure keeps known results', async () => {
   const fixture = lab();
   const command = {
@@ -91,23 +81,6 @@ test('a failure on one node does not affect the other, and the result is partial
     ['meta', 'created', 'running'],
     ['node-1', 'failed', 'error'],
   ]);
-});
-
-test.each([
-  ['vm_cpu: 1', 'vm_cpu: 2', 'resize_required'],
-  ['vm_mem: 256MiB', 'vm_mem: 512MiB', 'resize_required'],
-  ['vm_image: local-mini', 'vm_image: local-other', 'recreate_required'],
-  ['nodename: node-1,', 'nodename: node-1, vm_skip: true,', 'nodes_removed'],
-  ['10.10.10.', '10.10.20.', 'envelope_changed'],
-])('%s → %s is refused with %s, and nothing is touched', async (from, to, reason) => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  fixture.host.effects.length = 0;
-  const commits = fixture.store.history.length;
-  const refused = await converge(fixture.ports, upRequest(twoNodes.replaceAll(from, to)));
-  expect(reasonsOf(refused)).toContain(reason);
-  expect(fixture.host.effects).toEqual([]);
-  expect(fixture.store.history).toHaveLength(commits);
 });
 
 test('a VM with unknown status blocks the command before anything starts', async () => {

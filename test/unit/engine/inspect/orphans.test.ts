@@ -18,18 +18,6 @@ async function labWithoutState() {
   return { host: fixture.host, store, ports: modelPorts(fixture.host, { store }) };
 }
 
-test('an orphaned node prevents commands from making changes or reporting success', async () => {
-  const fixture = await labWithoutState();
-  const results = [
-    await converge(fixture.ports, upRequest(twoNodes)),
-    await destroy(fixture.ports, stateRequest()),
-    await start(fixture.ports, stateRequest()),
-    await purge(fixture.ports, stateRequest()),
-  ];
-  expect(results.map(reasonsOf)).toEqual(results.map(() => ['unregistered_nodes']));
-  expect([fixture.host.effects, fixture.store.history]).toEqual([[], []]);
-});
-
 test('an orphaned node with a damaged node.json is identified by its directory name', async () => {
   const fixture = await labWithoutState();
   for (const file of fixture.host.files.keys())

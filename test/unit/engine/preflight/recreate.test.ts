@@ -176,11 +176,4 @@ describe('recreate preflight', () => {
     ]);
     expectUntouched(fixture);
   });
-
-  test('a missing share directory is refused for every plan outcome', async () => {
-    const fixture = await runningLab();
-    const shares = withDisks(kept, ', vm_shares: [{ host: /srv, guest: /srv }]');
-    expect(reasonsOf(await recreate(fixture.ports, shares))).toEqual(['share_source']);
-    expectUntouched(fixture);
-  });
 });

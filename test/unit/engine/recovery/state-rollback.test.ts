@@ -37,7 +37,7 @@ async function runWithSuggestions(cli: ModelCli, line: string): Promise<string> 
   return 'goes in a circle';
 }
 
-/** The full tier tests every version of the first instance, and every third of the second, which has many more. */
+/** The release tier tests every version of the first instance, and every third of the second, which has many more. */
 test.each([
   ['up and stop', ['up', 'stop'], 1],
   ['recreate', ['up', 'recreate --yes'], 3],

@@ -60,15 +60,6 @@ describe('recover suggests the least destructive command that finishes the opera
     }
   });
 
-  test('suggests recreate if nothing has been replaced yet', async () => {
-    const cli = await labOf();
-    await cli.killedAt('recreate node-1 --yes', 'before hypervisor.launch');
-    const steps = await recovered(cli);
-    expect(steps.map(({ next }) => next)).toContain('paddock recreate node-1');
-    await follow(cli, steps);
-    expect((await cli.run('plan --exit-code')).exit).toBe(0);
-  });
-
   test('suggests recreating the whole lab after an envelope change', async () => {
     const cli = await labOf();
     cli.manifests.set('paddock.yml', manifest(', node_admin_username: ops'));

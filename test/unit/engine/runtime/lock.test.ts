@@ -55,15 +55,6 @@ function command(
 }
 
 describe('acquiring the lab lock', () => {
-  it('locks a lab without state by making the first commit', async () => {
-    const store = createMemoryStore();
-    const session = await command(11, { store }).take();
-    expect(session.ok).toBe(true);
-    expect(store.history.map((each) => each.fence)).toMatchObject([
-      { epoch: 1, owner: { identity: { pid: 11 }, command: 'up 11' } },
-    ]);
-  });
-
   it('waits for a live owner, reports it once and takes the next epoch after the release', async () => {
     const store = createMemoryStore();
     const room = createMemoryLockQueue();

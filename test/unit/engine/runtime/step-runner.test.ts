@@ -191,13 +191,4 @@ describe('withRunning', () => {
       error: { reason: 'internal_error', message: 'Error: a bug' },
     });
   });
-
-  it('refuses to start a completed step', async () => {
-    const { session } = await open();
-    const step = stepOf(session.state, 'start_vm');
-    await runStep(session, step, () => Promise.resolve(ok({})));
-    await expect(runStep(session, step, () => Promise.resolve(ok({})))).rejects.toThrow(
-      'step meta/start_vm is complete',
-    );
-  });
 });

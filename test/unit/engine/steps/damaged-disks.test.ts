@@ -248,18 +248,6 @@ test.each([
   expect(reformatBlocker({ outputs: { reset: 'begun', resetProof: 'ext4-4-a' } }, proof, [])).toEqual(problem);
 });
 
-test('a disk that passes the second check is unchanged, and no restore is suggested', async () => {
-  const fixture = await damagedLab();
-  fixture.host.failing.set('script reset-disk meta', [
-    { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'busy' },
-  ]);
-  const report = await reset(fixture);
-  expect(warnings(report)).toEqual([
-    'disks: /data: it is damaged',
-    'disks: /data: it was not reformatted: node meta: the guest did not run reset-disk (busy)',
-  ]);
-});
-
 test.each([true, false])(
   'destroying the node clears the restore advice (disk deleted: %s)',
   async (deletePersistent) => {

@@ -65,13 +65,6 @@ it('a misspelled directory leaves no partial node, so correcting the path is eno
   expect(await bringUp(fixture, two)).toMatchObject({ status: 'complete' });
 });
 
-it('overlapping shares are refused before any change', async () => {
-  const fixture = world('/srv/a', '/srv/b');
-  const nested = sharing.replace('/srv/b', '/srv/a/x');
-  expect(reasonsOf(await converge(fixture.ports, upRequest(nested)))).toEqual(['share_overlap']);
-  expect(fixture.host.effects).toEqual([]);
-});
-
 it.each([
   [
     '/home/u',

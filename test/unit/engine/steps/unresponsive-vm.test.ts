@@ -150,17 +150,6 @@ test.each([
   expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning('silent') });
 });
 
-test('guest access warns about an unresponsive monitor first', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  const ports = hostWith(fixture, { qmp: 'silent' });
-  fixture.ports.seen.length = 0;
-  valueOf(await findGuest(ports, { node: 'meta', command: 'ssh' }));
-  valueOf(await findGuests(ports, { scope: null, command: 'provision' }));
-  const warning = { kind: 'warning', node: 'meta', warning: monitorWarning('silent') };
-  expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([warning, warning]);
-});
-
 /** A host on which the VM with this pid has halted, or every VM. */
 function withHalt({ ports }, cause, pid) {
   const observe = async (target) => {

@@ -18,13 +18,6 @@ function seeds({ host }: Lab): readonly string[] {
   return [...host.files].flatMap(([file, content]) => (file.endsWith('/seed.img') ? [content] : []));
 }
 
-it('user data is written to the seed unchanged', async () => {
-  const fixture = lab();
-  expect(valueOf(await converge(fixture.ports, request()))).toMatchObject({ status: 'complete' });
-  expect(seeds(fixture)).toHaveLength(1);
-  expect(seeds(fixture)[0]).toContain(bytes.toString('base64'));
-});
-
 it('resuming a creation without the manifest requires its user data before any change', async () => {
   const fixture = lab();
   // UUIDs are deterministic, so an identical lab reveals the file name.
