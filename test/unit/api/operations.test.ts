@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { operations } from '../../../src/api/operations.ts';
-import { contextOf, modelCli } from '../cli/model-cli.ts';
+import { cliAfter, contextOf } from '../cli/model-cli.ts';
 import { twoNodes } from '../engine/lab.ts';
 
 const throughJson = (value: unknown) => JSON.parse(JSON.stringify(value));
@@ -35,8 +35,7 @@ const lifeCycle = [
 ];
 
 test('the results, failures and events of a life cycle survive JSON', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
+  const cli = await cliAfter(twoNodes);
   for (const [name, request] of lifeCycle) {
     const result = await operations[name](request, contextOf(cli));
     expect(result, name).toMatchObject({ ok: true });

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { modelIdentity } from '../../fakes/model-host.ts';
-import { copyOf, type ModelCliResult, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, type ModelCli, type ModelCliResult } from './model-cli.ts';
 
 const lab = (a: number, b: number): string => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
@@ -15,9 +15,7 @@ let halfWay: ModelCli;
 
 /** Creates a half-finished address swap: b runs at the address of a, and a is stopped. */
 beforeAll(async () => {
-  halfWay = modelCli();
-  halfWay.manifests.set('paddock.yml', apart);
-  expect((await halfWay.run('up')).exit).toBe(0);
+  halfWay = await cliAfter(apart, 'up');
   halfWay.manifests.set('paddock.yml', swapped);
   halfWay.host.failing.set('launch a', [{ reason: 'disk_full', path: '/home', mountPoint: '/' }]);
   expect(await halfWay.run('recreate --yes')).toMatchObject({ exit: 5, answer: { next: ['paddock recreate a'] } });
@@ -115,7 +113,6 @@ describe('status', () => {
 async function bothRun(cli: ModelCli): Promise<void> {
   const state = cli.state();
   const a = state?.nodes['a'];
-  if (state === null || a === undefined) throw new Error('no node a');
   const vm = { ...a.vm, outputs: { power: 'running' } };
   const nodes = { ...state.nodes, a: { ...a, vm, process: modelIdentity(999) } };
   const sizes = { cpus: 1, memoryBytes: 2 ** 28 };

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { NodeName } from '../../../src/core/base/primitives.ts';
 import { markDestroying } from '../../../src/core/state/nodes.ts';
-import { type JsonOutput, copyOf, type ModelCliResult, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, type JsonOutput, type ModelCli, type ModelCliResult } from './model-cli.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
@@ -60,9 +60,7 @@ const cells: readonly Refused[] = [
 let whole: ModelCli;
 
 beforeAll(async () => {
-  whole = modelCli();
-  whole.manifests.set('paddock.yml', manifest);
-  expect((await whole.run('up')).exit).toBe(0);
+  whole = await cliAfter(manifest, 'up');
 });
 
 /** The state that a refused command must not change. */

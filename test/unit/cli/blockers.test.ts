@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type JsonOutput, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, type JsonOutput, type ModelCli } from './model-cli.ts';
 
 const kept = '{ path: /data, size: 2GiB, fs: ext4, persistent: true }';
 const alone = `all:
@@ -31,12 +31,7 @@ interface PlanAnswer extends JsonOutput {
   }[];
 }
 
-async function labOf(manifest: string): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  expect((await cli.run('up')).exit).toBe(0);
-  return cli;
-}
+const labOf = (manifest: string) => cliAfter(manifest, 'up');
 
 function edit(cli: ModelCli, from: string, to: string): void {
   const text = cli.manifests.get('paddock.yml') ?? '';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
 const manifest = (vars = '') =>
@@ -56,8 +56,7 @@ test.each([
   ['bridge', '', []],
   ['user', inventory, []],
 ])('with vm_network: %s and %j, plan warns with %j', async (network, route, reasons) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest(`vm_network: ${network}, ${route}`));
+  const cli = await cliAfter(manifest(`vm_network: ${network}, ${route}`));
   const { warningDetails = [] } = (await cli.run('plan')).answer;
   expect(warningDetails.map(({ reason }) => reason)).toEqual(reasons);
 });

@@ -1,14 +1,9 @@
 import { expect, test } from 'vitest';
 import { eventLine } from '../../../src/ui/progress.ts';
 import { oneNode } from '../engine/lab.ts';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
-async function runningLab() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', oneNode);
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  return cli;
-}
+const runningLab = () => cliAfter(oneNode, 'up');
 
 const diskDeletions = ({ ports }) =>
   ports.seen.flatMap((event) => (/^remove_\w+_disk$/u.test(event.action) ? (eventLine(event, false) ?? []) : []));

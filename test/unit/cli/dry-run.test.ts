@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { traits } from '../../../src/core/traits.ts';
 import { twoNodes } from '../engine/lab.ts';
-import { type ModelCli, modelCli } from './model-cli.ts';
+import { cliAfter, type ModelCli } from './model-cli.ts';
 import { runSuccessfully } from './retained-disk.ts';
 import { savedLab, succeed } from './snapshot-lab.ts';
 
@@ -145,8 +145,7 @@ test('recreate --dry-run fetches no image', async () => {
 });
 
 test('recreate --dry-run creates no lab', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
+  const cli = await cliAfter(twoNodes);
   expect(await runDry(cli, 'recreate --yes')).toMatchObject({ exit: 0, stderr: '' });
   expect(cli.state()).toBeNull();
 });

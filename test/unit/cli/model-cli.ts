@@ -79,6 +79,17 @@ export function modelCli(it: Lab = lab()): ModelCli {
   return { ...it, manifests, run, killedAt, state: () => it.store.history.at(-1) ?? null };
 }
 
+/** A model with this manifest, on which the commands have succeeded. */
+export async function cliAfter(manifest: string, ...lines: readonly string[]): Promise<ModelCli> {
+  const cli = modelCli();
+  cli.manifests.set('paddock.yml', manifest);
+  for (const line of lines) {
+    const { exit, stderr } = await cli.run(line);
+    if (exit !== 0) throw new Error(`${line} exited with ${exit}: ${stderr}`);
+  }
+  return cli;
+}
+
 /** Returns an independent copy of the model. */
 export async function copyOf(cli: ModelCli): Promise<ModelCli> {
   const other = lab();

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { copyOf, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, type ModelCli } from './model-cli.ts';
 
 const head =
   'all:\n  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }\n  hosts:\n';
@@ -20,9 +20,7 @@ function lab(...hosts: readonly string[]): string {
 let applied: ModelCli;
 
 beforeAll(async () => {
-  applied = modelCli();
-  applied.manifests.set('paddock.yml', lab('meta db', 'node-1 web', 'node-2 | vm_protect: true'));
-  expect((await applied.run('up')).exit).toBe(0);
+  applied = await cliAfter(lab('meta db', 'node-1 web', 'node-2 | vm_protect: true'), 'up');
 });
 
 interface Case {

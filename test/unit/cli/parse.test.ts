@@ -63,37 +63,16 @@ describe('parseCommandLine', () => {
   });
 
   it.each([
-    [
-      ['exec', 'n', 'echo', '--json'],
-      ['n', 'echo', '--json'],
-    ],
-    [
-      ['exec', 'n', 'ls', '--help'],
-      ['n', 'ls', '--help'],
-    ],
-    [
-      ['exec', 'n', 'uname', '-a'],
-      ['n', 'uname', '-a'],
-    ],
-    [
-      ['-v', '--home', 'up', 'exec', 'n', 'sh', '-c', 'x', '--home', 'y'],
-      ['n', 'sh', '-c', 'x', '--home', 'y'],
-    ],
-    [
-      ['exec', 'n', 'git', 'log', '--', 'file'],
-      ['n', 'git', 'log', '--', 'file'],
-    ],
-    [
-      ['exec', 'n', '--', 'git', 'log', '--', 'file'],
-      ['n', 'git', 'log', '--', 'file'],
-    ],
-    [
-      ['exec', '--', 'n', 'uname', '-a'],
-      ['n', 'uname', '-a'],
-    ],
-  ])('preserves the arguments of a guest command: %j', (argv, words) => {
-    const line = parsed(...argv);
-    expect(line.arguments).toEqual(words);
+    ['exec n echo --json', 'n echo --json'],
+    ['exec n ls --help', 'n ls --help'],
+    ['exec n uname -a', 'n uname -a'],
+    ['-v --home up exec n sh -c x --home y', 'n sh -c x --home y'],
+    ['exec n git log -- file', 'n git log -- file'],
+    ['exec n -- git log -- file', 'n git log -- file'],
+    ['exec -- n uname -a', 'n uname -a'],
+  ])('preserves the arguments of a guest command: %s', (typed, words) => {
+    const line = parsed(...typed.split(' '));
+    expect(line.arguments).toEqual(words.split(' '));
     expect(line.global.format).toBe('text');
   });
 

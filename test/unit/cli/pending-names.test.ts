@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { plainNodes } from '../engine/lab.ts';
-import { modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, type ModelCli } from './model-cli.ts';
 
 const manifest = plainNodes(3);
 
@@ -15,9 +15,7 @@ async function warned(cli: ModelCli): Promise<readonly string[]> {
 }
 
 test('after one node is recreated at a new address, its peers warn about stale names until up runs', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  expect((await cli.run('up')).exit).toBe(0);
+  const cli = await cliAfter(manifest, 'up');
   expect(await warned(cli)).toEqual([]);
   cli.manifests.set('paddock.yml', manifest.replace('10.10.10.11', '10.10.10.21'));
   expect((await cli.run('recreate node-1 --yes')).exit).toBe(0);

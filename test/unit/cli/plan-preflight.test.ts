@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
 import { checks } from '../../../src/engine/preflight/preflight.ts';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
 const lostShare = 'vm_shares: [{ host: /lost, guest: /src }]';
 const addedDisk = 'vm_disks: [{ path: /extra, size: 1GiB }]';
@@ -12,8 +12,7 @@ function manifest({ db = '', web = '', vars = '' }) {
 }
 
 async function editedLab(commands, edit) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest({}));
+  const cli = await cliAfter(manifest({}));
   for (const command of commands) expect(await cli.run(command)).toMatchObject({ exit: 0 });
   cli.manifests.set('paddock.yml', manifest(edit));
   return cli;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { recordedState } from '../../../src/core/state/queries.ts';
 import { resolved } from '../engine/lab.ts';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disks: [] }
@@ -17,8 +17,7 @@ const manifest = `all:
 `;
 
 async function runningLab({ text = manifest, up = 'up' } = {}) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', text);
+  const cli = await cliAfter(text);
   const succeed = async (line) => {
     const result = await cli.run(line);
     expect(result, line).toMatchObject({ exit: 0 });

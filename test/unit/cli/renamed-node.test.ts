@@ -1,13 +1,11 @@
 import { expect, test } from 'vitest';
 import { plainNodes } from '../engine/lab.ts';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
 const manifest = plainNodes(3);
 
 async function editedLab(edit) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  await cli.run('up');
+  const cli = await cliAfter(manifest, 'up');
   cli.manifests.set('paddock.yml', edit(manifest));
   return cli;
 }

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { twoNodes } from '../engine/lab.ts';
-import { modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, type ModelCli } from './model-cli.ts';
 
 /** Runs the commands and expects each to succeed. */
 export async function runSuccessfully(cli: ModelCli, ...lines: readonly string[]): Promise<void> {
@@ -9,9 +9,7 @@ export async function runSuccessfully(cli: ModelCli, ...lines: readonly string[]
 
 /** Creates two nodes, destroys the first, and returns the file of its retained disk. */
 export async function labWithRetainedDisk(): Promise<{ readonly cli: ModelCli; readonly file: string }> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
-  await runSuccessfully(cli, 'up', 'destroy meta --yes');
+  const cli = await cliAfter(twoNodes, 'up', 'destroy meta --yes');
   return { cli, file: `/home/u/.paddock/${cli.state()?.retained[0]?.file ?? ''}` };
 }
 
@@ -19,7 +17,6 @@ export async function labWithRetainedDisk(): Promise<{ readonly cli: ModelCli; r
 export async function addOlderRetainedDisk(cli: ModelCli): Promise<string> {
   const state = cli.state();
   const [kept] = state?.retained ?? [];
-  if (state === null || kept === undefined) throw new Error('no retained disk');
   const diskUuid = kept.diskUuid.replace(/^.{8}/u, 'aaaaaaaa') as typeof kept.diskUuid;
   const older = { ...kept, diskUuid, file: `disks/${diskUuid}.qcow2`, retainedAt: '2025-01-01T00:00:00.000Z' as never };
   const next = { ...state, version: state.version + 1, retained: [older, kept] };

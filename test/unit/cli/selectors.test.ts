@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { copyOf, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, modelCli, type ModelCli } from './model-cli.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
@@ -13,9 +13,7 @@ const manifest = `all:
 let whole: ModelCli;
 
 beforeAll(async () => {
-  whole = modelCli();
-  whole.manifests.set('paddock.yml', manifest);
-  expect((await whole.run('up')).exit).toBe(0);
+  whole = await cliAfter(manifest, 'up');
 });
 
 describe('invalid node names are rejected without changes', () => {

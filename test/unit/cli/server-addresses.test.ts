@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
 const manifest = (web: string, db = '198.51.100.21') => `all:
@@ -72,8 +72,7 @@ test.each([
 });
 
 test('the addresses of a node that was not created stay in the lab', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', first);
+  const cli = await cliAfter(first);
   for (const line of ['up meta', 'restart']) {
     await succeed(cli, line);
     expect(received(cli, 'meta')).toEqual(['peer-addresses 198.51.100.21 203.0.113.11']);

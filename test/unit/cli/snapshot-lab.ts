@@ -1,7 +1,7 @@
 // Model labs whose disks and memory carry a label, which shows the moment that they are from.
 import { expect } from 'vitest';
 import { twoNodes } from '../engine/lab.ts';
-import { type ModelCli, modelCli } from './model-cli.ts';
+import { cliAfter, type ModelCli } from './model-cli.ts';
 
 export async function succeed(cli: ModelCli, line: string) {
   const { exit, answer, stderr } = await cli.run(line);
@@ -11,9 +11,7 @@ export async function succeed(cli: ModelCli, line: string) {
 
 /** Everything is labeled `saved`. */
 export async function runningLab(manifest = twoNodes) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  await succeed(cli, 'up');
+  const cli = await cliAfter(manifest, 'up');
   write(cli, 'saved');
   return cli;
 }

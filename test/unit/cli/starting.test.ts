@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { start } from '../../../src/engine/commands/nodes/lifecycle.ts';
 import { eventLine } from '../../../src/ui/progress.ts';
 import { operationText } from '../../../src/ui/status.ts';
-import { bringUp, lab, plainNodes, stateRequest, valueOf } from '../engine/lab.ts';
+import { bringUp, lab, plainNodes, startedLab, stateRequest, valueOf } from '../engine/lab.ts';
 import { modelCli } from './model-cli.ts';
 
 const manifest = (meta = '') => plainNodes(2).replace('nodename: meta', `nodename: meta, ${meta}`);
@@ -84,8 +84,7 @@ it.each([
 });
 
 it('up prints the forwards and counts a changed forward', async () => {
-  const fixture = lab();
-  await bringUp(fixture, manifest());
+  const fixture = await startedLab(manifest());
   const text = operationText('up', await bringUp(fixture, manifest(forward)), {});
   expect(text).toContain('meta: forwards 127.0.0.1:8080:80');
   expect(text).toContain('1 updated, 1 unchanged');

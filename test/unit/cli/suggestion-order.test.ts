@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Uuid } from '../../../src/core/base/primitives.ts';
 import { orderSuggestions } from '../../../src/core/errors/hints.ts';
-import { copyOf, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, type ModelCli } from './model-cli.ts';
 
 describe('adviceInOrder', () => {
   test('puts read-only commands first, then commands that free resources', () => {
@@ -88,9 +88,7 @@ let whole: ModelCli | null = null;
 
 async function labWith(text: string): Promise<ModelCli> {
   if (whole === null) {
-    whole = modelCli();
-    whole.manifests.set('paddock.yml', lab);
-    expect((await whole.run('up')).exit).toBe(0);
+    whole = await cliAfter(lab, 'up');
   }
   const cli = await copyOf(whole);
   cli.manifests.set('paddock.yml', text);

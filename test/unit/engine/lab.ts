@@ -8,6 +8,7 @@ import { converge } from '../../../src/engine/commands/nodes/apply.ts';
 import { createMemoryStore, type MemoryStore } from '../../fakes/memory-store.ts';
 import { modelHost, type ModelHost } from '../../fakes/model-host.ts';
 import { modelPorts, type ModelPorts } from '../../fakes/model-ports.ts';
+import { stop } from '../../../src/engine/commands/nodes/lifecycle.ts';
 
 export interface Lab {
   readonly host: ModelHost;
@@ -85,6 +86,24 @@ export function stateRequest(changes: Partial<StateRequest> = {}): StateRequest 
 export async function bringUp(fixture: Lab, text: string): Promise<OperationReport> {
   return valueOf(await converge(fixture.ports, upRequest(text)));
 }
+
+/** A running lab whose log of effects starts empty. */
+export async function startedLab(text: string): Promise<Lab> {
+  const fixture = lab();
+  await bringUp(fixture, text);
+  fixture.host.effects.length = 0;
+  return fixture;
+}
+
+/** A stopped lab whose log of effects starts empty. */
+export async function stoppedLab(text: string): Promise<Lab> {
+  const fixture = await startedLab(text);
+  valueOf(await stop(fixture.ports, stateRequest()));
+  fixture.host.effects.length = 0;
+  return fixture;
+}
+
+export const lastState = ({ store }: Lab) => store.history.at(-1);
 
 export function valueOf<T>(result: Result<T>): T {
   if (!result.ok) throw new Error(JSON.stringify(result.failures));

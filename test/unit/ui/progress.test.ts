@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { Event } from '../../../src/core/events.ts';
 import { failure } from '../../../src/core/errors/result.ts';
 import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { noNode } from '../../../src/core/plan/actions.ts';
@@ -11,37 +10,23 @@ const step = { kind: 'step_changed', node: meta, action: 'create_root_disk', dis
 const id = 'op-1' as Uuid;
 
 describe('progress event lines', () => {
-  it.each<[Event, string | null, string | null]>([
-    [{ kind: 'note', text: 'no manifest' }, 'no manifest', 'no manifest'],
-    [{ kind: 'warning', node: null, text: 'low' }, 'warning: low', 'warning: low'],
-    [{ kind: 'warning', node: meta, text: 'low' }, 'warning: meta: low', 'warning: meta: low'],
-    [
-      { kind: 'waiting', node: meta, what: 'ssh', timeoutMs: 60_000 },
-      'meta: waiting for ssh (at most 60 s)',
-      'meta: waiting for ssh (at most 60 s)',
-    ],
+  it.each([
+    [{ kind: 'note', text: 'no manifest' }, 'no manifest'],
+    [{ kind: 'warning', node: null, text: 'low' }, 'warning: low'],
+    [{ kind: 'warning', node: meta, text: 'low' }, 'warning: meta: low'],
+    [{ kind: 'waiting', node: meta, what: 'ssh', timeoutMs: 60_000 }, 'meta: waiting for ssh (at most 60 s)'],
     [
       { kind: 'waiting', node: null, what: 'the deployment', timeoutMs: 600_000 },
       'waiting for the deployment (at most 10 min)',
-      'waiting for the deployment (at most 10 min)',
     ],
-    [
-      { kind: 'operation_opened', operationId: id, command: 'purge', nodes: [] },
-      'purge (operation op-1)',
-      'purge (operation op-1)',
-    ],
+    [{ kind: 'operation_opened', operationId: id, command: 'purge', nodes: [] }, 'purge (operation op-1)'],
     [
       { kind: 'step_changed', node: noNode, action: 'erase_home', disk: null, state: 'running' },
       'home: deleting keys and state',
-      'home: deleting keys and state',
     ],
-    [
-      { kind: 'operation_opened', operationId: id, command: 'up', nodes: [meta] },
-      'up: meta (operation op-1)',
-      'up: meta (operation op-1)',
-    ],
+    [{ kind: 'operation_opened', operationId: id, command: 'up', nodes: [meta] }, 'up: meta (operation op-1)'],
     [{ ...step, state: 'running' }, null, 'meta: creating the root disk'],
-    [{ ...step, action: 'start_vm', state: 'running' }, 'meta: starting QEMU', 'meta: starting QEMU'],
+    [{ ...step, action: 'start_vm', state: 'running' }, 'meta: starting QEMU'],
     [{ ...step, action: 'start_vm', state: 'complete' }, null, 'meta: starting QEMU: complete'],
     [{ ...step, state: 'complete' }, null, 'meta: creating the root disk: complete'],
     [
@@ -49,12 +34,8 @@ describe('progress event lines', () => {
       null,
       'meta: creating a data disk (data)',
     ],
-    [
-      { kind: 'node_finished', node: meta, result: 'not_started', detail: null },
-      'meta: not started',
-      'meta: not started',
-    ],
-    [{ kind: 'node_finished', node: meta, result: 'ready', detail: '7 s' }, 'meta: ready (7 s)', 'meta: ready (7 s)'],
+    [{ kind: 'node_finished', node: meta, result: 'not_started', detail: null }, 'meta: not started'],
+    [{ kind: 'node_finished', node: meta, result: 'ready', detail: '7 s' }, 'meta: ready (7 s)'],
     [{ kind: 'checked', name: 'programs', needs: 'ssh', failures: [] }, null, 'checked programs (needs ssh): ok'],
     [
       {
@@ -67,7 +48,7 @@ describe('progress event lines', () => {
       expect.stringMatching(/^checked programs \(needs ssh\): .*ssh/u),
     ],
     [{ kind: 'operation_closed', operationId: id, status: 'complete' }, null, 'operation op-1: complete'],
-  ])('%j', (event, normal, verbose) => {
+  ])('%j', (event, normal, verbose = normal) => {
     expect(eventLine(event, false)).toBe(normal);
     expect(eventLine(event, true)).toEqual(verbose);
   });

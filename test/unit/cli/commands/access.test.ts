@@ -4,12 +4,11 @@ import { commands } from '../../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../../src/cli/parse.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import type { Guest } from '../../../../src/ports/guest.ts';
-import { bringUp, lab, twoNodes } from '../../engine/lab.ts';
+import { startedLab, twoNodes } from '../../engine/lab.ts';
 import { modelCli } from '../model-cli.ts';
 
 async function running(guest: Partial<Guest> = {}) {
-  const model = lab();
-  await bringUp(model, twoNodes);
+  const model = await startedLab(twoNodes);
   return modelCli({ ...model, ports: { ...model.ports, guest: { ...model.ports.guest, ...guest } } });
 }
 

@@ -1,11 +1,9 @@
 import { expect, test } from 'vitest';
 import { oneNode } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 test('a copy from a node cannot write into or overwrite the lab directory', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', oneNode);
-  expect((await cli.run('up')).exit).toBe(0);
+  const cli = await cliAfter(oneNode, 'up');
   const { home } = cli.ports.layout;
   for (const [words, path] of [
     [`meta:/etc/hosts ${home}/state/`, `${home}/state/`],

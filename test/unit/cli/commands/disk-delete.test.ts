@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { twoNodes } from '../../engine/lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { copyOf, modelCli } from '../model-cli.ts';
+import { cliAfter, copyOf, modelCli } from '../model-cli.ts';
 import { labWithRetainedDisk, addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
 
 const line = 'disk delete meta /data';
@@ -72,9 +72,7 @@ test.each([
   ['persistent: true', 'remove it from vm_disks and run paddock reload meta'],
   ['persistent: false', 'it is deleted when the node is destroyed'],
 ])('refuses to delete an attached disk, %s', async (persistent, words) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes.replace('persistent: true', persistent));
-  await runSuccessfully(cli, 'up');
+  const cli = await cliAfter(twoNodes.replace('persistent: true', persistent), 'up');
   const effects = cli.host.effects.length;
   const refused = await cli.run(`${line} --yes`);
   expect(refused).toMatchObject({ exit: 4, answer: { reason: 'disk_attached', next: ['paddock disk list'] } });

@@ -4,14 +4,9 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { captureCommand } from '../../../../src/engine/commands/guests/exec.ts';
 import { uuidOf } from '../../core/plan/model-lab.ts';
 import { twoNodes } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
-async function running() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
-  expect((await cli.run('up')).exit).toBe(0);
-  return cli;
-}
+const running = () => cliAfter(twoNodes, 'up');
 
 test('exec prints one document with the tail of the output', async () => {
   const cli = await running();

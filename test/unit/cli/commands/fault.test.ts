@@ -1,13 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { plainNodes } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 const disks = 'vm_disks: [{ path: /data, size: 1GiB, persistent: true }, { name: wal, size: 1GiB, fs: none }]';
 const manifest = plainNodes(2).replace('nodename: meta', `nodename: meta, ${disks}`);
 
 async function runningLab() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
+  const cli = await cliAfter(manifest);
   const faultsAfter = async (...lines) => {
     for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
     return (await cli.run('status meta')).answer.nodes[0].faults;

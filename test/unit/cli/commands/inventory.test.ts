@@ -1,12 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { plainNodes } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter, modelCli } from '../model-cli.ts';
 
 describe('inventory', () => {
   it('routes each node to its own SSH port and blocks a node that has not been created', async () => {
-    const cli = modelCli();
-    cli.manifests.set('paddock.yml', plainNodes(3));
-    await cli.run('up meta node-1');
+    const cli = await cliAfter(plainNodes(3), 'up meta node-1');
     const { hosts } = (await cli.run('inventory')).answer.all;
     expect(Object.keys(hosts)).toEqual(['10.10.10.10', '10.10.10.11', '10.10.10.12']);
     for (const name of ['meta', 'node-1']) {

@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest';
 import { plainNodes } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter, modelCli } from '../model-cli.ts';
 
 async function runningLab() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', plainNodes(3));
+  const cli = await cliAfter(plainNodes(3));
   const faultsAfter = async (...lines: string[]) => {
     for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
     return (await cli.run('status')).answer.network.faults;

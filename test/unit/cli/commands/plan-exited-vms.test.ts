@@ -1,16 +1,12 @@
 import { expect, test } from 'vitest';
 import { plainNodes } from '../../engine/lab.ts';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 const manifest = plainNodes(2);
 
 test('plan reports that an exited VM will be started, and up uses the same plan', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  await cli.run('up');
-  expect(await cli.run('plan --exit-code')).toMatchObject({ exit: 0 });
+  const cli = await cliAfter(manifest, 'up', 'plan --exit-code');
   const [first] = [...cli.host.vms.keys()];
-  if (first === undefined) throw new Error('no VM runs');
   cli.host.vms.delete(first);
   const { exit, answer } = await cli.run('plan --exit-code');
   expect(exit).toBe(10);

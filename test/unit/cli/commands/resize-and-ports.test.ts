@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 const manifest = (words: string) => `
 all:
@@ -9,9 +9,7 @@ all:
 `;
 
 test('resize reports port changes before and after it runs, and up applies them', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest('vm_cpu: 1'));
-  expect((await cli.run('up')).exit).toBe(0);
+  const cli = await cliAfter(manifest('vm_cpu: 1'), 'up');
   cli.manifests.set('paddock.yml', manifest('vm_cpu: 2, vm_ports: ["8080:80"]'));
   const planned = await cli.run('plan');
   expect(planned.answer.nodes).toMatchObject([{ next: 'paddock resize meta', leaves: ['vm_ports'] }]);

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_protect: true }
@@ -8,12 +8,7 @@ const manifest = `all:
     10.10.10.11: { nodename: db }
 `;
 
-async function protectedLab() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  return cli;
-}
+const protectedLab = () => cliAfter(manifest, 'up');
 
 test('unprotect allows the purge of a lab that up refuses', async () => {
   const cli = await protectedLab();
@@ -38,9 +33,7 @@ test('an unknown node changes nothing, and up protects the nodes again', async (
 });
 
 async function labWithEdit(text: string) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest.replace('true', 'false'));
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  const cli = await cliAfter(manifest.replace('true', 'false'), 'up');
   cli.manifests.set('paddock.yml', text);
   return cli;
 }

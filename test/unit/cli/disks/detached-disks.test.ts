@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli, type ModelCli } from '../model-cli.ts';
+import { cliAfter, type ModelCli } from '../model-cli.ts';
 import { addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
 
 const manifest = (path: string): string => `
@@ -14,9 +14,7 @@ all:
  * guest.
  */
 async function movedElsewhere(): Promise<{ readonly cli: ModelCli; readonly disk: string | undefined }> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest('/data'));
-  await runSuccessfully(cli, 'up');
+  const cli = await cliAfter(manifest('/data'), 'up');
   const disk = dataDisk(cli);
   cli.manifests.set('paddock.yml', manifest('/moved'));
   await runSuccessfully(cli, 'recreate --no-wait --yes');
@@ -54,9 +52,7 @@ test.each(['purge --yes', 'destroy --yes --delete-persistent'])(
 );
 
 test('purge deletes all retained disks for a path', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest('/data'));
-  await runSuccessfully(cli, 'up', 'destroy --yes');
+  const cli = await cliAfter(manifest('/data'), 'up', 'destroy --yes');
   await addOlderRetainedDisk(cli);
   expect(diskFiles(cli)).toHaveLength(2);
   await runSuccessfully(cli, 'purge --yes');

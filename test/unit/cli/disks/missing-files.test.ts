@@ -1,15 +1,10 @@
 import { expect, test } from 'vitest';
 import { oneNode } from '../../engine/lab.ts';
-import { modelCli, type ModelCli } from '../model-cli.ts';
+import { cliAfter, modelCli, type ModelCli } from '../model-cli.ts';
 
 const old = 'paddock-reset-20251231T000000Z';
 
-async function stoppedLab(): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', oneNode);
-  for (const line of ['up', 'stop']) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
-  return cli;
-}
+const stoppedLab = () => cliAfter(oneNode, 'up', 'stop');
 
 const fileOf = ({ host }: ModelCli, part: string): string =>
   [...host.files.keys()].find((file) => file.includes(part)) ?? '';
@@ -48,8 +43,7 @@ test.each([
 });
 
 test('the suggestion from up rebuilds a node that never ran and lost its root disk', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', oneNode);
+  const cli = await cliAfter(oneNode);
   expect(await cli.killedAt('up', 'before hypervisor.launch')).not.toBeNull();
   cli.host.files.delete(fileOf(cli, '/root.qcow2'));
   const refused = (await cli.run('up')).answer;

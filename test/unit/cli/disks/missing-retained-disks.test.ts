@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { twoNodes } from '../../engine/lab.ts';
-import { modelCli, type ModelCli } from '../model-cli.ts';
+import { cliAfter, type ModelCli } from '../model-cli.ts';
 import { labWithRetainedDisk, addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
 
 const deletion = 'disk delete meta /data';
@@ -38,7 +38,6 @@ test('explains that newer retained disks must be deleted before an older lost di
   const { cli } = await labWithRetainedDisk();
   const older = await addOlderRetainedDisk(cli);
   const state = cli.state();
-  if (state === null) throw new Error('no document');
   const retained = state.retained.map((disk) => (disk.file === older ? disk : { ...disk, fs: 'xfs' as const }));
   expect(await cli.store.commit(state, { ...state, version: state.version + 1, retained })).toMatchObject({
     ok: true,
@@ -73,9 +72,7 @@ test('a retained disk replaced by a smaller image is neither attached nor sugges
 });
 
 test('a node refuses to start from a smaller disk image but accepts a larger image', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
-  await runSuccessfully(cli, 'up');
+  const cli = await cliAfter(twoNodes, 'up');
   const file = [...cli.host.files.keys()].find((name) => name.includes('/disks/')) ?? '';
   resized(cli, file, 1 / 2);
   const launched = cli.host.vms.size;
@@ -92,12 +89,9 @@ test('a node refuses to start from a smaller disk image but accepts a larger ima
 });
 
 test('a disk with no size in the rebuilt state is retained with its actual size', async () => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
-  await runSuccessfully(cli, 'up');
+  const cli = await cliAfter(twoNodes, 'up');
   const state = cli.state();
   const meta = state?.nodes['meta'];
-  if (state === null || meta === undefined) throw new Error('no meta');
   const unmeasured = meta.disks.map((disk) => ({ ...disk, outputs: {} }));
   const disks = meta.spec.disks.map((disk) => ({ ...disk, sizeBytes: 2 ** 31 }));
   const rebuilt = { ...meta, disks: unmeasured, spec: { ...meta.spec, disks } };

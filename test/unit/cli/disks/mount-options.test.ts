@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 import { runningLab, succeed } from '../snapshot-lab.ts';
 
 const manifest = (disks: string) =>
@@ -27,8 +27,7 @@ test.each([
   ...['norecovery', 'bind', 'noauto', '_netdev', 'x-systemd.automount'].map((name) => [data(`options: ${name}`), name]),
   [manifest('{ name: osd, fs: none, options: ro }'), 'not mounted'],
 ])('bad options are refused (%#)', async (text, message) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', text);
+  const cli = await cliAfter(text);
   const { answer } = await cli.run('up');
   expect(answer).toMatchObject({ reason: 'bad_mount_option', message: expect.stringContaining(message) });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 
 const manifest = (size: string): string => `
 all:
@@ -10,9 +10,7 @@ all:
 test.each([[['recreate --yes']], [['destroy --yes', 'up']]])(
   'the next instance finishes file system growth left by an interrupted resize: %j',
   async (lines) => {
-    const cli = modelCli();
-    cli.manifests.set('paddock.yml', manifest('1GiB'));
-    expect(await cli.run('up')).toMatchObject({ exit: 0 });
+    const cli = await cliAfter(manifest('1GiB'), 'up');
     cli.manifests.set('paddock.yml', manifest('2GiB'));
     expect(await cli.killedAt('resize meta', 'before guest.runScript')).not.toBeNull();
     for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });

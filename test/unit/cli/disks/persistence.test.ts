@@ -48,7 +48,6 @@ function fileExists(cli: ModelCli, file: string): boolean {
 async function markAttachedAsEphemeral(cli: ModelCli): Promise<void> {
   const state = cli.state();
   const own = state?.nodes['n1'];
-  if (state === null || own === undefined) throw new Error('no n1');
   const disks = own.spec.disks.map((disk) => ({ ...disk, persistent: false }));
   const changed = { ...own, spec: { ...own.spec, disks } };
   const next = { ...state, version: state.version + 1, nodes: { ...state.nodes, n1: changed } };
@@ -220,13 +219,11 @@ describe('a node with a persistent disk and older retained disks for the same pa
     const older = attached(cli);
     await works(cli, '', 'recreate n1 --yes');
     const state = cli.state();
-    if (state === null) throw new Error('no document');
     // Hide the first disk while the second is created.
     const hidden = { ...state, version: state.version + 1, retained: [] };
     expect(await cli.store.commit(state, hidden)).toMatchObject({ ok: true });
     await works(cli, persistent, 'recreate n1 --yes');
     const now = cli.state();
-    if (now === null) throw new Error('no document');
     const both = { ...now, version: now.version + 1, retained: state.retained };
     expect(await cli.store.commit(now, both)).toMatchObject({ ok: true });
     const own = attached(cli);
@@ -247,7 +244,6 @@ describe('a node with a persistent disk and older retained disks for the same pa
   test('is checked against the disk that would be attached, not the older disk', async () => {
     const { cli, own } = await withOlder();
     const state = cli.state();
-    if (state === null) throw new Error('no document');
     const retained = state.retained.map((disk) => ({ ...disk, fs: 'xfs' as const }));
     const other = { ...state, version: state.version + 1, retained };
     expect(await cli.store.commit(state, other)).toMatchObject({ ok: true });

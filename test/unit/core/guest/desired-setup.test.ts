@@ -9,7 +9,7 @@ import {
 } from '../../../../src/core/guest/setup.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { updateNode } from '../../../../src/core/state/nodes.ts';
-import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -18,7 +18,6 @@ const key = testUuid(7000);
 /** Three nodes with host keys and a control node with a control key. */
 function lab(): LabState {
   const state = modelDocument(3);
-  if (state.lab === null) throw new Error('no deployment');
   const held = { ...state, lab: { ...state.lab, controlKey: key } };
   return Object.values(held.nodes).reduce<LabState>(
     (each, { name }) =>
@@ -34,11 +33,7 @@ function facts(state: LabState, changes: Partial<LabView> = {}): SetupContext {
   return { state, lab: { ...appliedLab(state), ...changes }, sha256 };
 }
 
-function node(state: LabState, name: string): NodeRecord {
-  const record = state.nodes[name];
-  if (record === undefined) throw new Error(`no ${name}`);
-  return record;
-}
+const node = (state: LabState, name: string) => state.nodes[name];
 
 function linesOf(name: string, given: SetupContext): ReturnType<typeof desiredSetup>['stages'] {
   return desiredSetup(node(given.state, name), given).stages;

@@ -1,19 +1,14 @@
 import { expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { expandChecksum } from '../../../../src/core/image/selector.ts';
-import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
-import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
+import { readText } from '../manifest/resolve-text.ts';
 
 const hex = 'ab12'.repeat(16);
 const url = 'https://images.example.com/golden.qcow2';
 
-function resolve(text) {
-  const parsed = parseManifest(text, 'paddock.yml');
-  return parsed.ok ? resolveManifest(parsed.value) : parsed;
-}
-
-const withImage = (image) => resolve(`all:\n  hosts:\n    10.10.10.10:\n      nodename: a\n      vm_image: ${image}\n`);
+const withImage = (image) =>
+  readText(`all:\n  hosts:\n    10.10.10.10:\n      nodename: a\n      vm_image: ${image}\n`);
 
 it.each([
   [hex, hex],
@@ -52,9 +47,9 @@ it.each([
 ])('saves a manifest with %s under the same specs', (written, savedUrls) => {
   const image = `{ url: "${written}", sha256: ${hex} }`;
   const hosts = `{ 10.10.10.10: { nodename: a }, 10.10.10.11: { nodename: b, vm_image: ${image} } }`;
-  const lab = resolve(`all: { vars: { vm_image: ${image} }, hosts: ${hosts} }`).value;
+  const lab = readText(`all: { vars: { vm_image: ${image} }, hosts: ${hosts} }`).value;
   const text = renderSavedManifest(lab);
-  const saved = resolve(text).value;
+  const saved = readText(text).value;
   expect(text).not.toContain('hidden');
   expect([saved.envelope, saved.imageUrls]).toEqual([lab.envelope, savedUrls]);
   expect(saved.nodes.map(({ spec }) => spec)).toEqual(lab.nodes.map(({ spec }) => spec));

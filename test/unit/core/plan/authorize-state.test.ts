@@ -8,32 +8,19 @@ const state = converged(lab);
 const plain = { scope: null, force: false, deletePersistent: false } as const;
 
 type Life = NodeRecord['phase'];
+const onlyCommitted = (grant: string) => ({
+  creating: '!not_created',
+  committed: grant,
+  destroying: '!destruction_unfinished',
+  destroyed: '!not_created',
+});
+
 const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } = {
-  start: {
-    creating: '!not_created',
-    committed: 'start',
-    destroying: '!destruction_unfinished',
-    destroyed: '!not_created',
-  },
+  start: onlyCommitted('start'),
   stop: { creating: 'stop', committed: 'stop', destroying: 'stop', destroyed: 'nothing' },
-  restart: {
-    creating: '!not_created',
-    committed: 'restart',
-    destroying: '!destruction_unfinished',
-    destroyed: '!not_created',
-  },
-  suspend: {
-    creating: '!not_created',
-    committed: 'suspend',
-    destroying: '!destruction_unfinished',
-    destroyed: '!not_created',
-  },
-  resume: {
-    creating: '!not_created',
-    committed: 'start',
-    destroying: '!destruction_unfinished',
-    destroyed: '!not_created',
-  },
+  restart: onlyCommitted('restart'),
+  suspend: onlyCommitted('suspend'),
+  resume: onlyCommitted('start'),
   destroy: { creating: 'destroy', committed: 'destroy', destroying: 'destroy', destroyed: 'nothing' },
   purge: { creating: 'destroy', committed: 'destroy', destroying: 'destroy', destroyed: 'nothing' },
 };

@@ -24,9 +24,9 @@ function planWith(outcome: Outcome, scope: readonly string[] | null): Plan {
   return edits[outcome]();
 }
 
-type Cell = string;
-const cells: { readonly [row: string]: { readonly [O in Outcome]: Cell } } = {
-  'up whole': {
+/** A row without an extent applies both to the whole lab and to named nodes. */
+const cells = {
+  up: {
     create: 'create',
     unchanged: 'converge',
     resize: '!resize_required',
@@ -34,15 +34,7 @@ const cells: { readonly [row: string]: { readonly [O in Outcome]: Cell } } = {
     missing: '!nodes_removed',
     'envelope-drift': '!envelope_changed',
   },
-  'up nodes': {
-    create: 'create',
-    unchanged: 'converge',
-    resize: '!resize_required',
-    recreate: '!recreate_required',
-    missing: '!nodes_removed',
-    'envelope-drift': '!envelope_changed',
-  },
-  'reload whole': {
+  reload: {
     create: '!not_created',
     unchanged: 'restart',
     resize: '!resize_required',
@@ -50,23 +42,7 @@ const cells: { readonly [row: string]: { readonly [O in Outcome]: Cell } } = {
     missing: '!nodes_removed',
     'envelope-drift': '!envelope_changed',
   },
-  'reload nodes': {
-    create: '!not_created',
-    unchanged: 'restart',
-    resize: '!resize_required',
-    recreate: '!recreate_required',
-    missing: '!nodes_removed',
-    'envelope-drift': '!envelope_changed',
-  },
-  'resize whole': {
-    create: '!not_created',
-    unchanged: 'nothing',
-    resize: 'resize',
-    recreate: '!recreate_required',
-    missing: '!nodes_removed',
-    'envelope-drift': '!envelope_changed',
-  },
-  'resize nodes': {
+  resize: {
     create: '!not_created',
     unchanged: 'nothing',
     resize: 'resize',
@@ -93,9 +69,11 @@ const cells: { readonly [row: string]: { readonly [O in Outcome]: Cell } } = {
 };
 
 describe('every cell of the authority table', () => {
-  const rows = Object.entries(cells).flatMap(([row, outcomes]) =>
-    Object.entries(outcomes).map(([outcome, cell]) => ({ row, outcome: outcome as Outcome, cell })),
-  );
+  const rows = Object.entries(cells)
+    .flatMap(([row, outcomes]) =>
+      (row.includes(' ') ? [row] : [`${row} whole`, `${row} nodes`]).map((each) => [each, outcomes]),
+    )
+    .flatMap(([row, outcomes]) => Object.entries(outcomes).map(([outcome, cell]) => ({ row, outcome, cell })));
 
   test.each(rows)('$row, $outcome: $cell', ({ row, outcome, cell }) => {
     const [command, extent] = row.split(' ') as [PlannedCommand, 'whole' | 'nodes'];

@@ -1,20 +1,15 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
-import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
 import { AllowList } from '../../../../src/core/network/destinations.ts';
 import { renderControlLab } from '../../../../src/core/ansible/playbook-lab.ts';
 import { ReportReader } from '../../../../src/core/ansible/playbook-report.ts';
 import { describeRehearsal } from '../../../../src/core/ansible/rehearsal-report.ts';
 import { fitToTerminal } from '../../../../src/core/base/wrap.ts';
 import { reasonsOf, valueOf } from '../../engine/lab.ts';
+import { readText } from '../manifest/resolve-text.ts';
 
-function read(text) {
-  const parsed = parseManifest(text, 'paddock.yml');
-  return parsed.ok ? resolveManifest(parsed.value) : parsed;
-}
-const withVars = (lines) => read(`all:\n  hosts: { 10.10.10.10: {} }\n  vars:\n${lines}`);
+const withVars = (lines) => readText(`all:\n  hosts: { 10.10.10.10: {} }\n  vars:\n${lines}`);
 const withOptions = (value) => withVars(`    vm_ansible: ${value}`);
 
 test.each([
@@ -27,7 +22,7 @@ test.each([
   ['{ skip: "Tell {{ team }}, now", overrides: /lab }', { skip: ['Tell {{ team }}, now'], overrides: '/lab' }],
 ])('vm_ansible: %s is saved, and changes no spec', (value, expected) => {
   const lab = valueOf(withOptions(value));
-  expect([lab.ansible, valueOf(read(renderSavedManifest(lab))).ansible]).toEqual([expected, expected]);
+  expect([lab.ansible, valueOf(readText(renderSavedManifest(lab))).ansible]).toEqual([expected, expected]);
   expect(lab.nodes).toEqual(valueOf(withVars('    other: 1')).nodes);
 });
 
@@ -44,7 +39,7 @@ test.each([
 
 test('a misspelled or misplaced setting is an error', () => {
   expect(withOptions('{ local-task: no }').failures).toMatchObject([{ nearest: 'local_tasks' }]);
-  expect(reasonsOf(read('all: { hosts: { 10.10.10.10: { vm_ansible: {} } } }'))).toEqual(['misplaced_variable']);
+  expect(reasonsOf(readText('all: { hosts: { 10.10.10.10: { vm_ansible: {} } } }'))).toEqual(['misplaced_variable']);
 });
 
 test('the rules for downloads decide as the gateway does', () => {

@@ -55,7 +55,6 @@ test('for two nodes with one name, reports which never ran and which has a root 
 test('a discovered node conflicts with a recorded node unless the recorded directory is missing', () => {
   const base = modelDocument();
   const meta = base.nodes['meta'];
-  if (meta === undefined || base.lab === null) throw new Error('no meta');
   const late = found({ ...other, address: meta.spec.address });
   const own = { ...late, file: { ...late.file, deploymentId: base.lab.id } };
   const conflicts = (folders: readonly string[]) => adoptionConflicts(base, [own], new Set(folders));

@@ -9,7 +9,6 @@ test.each([
   ['removed if it is not persistent', false, 'remove_data_disk'],
 ])('the disk of an instance that never ran is %s', (_, persistent, end) => {
   const record = modelDocument().nodes['meta'];
-  if (record === undefined) throw new Error('no meta');
   const disks = record.spec.disks.map((disk) => ({ ...disk, persistent }));
   const { name, uuid, createdAt, labSettings, machine, image, sshPort, folder } = record;
   const spec = { ...record.spec, disks };

@@ -8,14 +8,12 @@ import { at, modelDocument } from '../../../fakes/model-document.ts';
 const started = (pid: number): LabState => {
   const state = modelDocument();
   const [record] = Object.values(state.nodes);
-  if (record === undefined) throw new Error('a lab without a node');
   const vm = { ...record.vm, outputs: { power: 'running' } };
   return updateNode(record.name, (each) => ({ ...each, vm, process: fakeIdentity(pid) }))(state);
 };
 
 const accepted = (state: LabState, asked: LabState): LabState => {
   const [record] = Object.values(asked.nodes);
-  if (record === undefined) throw new Error('a lab without a node');
   return acceptVmExit(state, { record, detail: 'it was started on another machine', at });
 };
 

@@ -7,7 +7,6 @@ import { converged, dataDisk, buildLab, buildNode } from '../plan/model-lab.ts';
 function recordWith(disk: Partial<DiskSpec>) {
   const node = buildNode('meta', 10, { spec: { disks: [{ ...dataDisk, ...disk }] } });
   const record = converged(buildLab([node])).nodes['meta'];
-  if (record === undefined) throw new Error('no meta');
   return record;
 }
 

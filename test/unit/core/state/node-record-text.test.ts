@@ -17,7 +17,6 @@ function backwards(value: unknown): unknown {
 test('a parsed node record serializes to the original bytes', () => {
   const { lab, nodes } = modelDocument();
   const [record] = Object.values(nodes);
-  if (record === undefined || lab === null) throw new Error('the model document has no node');
   const text = encodeNodeFile(record, lab.id);
   expect(encodeNodeFile(backwards(record) as NodeRecord, lab.id)).toBe(text);
   expect(decodeNodeFile(text)).toMatchObject({

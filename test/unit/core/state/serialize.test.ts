@@ -95,162 +95,40 @@ describe('a state file', () => {
   });
 });
 
-interface Loose {
-  nodes: Record<string, Record<string, unknown> & { parts: Record<string, unknown>[]; spec: Record<string, unknown> }>;
-  fence: { owner: { identity: Record<string, unknown> } };
-  operation: { steps: { action: Record<string, unknown>; state: unknown }[]; command: unknown };
-  events: Record<string, unknown>[];
-  retained: Record<string, unknown>[];
-}
-
-function withChange(change: (fields: Loose) => void): string {
+/** Sets the value at a dotted path. JSON omits an undefined value. */
+function withValue(path: string, value: unknown): string {
   return sealed((fields) => {
-    change(fields as unknown as Loose);
-    return undefined;
+    const keys = path.split('.');
+    keys.slice(0, -1).reduce((parent, key) => parent[key], fields)[keys.at(-1)] = value;
   });
 }
 
-function meta(fields: Loose) {
-  const node = fields.nodes['meta'];
-  if (node === undefined) throw new Error('no meta');
-  return node;
-}
-
-function actionOf(fields: Loose, step: number): Record<string, unknown> {
-  return fields.operation.steps[step]?.action ?? {};
-}
-
 describe('a state file with a valid checksum', () => {
-  it.each<[string, (fields: Loose) => void, string]>([
-    [
-      'an unknown field',
-      (f) => {
-        f.events[0] = { ...f.events[0], extra: 1 };
-      },
-      'state.events[0]: has the unknown field "extra"',
-    ],
-    [
-      'a missing field',
-      (f) => {
-        delete meta(f)['guest'];
-      },
-      'state.nodes.meta: has no guest',
-    ],
-    [
-      'a wrong type',
-      (f) => {
-        meta(f)['sshPort'] = '22';
-      },
-      'state.nodes.meta.sshPort: is not a whole number from 1',
-    ],
-    [
-      'a fraction',
-      (f) => {
-        meta(f).spec['cpus'] = 1.5;
-      },
-      'state.nodes.meta.spec.cpus: is not a whole number from 1',
-    ],
-    [
-      'an unknown enum value',
-      (f) => {
-        meta(f)['life'] = 'dead';
-      },
-      'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
-    ],
-    [
-      'an Object.prototype property as an enum value',
-      (f) => {
-        meta(f)['life'] = 'toString';
-      },
-      'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
-    ],
-    [
-      'a path outside the lab directory',
-      (f) => {
-        meta(f)['folder'] = 'nodes/../../etc';
-      },
-      'state.nodes.meta.folder: is not a path inside the lab directory',
-    ],
-    [
-      'an absolute path',
-      (f) => {
-        (f.retained[0] ?? {})['file'] = '/etc/passwd';
-      },
-      'state.retained[0].file: is not a path inside the lab directory',
-    ],
-    [
-      'a process group for a pid',
-      (f) => {
-        f.fence.owner.identity['pid'] = 0;
-      },
-      'state.fence.owner.identity.pid: is not a whole number from 1',
-    ],
-    [
-      'an unknown action',
-      (f) => {
-        actionOf(f, 0)['kind'] = 'format_host';
-      },
-      'state.operation.steps[0].action.kind: is not known',
-    ],
-    [
-      'an Object.prototype property as an action',
-      (f) => {
-        actionOf(f, 0)['kind'] = 'constructor';
-      },
-      'state.operation.steps[0].action.kind: is not known',
-    ],
-    [
-      'an action without its disk',
-      (f) => {
-        delete actionOf(f, 2)['diskUuid'];
-      },
-      'state.operation.steps[2].action: has no diskUuid',
-    ],
-    [
-      'an unknown command',
-      (f) => {
-        f.operation.command = 'format';
-      },
-      'state.operation.command: is not one of',
-    ],
-    [
-      'a node under another name',
-      (f) => {
-        f.nodes['other'] = meta(f);
-      },
-      'state.nodes.other: holds meta',
-    ],
-    [
-      'an invalid name',
-      (f) => {
-        f.nodes['a_b'] = meta(f);
-      },
-      'state.nodes: has the unknown field "a_b"',
-    ],
-    [
-      'a list for an object',
-      (f) => {
-        f.nodes = [] as never;
-      },
-      'state.nodes: is not an object',
-    ],
-    [
-      'an object for a list',
-      (f) => {
-        f.events = {} as never;
-      },
-      'state.events: is not a list',
-    ],
-    [
-      'an output that is a list',
-      (f) => {
-        (meta(f).parts[0] ?? {})['outputs'] = { a: [] };
-      },
-      'state.nodes.meta.parts[0].outputs.a: is not a plain value',
-    ],
-  ])('is damaged by %s', (_, change, problem) => {
-    const decoded = read(withChange(change));
-    expect(decoded).toMatchObject({ kind: 'damaged', problem: expect.stringContaining(problem) as string });
+  const { meta } = toStored(state).nodes;
+  const action = 'operation.steps.0.action';
+
+  it.each([
+    ['events.0.extra', 1, 'state.events[0]: has the unknown field "extra"'],
+    ['nodes.meta.guest', undefined, 'state.nodes.meta: has no guest'],
+    ['nodes.meta.sshPort', '22', 'state.nodes.meta.sshPort: is not a whole number from 1'],
+    ['nodes.meta.spec.cpus', 1.5, 'state.nodes.meta.spec.cpus: is not a whole number from 1'],
+    ['nodes.meta.life', 'dead', 'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed'],
+    ['nodes.meta.life', 'toString', 'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed'],
+    ['nodes.meta.folder', 'nodes/../../etc', 'state.nodes.meta.folder: is not a path inside the lab directory'],
+    ['retained.0.file', '/etc/passwd', 'state.retained[0].file: is not a path inside the lab directory'],
+    // A signal to pid 0 would reach a process group.
+    ['fence.owner.identity.pid', 0, 'state.fence.owner.identity.pid: is not a whole number from 1'],
+    [`${action}.kind`, 'format_host', 'state.operation.steps[0].action.kind: is not known'],
+    [`${action}.kind`, 'constructor', 'state.operation.steps[0].action.kind: is not known'],
+    ['operation.steps.2.action.diskUuid', undefined, 'state.operation.steps[2].action: has no diskUuid'],
+    ['operation.command', 'format', 'state.operation.command: is not one of'],
+    ['nodes.other', meta, 'state.nodes.other: holds meta'],
+    ['nodes.a_b', meta, 'state.nodes: has the unknown field "a_b"'],
+    ['nodes', [], 'state.nodes: is not an object'],
+    ['events', {}, 'state.events: is not a list'],
+    ['nodes.meta.parts.0.outputs', { a: [] }, 'state.nodes.meta.parts[0].outputs.a: is not a plain value'],
+  ])('is damaged by a wrong %s (%#)', (path, value, problem) => {
+    expect(read(withValue(path, value))).toMatchObject({ kind: 'damaged', problem: expect.stringContaining(problem) });
   });
 
   it('is damaged by a prototype key at the top level or in a table', () => {

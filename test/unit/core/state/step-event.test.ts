@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest';
-import { bringUp, lab, oneNode, stateRequest, valueOf } from '../../engine/lab.ts';
+import { bringUp, lab, oneNode, startedLab, stateRequest, valueOf } from '../../engine/lab.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 
 const told = (it: ReturnType<typeof lab>) =>
   (it.store.history.at(-1)?.events ?? []).map(({ node, text }) => `${node ?? 'deployment'}: ${text}`);
 
 test('events describe the lifecycle of a node', async () => {
-  const it = lab();
-  await bringUp(it, oneNode);
+  const it = await startedLab(oneNode);
   valueOf(await destroy(it.ports, stateRequest()));
   expect(told(it)).toEqual([
     'meta: creation began',

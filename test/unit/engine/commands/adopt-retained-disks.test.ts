@@ -1,15 +1,13 @@
 import { expect, test } from 'vitest';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, lastState, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
-const newest = (fixture: Lab): LabState | undefined => fixture.store.history.at(-1);
 
 test('rebuilt state keeps a disk that was marked persistent after its creation', async () => {
   const made = lab();
@@ -20,12 +18,11 @@ test('rebuilt state keeps a disk that was marked persistent after its creation',
   const fixture = withDocuments(made, []);
   valueOf(await adopt(fixture.ports, yes));
   valueOf(await destroy(fixture.ports, stateRequest()));
-  expect(newest(fixture)?.retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
+  expect(lastState(fixture)?.retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
 });
 
 test('an orphaned retained disk is reported and is never replaced by an empty disk', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   valueOf(await destroy(made.ports, stateRequest()));
   const fixture = withDocuments(made, []);
   const [disk] = valueOf(await status(fixture.ports, { scope: null })).unregisteredDisks;
@@ -33,20 +30,19 @@ test('an orphaned retained disk is reported and is never replaced by an empty di
   expect(reasonsOf(await converge(fixture.ports, upRequest(oneNode)))).toEqual(['unregistered_disks']);
   expect(valueOf(await adopt(fixture.ports, yes)).retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
   valueOf(await converge(fixture.ports, upRequest(oneNode)));
-  expect(newest(fixture)?.nodes['meta']?.disks[0]?.file).toBe(disk?.file);
+  expect(lastState(fixture)?.nodes['meta']?.disks[0]?.file).toBe(disk?.file);
 });
 
 test('an adopted retained disk keeps its requested spec and matches its original manifest', async () => {
   const disk = '{ path: /my-data, size: 1GiB, fs: ext4, persistent: true }';
   const manifest = oneNode.replace(/vm_disks: \[.*\]/u, `vm_disks: [${disk}]`);
   expect(manifest).toContain(disk);
-  const made = lab();
-  await bringUp(made, manifest);
+  const made = await startedLab(manifest);
   valueOf(await destroy(made.ports, stateRequest()));
   const fixture = withDocuments(made, []);
   valueOf(await adopt(fixture.ports, yes));
-  const kept = newest(made)?.retained.map((each) => ({ ...each, retainedAt: expect.any(String) as string }));
-  expect(newest(fixture)?.retained).toEqual(kept);
+  const kept = lastState(made)?.retained.map((each) => ({ ...each, retainedAt: expect.any(String) as string }));
+  expect(lastState(fixture)?.retained).toEqual(kept);
   valueOf(await converge(fixture.ports, upRequest(manifest)));
-  expect(newest(fixture)?.retained).toEqual([]);
+  expect(lastState(fixture)?.retained).toEqual([]);
 });

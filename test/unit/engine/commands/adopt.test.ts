@@ -1,8 +1,7 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import type { Instant } from '../../../../src/core/base/primitives.ts';
 import type { LabState } from '../../../../src/core/state/model.ts';
-import type { StateStore } from '../../../../src/ports/state.ts';
 import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
@@ -13,7 +12,19 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import {
+  bringUp,
+  lab,
+  type Lab,
+  lastState,
+  oneNode,
+  reasonsOf,
+  startedLab,
+  stateRequest,
+  twoNodes,
+  upRequest,
+  valueOf,
+} from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
 import { injectFault } from '../../../../src/engine/commands/nodes/faults.ts';
@@ -25,23 +36,19 @@ const guarded = oneNode.replace(
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
 
-const newest = (fixture: Lab): LabState | undefined => fixture.store.history.at(-1);
-
 test('rebuilt state has the applied specs, so the next up does nothing', async () => {
-  const made = lab();
-  await bringUp(made, guarded);
-  const before = newest(made)?.lab;
+  const made = await startedLab(guarded);
+  const before = lastState(made)?.lab;
   const fixture = withDocuments(made, []);
   const report = valueOf(await adopt(fixture.ports, yes));
   expect(report.adopted).toMatchObject([{ name: 'meta', protect: true, agreedOnFile: true }]);
-  expect(newest(fixture)?.lab?.applied).toEqual(before?.applied);
-  expect(newest(fixture)?.lab?.control).toBe(before?.control);
+  expect(lastState(fixture)?.lab?.applied).toEqual(before?.applied);
+  expect(lastState(fixture)?.lab?.control).toBe(before?.control);
   expect(reasonsOf(await destroy(fixture.ports, stateRequest()))).toEqual(['node_protected']);
 });
 
 test('a damaged disk is not reformatted after the record of its injected errors was lost', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   valueOf(await injectFault(made.ports, { kind: 'disk_errors', disk: '/data' }, stateRequest()));
   const fixture = withDocuments(made, []);
   valueOf(await adopt(fixture.ports, yes));
@@ -67,8 +74,7 @@ describe.each(Object.entries(forwardSources))('a forward that is adopted from %s
     ['keep', guarded, [8080]],
     ['remove', oneNode, []],
   ])('belongs to the node, so up can %s it', async (_action, manifest, expected) => {
-    const made = lab();
-    await bringUp(made, guarded.replace('8080', '9090'));
+    const made = await startedLab(guarded.replace('8080', '9090'));
     await bringUp(made, guarded);
     const fixture = loseState(made);
     valueOf(await adopt(fixture.ports, yes));
@@ -78,8 +84,7 @@ describe.each(Object.entries(forwardSources))('a forward that is adopted from %s
 });
 
 test('a node without history is adopted with its original spec and a notice', async () => {
-  const made = lab();
-  await bringUp(made, guarded);
+  const made = await startedLab(guarded);
   const fixture = withDocuments({ ...made, store: createMemoryStore() }, []);
   const { adopted } = valueOf(await adopt(fixture.ports, { ...yes, dryRun: true }));
   expect(adopted).toMatchObject([{ name: 'meta', protect: false, agreedOnFile: false }]);
@@ -87,45 +92,23 @@ test('a node without history is adopted with its original spec and a notice', as
 });
 
 test('adoption restores disk protection that was lost with the latest commits', async () => {
-  const made = lab();
-  await bringUp(made, guarded);
-  const before = newest(made)?.lab;
+  const made = await startedLab(guarded);
+  const before = lastState(made)?.lab;
   const unapplied = made.store.history.findLast(({ lab: labRecord }) => labRecord?.applied['meta'] === undefined);
-  if (unapplied === undefined) throw new Error('every state version has an applied spec for the node');
   const fixture = withDocuments(made, [unapplied]);
   const rebuilt: LabState[] = [];
   const damage = failure('state_damaged', { file: '/h/state/0000000099.json', problem: 'is empty', lastGood: null });
-  const store = {
-    ...withMethods(fixture.store),
+  Object.assign(fixture.store, {
     read: () => Promise.resolve(fail(damage)),
     readLastGood: () => Promise.resolve(ok({ ...unapplied, fence: { ...unapplied.fence, owner: null } })),
     rebuild: (next: LabState) => Promise.resolve(ok((rebuilt.push(next), next))),
-  };
-  valueOf(await adopt({ ...fixture.ports, store }, yes));
+  });
+  valueOf(await adopt(fixture.ports, yes));
   expect(rebuilt[0]?.lab?.applied).toEqual(before?.applied);
 });
 
-/** A store whose methods can be replaced one by one. */
-function withMethods(store: Lab['store']): StateStore {
-  return {
-    read: () => store.read(),
-    readLastGood: () => store.readLastGood(),
-    schemaBackupOf: (state) => store.schemaBackupOf(state),
-    commit: (base, next) => store.commit(base, next),
-    rebuild: (next) => store.rebuild(next),
-    discard: (last) => store.discard(last),
-    archive: (operation, options) => store.archive(operation, options),
-    saveManifest: (operation, kept) => store.saveManifest(operation, kept),
-    lastClosed: () => store.lastClosed(),
-    operations: () => store.operations(),
-    savedManifestPath: (operation) => store.savedManifestPath(operation),
-    readSavedManifest: (operation) => store.readSavedManifest(operation),
-  };
-}
-
 test('adopt does nothing when it cannot prompt', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const fixture = withDocuments(made, [], { kind: 'no_terminal' });
   expect(reasonsOf(await adopt(fixture.ports, { ...yes, yes: false }))).toEqual(['confirmation_required']);
   expect(fixture.store.history).toEqual([]);
@@ -133,8 +116,7 @@ test('adopt does nothing when it cannot prompt', async () => {
 
 /** A one-node lab whose state was rolled back to before a recreate. */
 async function rolledBack(): Promise<Lab> {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const kept = [...made.store.history];
   valueOf(await destroy(made.ports, stateRequest()));
   await bringUp(made, twoNodes);
@@ -169,8 +151,7 @@ test('state from another lab directory is rejected, but local VMs can be stopped
   const other = lab();
   const otherPorts = modelPorts(other.host, { store: other.store, firstIdentifier: 9000 });
   await bringUp({ ...other, ports: otherPorts }, oneNode);
-  const made = lab();
-  await bringUp(made, twoNodes);
+  const made = await startedLab(twoNodes);
   const fixture = withDocuments(made, other.store.history);
   const before = [...fixture.store.history];
   const refused = [
@@ -188,13 +169,12 @@ test('state from another lab directory is rejected, but local VMs can be stopped
   expect(valueOf(await stop(fixture.ports, stateRequest()))).toMatchObject({ status: 'complete' });
   expect([fixture.store.history, fixture.host.vms.size]).toEqual([before, 0]);
   valueOf(await adopt(fixture.ports, yes));
-  expect(Object.keys(newest(fixture)?.nodes ?? {})).toEqual(['meta', 'node-1']);
+  expect(Object.keys(lastState(fixture)?.nodes ?? {})).toEqual(['meta', 'node-1']);
 });
 
 test('state from another lab with the same node names is rejected and can be replaced', async () => {
-  const made = lab();
-  await bringUp(made, twoNodes);
-  const own = newest(made)?.lab?.id ?? '';
+  const made = await startedLab(twoNodes);
+  const own = lastState(made)?.lab?.id ?? '';
   const id = '0d0d0d0d-0000-4000-8000-000000000000';
   const text = JSON.stringify(made.store.history).replaceAll(own, id);
   const fixture = withDocuments(made, JSON.parse(text) as LabState[]);
@@ -217,40 +197,38 @@ test('state from another lab with the same node names is rejected and can be rep
   expect(fixture.store.history).toEqual(before);
   const { adopted } = valueOf(await adopt(fixture.ports, yes));
   expect(adopted.map(({ name }) => name)).toEqual(['meta', 'node-1']);
-  expect(newest(fixture)?.lab?.id).toBe(own);
+  expect(lastState(fixture)?.lab?.id).toBe(own);
   valueOf(await start(fixture.ports, stateRequest({ scope: ['meta'] })));
 });
 
 test('a single mismatched node.json does not mark the state as foreign', async () => {
-  const made = lab();
-  await bringUp(made, twoNodes);
-  const own = newest(made)?.lab?.id ?? '';
+  const made = await startedLab(twoNodes);
+  const own = lastState(made)?.lab?.id ?? '';
   const [file = ''] = [...made.host.files.keys()].filter((each) => each.endsWith('/node.json'));
   made.host.files.set(file, (made.host.files.get(file) ?? '').replace(own, '0d0d0d0d-0000-4000-8000-000000000000'));
   valueOf(await stop(made.ports, stateRequest({ scope: ['node-1'] })));
-  expect(newest(made)?.lab?.id).toBe(own);
+  expect(lastState(made)?.lab?.id).toBe(own);
 });
 
 test('rebuilt state dates from its oldest node, and a read-only reconstruction shows no age', async () => {
-  const made = lab();
-  await bringUp(made, twoNodes);
+  const made = await startedLab(twoNodes);
   const fixture = withDocuments(made, []);
   const later = {
     ...fixture.ports,
     clock: { ...fixture.ports.clock, now: () => '2031-05-05T00:00:00.000Z' as Instant },
   };
   const unread = failure('state_newer_schema', { file: '/h/state/0000000099.json', writtenBy: '9.9.9' });
-  const ports = { ...later, store: { ...withMethods(fixture.store), read: () => Promise.resolve(fail(unread)) } };
-  const shown = valueOf(await status(ports, { scope: null }));
+  const read = vi.spyOn(fixture.store, 'read').mockResolvedValue(fail(unread));
+  const shown = valueOf(await status(later, { scope: null }));
   expect(shown).toMatchObject({ deployment: { createdAt: null }, unregistered: [] });
   expect(shown.nodes.map(({ name }) => name)).toEqual(['meta', 'node-1']);
+  read.mockRestore();
   valueOf(await adopt(later, yes));
-  expect(newest(fixture)?.lab?.createdAt).toBe(newest(made)?.nodes['meta']?.createdAt);
+  expect(lastState(fixture)?.lab?.createdAt).toBe(lastState(made)?.nodes['meta']?.createdAt);
 });
 
 test('a VM without a node directory is reported and blocks other changes', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const [uuid = ''] = made.host.vms.keys();
   for (const file of [...made.host.files.keys()]) if (file.includes('/nodes/')) made.host.files.delete(file);
   const fixture = withDocuments(made, []);
@@ -274,8 +252,7 @@ test('a VM without a node directory is reported and blocks other changes', async
 });
 
 test('a node with unknown VM status is not adopted as stopped', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const fixture = withDocuments(made, []);
   const detail = 'no process, but the root disk is locked';
   const unseen = {
@@ -291,5 +268,5 @@ test('a node with unknown VM status is not adopted as stopped', async () => {
     [],
     [{ problem: `cannot determine whether its VM is running: ${detail}` }],
   ]);
-  expect(newest(fixture)?.nodes ?? {}).toEqual({});
+  expect(lastState(fixture)?.nodes ?? {}).toEqual({});
 });

@@ -10,7 +10,18 @@ import { start, stop, suspend } from '../../../../src/engine/commands/nodes/life
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { hostKeyEntries } from '../../../../src/engine/inspect/guests.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../copy.ts';
-import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import {
+  bringUp,
+  type Lab,
+  lab,
+  oneNode,
+  reasonsOf,
+  startedLab,
+  stateRequest,
+  twoNodes,
+  upRequest,
+  valueOf,
+} from '../lab.ts';
 
 const stateOf = ({ store }: Lab) => store.history.at(-1);
 const vmsOf = ({ host }: Lab) => [...host.vms.values()].sort((a, b) => a.config.name.localeCompare(b.config.name));
@@ -20,8 +31,7 @@ const save = (it: Lab, name: string) => saveSnapshot(it.ports, { ...stateRequest
 const diskFull = [failure('disk_full', { path: '/x', mountPoint: '/' })];
 
 async function running(manifest = twoNodes) {
-  const source = lab();
-  await bringUp(source, manifest);
+  const source = await startedLab(manifest);
   for (const vm of vmsOf(source)) vm.memory = `memory of ${vm.config.name}`;
   return source;
 }

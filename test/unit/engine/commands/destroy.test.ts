@@ -5,7 +5,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy, previewDestruction, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const hashOf = async (fixture: Lab, command: 'destroy' | 'purge', changes = {}): Promise<string> =>
   valueOf(await previewDestruction(fixture.ports, { command, request: stateRequest(changes) })).planHash;
@@ -14,8 +14,7 @@ const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: []
 
 describe('a destroy plan', () => {
   test('is applied if it matches the reviewed plan', async () => {
-    const fixture = lab();
-    await bringUp(fixture, twoNodes);
+    const fixture = await startedLab(twoNodes);
     const expectPlan = await hashOf(fixture, 'destroy', { scope: ['meta'] });
     const report = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'], expectPlan })));
     expect(report.status).toBe('complete');
@@ -26,8 +25,7 @@ describe('a destroy plan', () => {
   test.each(['destroy', 'purge'] as const)(
     '%s is refused with the difference if the plan changed after review',
     async (command) => {
-      const fixture = lab();
-      await bringUp(fixture, twoNodes);
+      const fixture = await startedLab(twoNodes);
       const expectPlan = await hashOf(fixture, command);
       await bringUp(fixture, threeNodes);
       const before = { effects: [...fixture.host.effects], commits: fixture.store.history.length };
@@ -45,8 +43,7 @@ describe('a destroy plan', () => {
 
 describe('a confirmation', () => {
   test('that was mistyped reports the actual and expected answers', async () => {
-    const fixture = lab();
-    await bringUp(fixture, twoNodes);
+    const fixture = await startedLab(twoNodes);
     const ports = modelPorts(fixture.host, { store: fixture.store, answer: { kind: 'declined', typed: 'node-1' } });
     expect(await destroy(ports, stateRequest({ yes: false, scope: ['meta'] }))).toEqual({
       ok: false,
@@ -56,8 +53,7 @@ describe('a confirmation', () => {
 });
 
 test('retained disks of earlier nodes are deleted only with the whole lab and on request', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const { retained } = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
   const file = `/home/u/.paddock/${retained[0]?.file ?? ''}`;
   valueOf(await destroy(fixture.ports, stateRequest()));
@@ -69,8 +65,7 @@ test('retained disks of earlier nodes are deleted only with the whole lab and on
 });
 
 test('destroy finishes after stop --force kills the VM that blocked it', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   fixture.host.failing.set('stop meta', [
     { reason: 'stop_unconfirmed', node: 'meta', detail: 'its monitor is silent', remedy: 'force' },
   ]);

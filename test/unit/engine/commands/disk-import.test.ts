@@ -7,15 +7,14 @@ import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, oneNode, reasonsOf, stateRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, valueOf } from '../lab.ts';
 
 const { signal } = new AbortController();
 const request = (path, changes = {}) => ({ node: 'meta', path, file: '/tmp/d.qcow2', yes: true, signal, ...changes });
 const paths = ['/', '/data'];
 
 async function prepared(command = stop, manifest = oneNode) {
-  const fixture = lab();
-  await bringUp(fixture, manifest);
+  const fixture = await startedLab(manifest);
   valueOf(await command(fixture.ports, stateRequest()));
   fixture.host.effects.length = 0;
   return fixture;

@@ -11,7 +11,7 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 import { diskFullPoliciesOf } from '../commit-spy.ts';
 
 const old = 'paddock-reset-20251231T000000Z';
@@ -34,9 +34,7 @@ function putSnapshots(fixture: Lab, names: readonly string[]): void {
 
 /** A stopped node whose data disk was reformatted once. */
 async function stopped(names: readonly string[] = [old]): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(oneNode);
   putSnapshots(fixture, names);
   fixture.host.effects.length = 0;
   return fixture;

@@ -5,7 +5,7 @@ import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { doctorJson, doctorText } from '../../../../src/ui/listings.ts';
 import { modelPackages } from '../../../fakes/model-packages.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
-import { bringUp, lab, twoNodes } from '../lab.ts';
+import { lab, startedLab, twoNodes } from '../lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
 
 const drawn = { commandOptions: { file: null, home: null }, color: false } as const;
@@ -105,8 +105,7 @@ test('a full disk, unreadable state and a damaged image are reported', async () 
 });
 
 test('an existing lab is summarized', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const report = await doctor({ ...fixture.ports, packages: modelPackages([]) });
   expect(report.findings.find(({ name }) => name === 'home')?.saw).toMatch(/, nodes: 2$/u);
 });
@@ -145,8 +144,7 @@ test('images of another architecture are labeled', async () => {
 });
 
 test("a route into the lab's subnet or the management subnet is a limit", async () => {
-  const it = lab();
-  await bringUp(it, twoNodes);
+  const it = await startedLab(twoNodes);
   const routing = { ...it.ports.routing, routes: () => ['192.168.1.0/24', '10.0.0.0/8'] };
   const { ready, findings } = await doctor({ ...it.ports, routing, packages: modelPackages([]) });
   const failures = ['10.10.10.0/24', '10.0.2.0/24'].map((subnet) => ({ reason: 'route_hidden', subnet }));

@@ -3,7 +3,7 @@ import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** Ports of a host on which no VM can be stopped. */
 function stuck({ ports }: Lab): Lab['ports'] {
@@ -17,8 +17,7 @@ test.each([
 ])(
   'up repairs a VM that is still running after a failed %s, without launching a second VM',
   async (_command, failing) => {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const [before] = [...fixture.host.vms.values()];
     expect(valueOf(await failing(fixture)).status).toBe('error');
     expect(valueOf(await converge(fixture.ports, upRequest(oneNode)))).toMatchObject({

@@ -3,16 +3,14 @@ import { history, operationDetails } from '../../../../src/engine/commands/state
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { historyText, operationHistoryText } from '../../../../src/ui/history.ts';
-import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { savedLab, succeed } from '../../cli/snapshot-lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
 
 const carried = { file: null, home: null };
 
 test('history lists saved operations, newest first, and the open operation', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(twoNodes);
   const listed = valueOf(await history(fixture.ports));
   expect(listed.operations.map(({ command, status }) => [command, status])).toEqual([
     ['stop', 'complete'],
@@ -74,9 +72,7 @@ test('the failed program and the end of its output are shown', async () => {
 });
 
 test('an unknown or ambiguous ID prefix is refused', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(oneNode);
   expect(reasonsOf(await operationDetails(fixture.ports, 'ffff'))).toEqual(['operation_unknown']);
   expect(reasonsOf(await operationDetails(fixture.ports, ''))).toEqual(['operation_unknown']);
 });

@@ -2,11 +2,10 @@ import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('stop shuts down every VM, and start boots the same VMs again', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const uuids = [...fixture.host.vms.keys()];
   const stopped = valueOf(await stop(fixture.ports, stateRequest()));
   expect(stopped.nodes.map((node) => [node.name, node.action, node.state])).toEqual([
@@ -23,8 +22,7 @@ test('stop shuts down every VM, and start boots the same VMs again', async () =>
 });
 
 test('restart stops and starts the same VMs, and starts one that is stopped', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const uuids = [...fixture.host.vms.keys()];
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
   const restarted = valueOf(await restart(fixture.ports, stateRequest()));
@@ -37,8 +35,7 @@ test('restart stops and starts the same VMs, and starts one that is stopped', as
 });
 
 test('restart stops nothing if the start would fail', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const before = new Map(fixture.host.vms);
   const [seed] = [...fixture.host.files.keys()].filter(
     (file) => file.includes('/nodes/meta-') && file.endsWith('seed.img'),
@@ -49,8 +46,7 @@ test('restart stops nothing if the start would fail', async () => {
 });
 
 test('stop records a VM that already exited as stopped', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   fixture.host.vms.clear();
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['meta'] })));
   const vm = fixture.store.history.at(-1)?.nodes['meta']?.vm;
@@ -58,8 +54,7 @@ test('stop records a VM that already exited as stopped', async () => {
 });
 
 test('destroy removes the listed resources, retains persistent disks and moves the control role in the same commit', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const report = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
   expect(report.nodes.map((node) => [node.name, node.state])).toEqual([['meta', 'destroyed']]);
   expect(report.retained.map((disk) => [disk.node, disk.path, disk.virtualSizeBytes])).toEqual([
@@ -75,8 +70,7 @@ test('destroy removes the listed resources, retains persistent disks and moves t
 });
 
 test('destroying the last node removes the lab', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   valueOf(await destroy(fixture.ports, stateRequest()));
   const last = fixture.store.history.at(-1);
   expect(last?.lab).toBeNull();
@@ -85,8 +79,7 @@ test('destroying the last node removes the lab', async () => {
 });
 
 test('destroy keeps all resources of a node whose VM may still be running', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   fixture.host.failing.set('stop meta', [
     { reason: 'stop_unconfirmed', node: 'meta', detail: 'its monitor is silent', remedy: 'force' },
   ]);
@@ -103,8 +96,7 @@ test('destroy keeps all resources of a node whose VM may still be running', asyn
 });
 
 test('removal stops at an unknown file and can be resumed', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const folder = fixture.store.history.at(-1)?.nodes['node-1']?.folder ?? '';
   const effect = `remove /home/u/.paddock/${folder}/node.json`;
   fixture.host.failing.set(effect, [{ reason: 'unknown_file', folder, names: ['notes.txt'], stays: 'folder' }]);
@@ -121,8 +113,7 @@ test.each([
   [['notes.txt', 'waiting/mine'], /: notes\.txt, waiting\/mine$/u],
   [Array.from({ length: 13 }, (_, index) => `f${index}`), /: f0, .*, f9 and 3 more$/u],
 ])('purge lists the files that it leaves in the lab directory: %j', async (names, words) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const home = { ...fixture.ports.home, listUnknownFiles: () => Promise.resolve(names) };
   expect(valueOf(await purge({ ...fixture.ports, home }, stateRequest())).status).toBe('complete');
   const notes = fixture.ports.seen.flatMap((event) => (event.kind === 'note' ? [event.text] : []));
@@ -130,8 +121,7 @@ test.each([
 });
 
 test('purge removes nodes, retained disks, keys and state', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   await destroy(fixture.ports, stateRequest({ scope: ['meta'] }));
   const report = valueOf(await purge(fixture.ports, stateRequest()));
   expect(report.status).toBe('complete');
@@ -144,8 +134,7 @@ test.each([
   ['erase home', null, 'erase_home'],
   ['remove /home/u/.paddock/', 'meta', 'remove_retained_disk'],
 ])('purge reports a failure of %s', async (effect, node, stage) => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const { retained } = valueOf(await destroy(fixture.ports, stateRequest()));
   const full = effect === 'erase home' ? effect : `${effect}${retained[0]?.file ?? ''}`;
   fixture.host.failing.set(full, [

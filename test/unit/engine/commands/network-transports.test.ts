@@ -7,14 +7,13 @@ import { cloneLab } from '../../../../src/engine/commands/copies/clone.ts';
 import { capture } from '../../../../src/engine/commands/network/capture.ts';
 import { createHostNetwork } from '../../../../src/host/network/devices.ts';
 import { otherLab } from '../copy.ts';
-import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, upRequest } from '../lab.ts';
+import { type Lab, lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest } from '../lab.ts';
 
 const onBridge = oneNode.replace('vars: {', 'vars: { vm_network: bridge,');
 
 /** The model host has no bridge, so the lab is moved to one in its state. */
 async function bridgedLab(): Promise<Lab> {
-  const it = lab();
-  await bringUp(it, oneNode);
+  const it = await startedLab(oneNode);
   const state = it.store.history.at(-1);
   const runtime = { ...state.lab.runtime, network: 'bridge' };
   it.store.history.push({ ...state, lab: { ...state.lab, runtime } });
@@ -23,8 +22,7 @@ async function bridgedLab(): Promise<Lab> {
 }
 
 async function multicastLab(): Promise<Lab> {
-  const it = lab();
-  await bringUp(it, oneNode);
+  const it = await startedLab(oneNode);
   for (const { config } of it.host.vms.values()) config.nics[0].transport = 'multicast';
   it.host.effects.length = 0;
   return it;
@@ -67,8 +65,7 @@ test('macOS has no bridge', async () => {
 });
 
 test('macOS has no host link, and the error does not speak of a bridge', async () => {
-  const it = lab();
-  await bringUp(it, oneNode);
+  const it = await startedLab(oneNode);
   for (const plan of [planConnect, planDisconnect])
     expect(reasonsOf(await plan(onMacos(it)))).toEqual(['host_link_unsupported']);
 });

@@ -2,15 +2,10 @@ import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { localGuestAccess } from '../../../../src/engine/commands/guests/access.ts';
 import { serveProxy } from '../../../../src/engine/commands/network/proxy.ts';
-import { type ModelCli, modelCli } from '../../cli/model-cli.ts';
+import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
 import { oneNode, reasonsOf } from '../lab.ts';
 
-async function running() {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', oneNode);
-  for (const command of ['up', 'snapshot save s']) expect((await cli.run(command)).exit).toBe(0);
-  return cli;
-}
+const running = () => cliAfter(oneNode, 'up', 'snapshot save s');
 
 /** `interrupt` runs during the first connection, and `later` after a minute. A second connection ends the proxy. */
 async function serve(cli: ModelCli, interrupt: () => unknown, later?: string) {

@@ -1,10 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, type Lab, lab, lastState, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const nodes = (addresses: readonly [string, string], more = ''): string => `
 all:
@@ -21,14 +20,8 @@ function recreate(fixture: Lab, text: string) {
   return converge(fixture.ports, upRequest(text, { command: 'recreate' }));
 }
 
-function last(fixture: Lab): LabState {
-  const state = fixture.store.history.at(-1);
-  if (state === undefined) throw new Error('nothing was committed');
-  return state;
-}
-
 const addressesOf = (fixture: Lab) =>
-  Object.values(last(fixture).nodes).map(({ name, address }) => `${name} ${address}`);
+  Object.values(lastState(fixture).nodes).map(({ name, address }) => `${name} ${address}`);
 
 function failNext(fixture: Lab, effect: string): void {
   fixture.host.failing.set(effect, [failure('disk_full', { path: '/home', mountPoint: '/' })]);
@@ -36,9 +29,7 @@ function failNext(fixture: Lab, effect: string): void {
 
 describe('nodes that exchange addresses', () => {
   test('all stop before any starts', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
-    fixture.host.effects.length = 0;
+    const fixture = await startedLab(before);
     expect(valueOf(await recreate(fixture, swapped)).status).toBe('complete');
     const power = fixture.host.effects
       .filter((effect) => /^(?:stop|launch) /u.test(effect))
@@ -48,20 +39,18 @@ describe('nodes that exchange addresses', () => {
   });
 
   test('are both rolled back if one cannot be stopped', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
+    const fixture = await startedLab(before);
     failNext(fixture, 'stop node-2');
     const report = valueOf(await recreate(fixture, swapped));
     expect(report.status).toBe('error');
     expect(addressesOf(fixture)).toEqual(['node-1 10.10.10.11', 'node-2 10.10.10.12']);
     expect([...fixture.host.vms.values()].map(({ state }) => state)).toEqual(['running', 'running']);
-    expect(last(fixture).replacements).toEqual({});
+    expect(lastState(fixture).replacements).toEqual({});
     expect(valueOf(await recreate(fixture, swapped)).status).toBe('complete');
   });
 
   test('leave an old VM stopped if its address is taken, until the next recreate finishes', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
+    const fixture = await startedLab(before);
     failNext(fixture, 'launch node-2');
     expect(valueOf(await recreate(fixture, swapped)).status).toBe('partial');
     expect(addressesOf(fixture)).toEqual(['node-1 10.10.10.12', 'node-2 10.10.10.12']);
@@ -71,8 +60,7 @@ describe('nodes that exchange addresses', () => {
   });
 
   test('do not restart an old VM while another node is about to start at its address', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
+    const fixture = await startedLab(before);
     failNext(fixture, 'launch node-2');
     const { hypervisor } = fixture.ports;
     const launch: typeof hypervisor.launch = async (running, spec, canKill) => {
@@ -88,12 +76,11 @@ describe('nodes that exchange addresses', () => {
 
 describe('recreating the whole lab', () => {
   test('applies the new envelope to every node and to the lab', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
+    const fixture = await startedLab(before);
     expect(reasonsOf(await converge(fixture.ports, upRequest(otherUser)))).toEqual(['envelope_changed']);
     expect(valueOf(await recreate(fixture, otherUser)).status).toBe('complete');
-    expect(last(fixture).lab?.envelope).toMatchObject({ user: 'admin', subnet: '10.20.20.0/24' });
-    expect(Object.values(last(fixture).nodes).map(({ labSettings }) => labSettings.envelope.user)).toEqual([
+    expect(lastState(fixture).lab?.envelope).toMatchObject({ user: 'admin', subnet: '10.20.20.0/24' });
+    expect(Object.values(lastState(fixture).nodes).map(({ labSettings }) => labSettings.envelope.user)).toEqual([
       'admin',
       'admin',
     ]);
@@ -101,8 +88,7 @@ describe('recreating the whole lab', () => {
   });
 
   test('tracks the envelope and user of each node after a partial failure, and finishes when rerun', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before);
+    const fixture = await startedLab(before);
     failNext(fixture, 'launch node-2');
     const report = valueOf(await recreate(fixture, otherUser));
     expect(report).toMatchObject({
@@ -112,16 +98,15 @@ describe('recreating the whole lab', () => {
         { name: 'node-2', action: 'failed', state: 'running', ssh: { user: 'dba' } },
       ],
     });
-    expect(last(fixture).lab?.envelope.user).toBe('dba');
+    expect(lastState(fixture).lab?.envelope.user).toBe('dba');
     const up = await converge(fixture.ports, upRequest(otherUser));
     expect(up.ok ? [] : up.failures).toMatchObject([{ reason: 'envelope_changed', nodes: ['node-2'] }]);
     expect(valueOf(await recreate(fixture, otherUser)).status).toBe('complete');
-    expect(last(fixture).lab?.envelope.user).toBe('admin');
+    expect(lastState(fixture).lab?.envelope.user).toBe('admin');
   });
 
   test('creates missing nodes', async () => {
-    const fixture = lab();
-    await bringUp(fixture, before.replace(/ *10\.10\.10\.12.*\n/u, ''));
+    const fixture = await startedLab(before.replace(/ *10\.10\.10\.12.*\n/u, ''));
     expect(valueOf(await recreate(fixture, before)).nodes.map(({ action }) => action)).toEqual([
       'recreated',
       'created',
@@ -136,7 +121,10 @@ describe('up --rollback', () => {
     const fixture = lab();
     failNext(fixture, 'launch node-2');
     expect(valueOf(await up(fixture)).status).toBe('partial');
-    expect(last(fixture).nodes).toMatchObject({ 'node-1': { phase: 'committed' }, 'node-2': { phase: 'destroyed' } });
+    expect(lastState(fixture).nodes).toMatchObject({
+      'node-1': { phase: 'committed' },
+      'node-2': { phase: 'destroyed' },
+    });
     expect([...fixture.host.files.keys()].filter((file) => file.includes('node-2'))).toEqual([]);
     expect(fixture.host.vms.size).toBe(1);
     expect(valueOf(await up(fixture)).status).toBe('complete');
@@ -151,7 +139,7 @@ describe('up --rollback', () => {
     valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-2'] })));
     failNext(fixture, 'launch node-2');
     valueOf(await converge(fixture.ports, upRequest(text, { rollback: true })));
-    expect(last(fixture).retained.map(({ path }) => path)).toEqual(['/data']);
+    expect(lastState(fixture).retained.map(({ path }) => path)).toEqual(['/data']);
     expect(fixture.host.files.has(file)).toBe(true);
   });
 });

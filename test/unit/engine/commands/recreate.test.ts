@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
+import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, type Lab, lab, upRequest, valueOf } from '../lab.ts';
+import { type Lab, lastState, startedLab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
 const node1 = (words: string): string => `
@@ -27,21 +27,10 @@ function recreate(fixture: Lab, text: string, changes: Partial<PlannedRequest> =
   return converge(fixture.ports, upRequest(text, { command: 'recreate', scope: ['node-1'], ...changes }));
 }
 
-function last(fixture: Lab): LabState {
-  const state = fixture.store.history.at(-1);
-  if (state === undefined) throw new Error('nothing was committed');
-  return state;
-}
-
-function nodeOf(fixture: Lab): NodeRecord {
-  const record = last(fixture).nodes['node-1'];
-  if (record === undefined) throw new Error('no node-1');
-  return record;
-}
+const nodeOf = (fixture: Lab) => lastState(fixture).nodes['node-1'];
 
 async function runningLab(text = before): Promise<Lab & { readonly old: NodeRecord }> {
-  const fixture = lab();
-  await bringUp(fixture, text);
+  const fixture = await startedLab(text);
   return { ...fixture, old: nodeOf(fixture) };
 }
 
@@ -60,8 +49,8 @@ describe('recreating one node', () => {
     expect(now).toMatchObject({ phase: 'committed', address: fixture.old.address, sshPort: fixture.old.sshPort });
     expect(diskUuid(now, 'data')).toBe(diskUuid(fixture.old, 'data'));
     expect(diskUuid(now, 'log')).not.toBe(diskUuid(fixture.old, 'log'));
-    expect(last(fixture).replacements).toEqual({});
-    expect(last(fixture).retained.map(({ path }) => path)).toEqual(['/old']);
+    expect(lastState(fixture).replacements).toEqual({});
+    expect(lastState(fixture).retained.map(({ path }) => path)).toEqual(['/old']);
     expect([...fixture.host.vms.keys()]).toEqual([...others, now.uuid]);
     const files = [...fixture.host.files.keys()].join('\n');
     expect(files).toContain(String(diskUuid(fixture.old, 'old')));
@@ -99,8 +88,8 @@ describe('a recreate that fails before the new VM has run', () => {
     // A failure before the stop leaves the process alone. A later failure relaunches the same VM.
     const stopped = /launch|cont/u.test(String(pattern));
     expect(fixture.host.vms.get(fixture.old.uuid)?.identity.pid === pid).toBe(!stopped);
-    expect(last(fixture)).toMatchObject({ replacements: {}, retained: [], operation: null });
-    expect(last(fixture).lab?.applied['node-1']?.spec).toEqual(fixture.old.spec);
+    expect(lastState(fixture)).toMatchObject({ replacements: {}, retained: [], operation: null });
+    expect(lastState(fixture).lab?.applied['node-1']?.spec).toEqual(fixture.old.spec);
     expect(orphanedFiles(fixture)).toEqual([]);
   });
 });
@@ -126,12 +115,12 @@ describe('a recreate whose new guest is not ready', () => {
     expect(valueOf(await recreate(fixture, after)).status).toBe('error');
     expect(nodeOf(fixture).uuid).not.toBe(fixture.old.uuid);
     expect([...fixture.host.files.keys()].filter((file) => file.includes(fixture.old.folder))).not.toEqual([]);
-    const recreating = last(fixture).events.findLast(({ kind }) => kind.startsWith('operation.'))?.operationId;
+    const recreating = lastState(fixture).events.findLast(({ kind }) => kind.startsWith('operation.'))?.operationId;
     const report = valueOf(await converge(fixture.ports, upRequest(after)));
     expect(report.status).toBe('complete');
     const repairs = [`recreate (operation ${recreating}) was finished: the superseded instance was removed`];
     expect(report.nodes.find(({ name }) => name === 'node-1')).toMatchObject({ action: 'none', repairs });
-    expect(last(fixture).replacements).toEqual({});
+    expect(lastState(fixture).replacements).toEqual({});
     expect([...fixture.host.files.keys()].filter((file) => file.includes(fixture.old.folder))).toEqual([]);
   });
 
@@ -141,16 +130,16 @@ describe('a recreate whose new guest is not ready', () => {
     const larger = after.replace('vm_mem: 256MiB', 'vm_mem: 512MiB');
     const report = valueOf(await converge(fixture.ports, upRequest(larger, { command: 'resize', scope: ['node-1'] })));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ repairs: [] }] });
-    expect(last(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
+    expect(lastState(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
   });
 
   test('keeps the old root disk with --no-wait, and the next recreate creates another instance', async () => {
     const fixture = await runningLab();
     expect(valueOf(await recreate(fixture, after, { wait: 'running' })).nodes).toMatchObject([{ ready: false }]);
-    expect(last(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
+    expect(lastState(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
     const { uuid } = nodeOf(fixture);
     const report = valueOf(await recreate(fixture, after));
-    expect(last(fixture).replacements).toEqual({});
+    expect(lastState(fixture).replacements).toEqual({});
     expect(nodeOf(fixture).uuid).not.toBe(uuid);
     expect(report.nodes).toMatchObject([{ action: 'recreated', ready: true, repairs: [] }]);
     expect([...fixture.host.files.keys()].filter((file) => file.includes(fixture.old.folder))).toEqual([]);
@@ -193,7 +182,7 @@ function failOnce(fixture: Lab, pattern: RegExp): void {
 }
 
 function orphanedFiles(fixture: Lab): readonly string[] {
-  const known = Object.values(last(fixture).nodes).flatMap((record) => [
+  const known = Object.values(lastState(fixture).nodes).flatMap((record) => [
     record.folder,
     ...allResources(record).flatMap((resource) => resource.file ?? []),
   ]);

@@ -4,7 +4,7 @@ import type { OperationReport } from '../../../../src/core/report/reports.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, upRequest, valueOf } from '../lab.ts';
+import { type Lab, oneNode, reasonsOf, startedLab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
 const mib = 2 ** 20;
@@ -17,9 +17,7 @@ function sized(sizes: string): string {
 
 let fixture: Lab;
 beforeEach(async () => {
-  fixture = lab();
-  await bringUp(fixture, base);
-  fixture.host.effects.length = 0;
+  fixture = await startedLab(base);
 });
 
 function resize(text: string, changes: Partial<PlannedRequest> = {}): Promise<Result<OperationReport>> {

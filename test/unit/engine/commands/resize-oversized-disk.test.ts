@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, lab, oneNode, upRequest, valueOf } from '../lab.ts';
+import { oneNode, startedLab, upRequest, valueOf } from '../lab.ts';
 
 test('an oversized disk reports the size to request, and resize succeeds with that size', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const resize = (size: string) =>
     converge(fixture.ports, upRequest(oneNode.replace('vm_disk: 1GiB', `vm_disk: ${size}`), { command: 'resize' }));
   const file = [...fixture.host.files.keys()].find((name) => name.includes('root')) ?? '';

@@ -3,13 +3,12 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { OperationReport } from '../../../../src/core/report/reports.ts';
 import { ok, type Result } from '../../../../src/core/errors/result.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const mib = 2 ** 20;
 const base = oneNode.replace('256MiB', '512MiB');
@@ -21,20 +20,14 @@ function sized(sizes: string, text = base): string {
 
 let fixture: Lab;
 beforeEach(async () => {
-  fixture = lab();
-  await bringUp(fixture, base);
-  fixture.host.effects.length = 0;
+  fixture = await startedLab(base);
 });
 
 function resize(text: string | null, changes: Partial<PlannedRequest> = {}): Promise<Result<OperationReport>> {
   return converge(fixture.ports, upRequest(text, { command: 'resize', ...changes }));
 }
 
-function record(name = 'meta'): NodeRecord {
-  const found = fixture.store.history.at(-1)?.nodes[name];
-  if (found === undefined) throw new Error(`no node ${name}`);
-  return found;
-}
+const record = (name = 'meta') => fixture.store.history.at(-1)?.nodes[name];
 
 function applied(): NodeSpec | undefined {
   return fixture.store.history.at(-1)?.lab?.applied['meta']?.spec;
@@ -147,7 +140,6 @@ describe('a running node', () => {
     const behind = record();
     const stoppedVm = stopped.nodes['meta'].vm;
     const last = fixture.store.history.at(-1);
-    if (last === undefined) throw new Error('no document');
     valueOf(await fixture.store.commit(last, { ...last, nodes: { meta: { ...behind, vm: stoppedVm } } }));
     expect(reasonsOf(await resize(base.replace('1GiB', '2GiB')))).toEqual(['resize_needs_restart']);
     expect(vm()?.state).toBe('running');
@@ -236,7 +228,6 @@ describe('a partial resize', () => {
     const unreachable = { reason: 'vm_unreachable', node: 'meta', detail: 'greeting: nothing came' } as const;
     fixture.host.failing.set('plug meta 2', [unreachable]);
     const [failed] = valueOf(await resize(larger)).failures;
-    if (failed === undefined) throw new Error('it did not fail');
     expect(describeFailure(failed.failure)).toMatchObject({
       reason: 'resize_unfinished',
       next: [

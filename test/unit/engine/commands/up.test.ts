@@ -1,8 +1,19 @@
 import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import {
+  bringUp,
+  lab,
+  oneNode,
+  reasonsOf,
+  startedLab,
+  stateRequest,
+  stoppedLab,
+  twoNodes,
+  upRequest,
+  valueOf,
+} from '../lab.ts';
 
 test('up creates, starts and waits for two nodes, committing each step before its effect', async () => {
   const fixture = lab();
@@ -21,8 +32,7 @@ test('up creates, starts and waits for two nodes, committing each step before it
 });
 
 test('a second run does nothing: no commit, no effect', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const commits = fixture.store.history.length;
   const effects = fixture.host.effects.length;
   const again = await bringUp(fixture, twoNodes);
@@ -84,8 +94,7 @@ test('a failure on one node does not affect the other, and the result is partial
 });
 
 test('a VM with unknown status blocks the command before anything starts', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const uuid = valueOf(await fixture.ports.store.read())?.nodes['meta']?.uuid;
   if (uuid !== undefined) fixture.host.silent.add(uuid);
   fixture.host.effects.length = 0;
@@ -108,9 +117,7 @@ test('an interrupt before a step is picked leaves it pending and closes the oper
 });
 
 test('a guest that boots after its timeout is marked ready by the next run, without a restart', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(oneNode);
   fixture.host.failing.set('ready meta', [
     { reason: 'guest_not_ready', node: 'meta', waitedMs: 1000, lastError: 'refused' },
   ]);

@@ -9,7 +9,7 @@ import { status } from '../../../../src/engine/commands/state/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { modelCli } from '../../cli/model-cli.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
@@ -40,13 +40,11 @@ function withoutState({ host }: Lab): Lab {
 async function refusal(fixture: Lab): Promise<ReturnType<typeof describeFailure>> {
   const refused = await destroy(fixture.ports, stateRequest());
   const [failed] = refused.ok ? [] : refused.failures;
-  if (failed === undefined) throw new Error('destroy was not refused');
   return describeFailure(failed);
 }
 
 test('a copied node directory is reported, is never adopted, and the only advice is to remove it', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const folder = directoryOf(fixture);
   copyDirectory(fixture, [folder, 'nodes/y']);
   const { message, next } = await refusal(fixture);
@@ -68,8 +66,7 @@ test('a copied node directory is reported, is never adopted, and the only advice
 });
 
 test('without state, the correctly named directory is adopted and its copy is ignored', async () => {
-  const made = lab();
-  await bringUp(made, twoNodes);
+  const made = await startedLab(twoNodes);
   const folder = directoryOf(made);
   copyDirectory(made, [folder, 'nodes/a-copy']);
   const fixture = withoutState(made);
@@ -84,8 +81,7 @@ test('without state, the correctly named directory is adopted and its copy is ig
 });
 
 test('the advice for a renamed node directory is to restore its name', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const folder = directoryOf(fixture);
   copyDirectory(fixture, [folder, 'nodes/y'], 'rename');
   const { message, next } = await refusal(fixture);
@@ -97,8 +93,7 @@ test('the advice for a renamed node directory is to restore its name', async () 
 });
 
 test('two misnamed directories of one node are both reported, and neither is adopted', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const folder = directoryOf(made);
   copyDirectory(made, [folder, 'nodes/x']);
   copyDirectory(made, [folder, 'nodes/y'], 'rename');
@@ -114,8 +109,7 @@ test('two misnamed directories of one node are both reported, and neither is ado
 });
 
 test('without state, a renamed node directory is adopted only after its name is restored', async () => {
-  const made = lab();
-  await bringUp(made, oneNode);
+  const made = await startedLab(oneNode);
   const folder = directoryOf(made);
   copyDirectory(made, [folder, 'nodes/zz'], 'rename');
   const fixture = withoutState(made);
@@ -133,8 +127,7 @@ test('without state, a renamed node directory is adopted only after its name is 
 });
 
 test('a copied directory of a destroyed node does not count as a node', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const folder = directoryOf(fixture);
   copyDirectory(fixture, [folder, 'nodes/y']);
   const before = new Map([...fixture.host.files].filter(([name]) => name.includes('/nodes/y/')));
@@ -155,8 +148,7 @@ test.each([
   { how: 'copy', scope: ['meta'], force: true },
   { how: 'rename', scope: ['meta'], force: true },
 ] as const)('a known node whose directory has a $how can be stopped ($scope, force $force)', async (each) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   copyDirectory(fixture, [directoryOf(fixture), 'nodes/y'], each.how);
   const stop = {
     command: 'stop',
@@ -171,8 +163,7 @@ test.each([
 });
 
 test('recover --adopt adopts the other nodes, and fails as long as a renamed directory is left out', async () => {
-  const made = lab();
-  await bringUp(made, twoNodes);
+  const made = await startedLab(twoNodes);
   const folder = directoryOf(made);
   copyDirectory(made, [folder, 'nodes/zz'], 'rename');
   const cli = modelCli(withoutState(made));

@@ -2,15 +2,13 @@ import { expect, test } from 'vitest';
 import { type Evidence, describeDiscrepancy } from '../../../../src/core/recovery/evidence.ts';
 import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { beginResize } from '../../../../src/core/state/resize.ts';
-import { bringUp, lab, oneNode, valueOf } from '../lab.ts';
+import { oneNode, startedLab, valueOf } from '../lab.ts';
 
 const gone: Evidence = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' };
 
 async function recorded(): Promise<NodeRecord> {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const record = valueOf(await fixture.store.read())?.nodes['meta'];
-  if (record === undefined) throw new Error('meta is not in the state');
   return record;
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { converge, startPrefetch } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, lab, twoNodes, upRequest, valueOf, type Lab } from '../lab.ts';
+import { type Lab, startedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 interface Looks {
   readonly ports: Lab['ports'];
@@ -9,8 +9,7 @@ interface Looks {
 }
 
 async function withProbeSpy(): Promise<Looks & { readonly fixture: Lab }> {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const signals: (AbortSignal | undefined)[] = [];
   const guest: typeof fixture.ports.guest = {
     ...fixture.ports.guest,

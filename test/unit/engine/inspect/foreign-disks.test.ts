@@ -6,8 +6,8 @@ import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { exportDisk, listDisks } from '../../../../src/engine/commands/disks/read.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, lab, type Lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { type Lab, oneNode, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20251231T000000Z';
 
@@ -17,13 +17,6 @@ const altered: readonly (readonly [Partial<ImageInfo>, string])[] = [
   [{ externalDataFile: '/dev/sda' }, 'keeps its data in /dev/sda'],
   [{ format: 'raw' }, 'is raw instead of qcow2'],
 ];
-
-async function stopped(text: string): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, text);
-  valueOf(await stop(fixture.ports, stateRequest()));
-  return fixture;
-}
 
 /** Changes the image metadata of the disk with a matching path and returns that path. */
 function alter(fixture: Lab, part: string, facts: Partial<ImageInfo>): string {
@@ -35,7 +28,7 @@ function alter(fixture: Lab, part: string, facts: Partial<ImageInfo>): string {
 
 test.each(altered)('a data disk with %o is not attached, and the other node starts', async (facts, problem) => {
   for (const command of ['start', 'up'] as const) {
-    const fixture = await stopped(twoNodes);
+    const fixture = await stoppedLab(twoNodes);
     const file = alter(fixture, '/disks/', facts);
     const report = valueOf(
       await (command === 'start' ? start(fixture.ports, stateRequest()) : converge(fixture.ports, upRequest(twoNodes))),
@@ -52,7 +45,7 @@ test.each(altered)('a data disk with %o is not attached, and the other node star
 test.each([...altered, [{ backingFile: null }, 'has no image as its backing file'] as const])(
   'a root disk with %o is not started',
   async (facts, problem) => {
-    const fixture = await stopped(twoNodes);
+    const fixture = await stoppedLab(twoNodes);
     alter(fixture, '/root.qcow2', facts);
     const report = valueOf(await start(fixture.ports, stateRequest()));
     const [failed, ...others] = report.failures.map(({ failure }) => failure);
@@ -64,8 +57,7 @@ test.each([...altered, [{ backingFile: null }, 'has no image as its backing file
 );
 
 test.each(['/disks/', '/root.qcow2'])('a restart with a changed %s stops nothing', async (part) => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   alter(fixture, part, { backingFile: '/etc/shadow' });
   const reason = part === '/disks/' ? 'data_disk_broken' : 'image_chain_broken';
   const harder = twoNodes.replace('vm_mem: 256MiB', 'vm_mem: 384MiB');
@@ -77,7 +69,7 @@ test.each(['/disks/', '/root.qcow2'])('a restart with a changed %s stops nothing
 });
 
 test('a data disk that is marked corrupt is not attached', async () => {
-  const fixture = await stopped(oneNode);
+  const fixture = await stoppedLab(oneNode);
   const file = alter(fixture, '/disks/', { corrupt: true });
   const report = valueOf(await start(fixture.ports, stateRequest()));
   const problem = 'is marked corrupt';
@@ -91,7 +83,7 @@ test('a data disk that is marked corrupt is not attached', async () => {
 });
 
 test.each(altered)('export, restore and delete refuse a data disk with %o', async (facts, problem) => {
-  const fixture = await stopped(oneNode);
+  const fixture = await stoppedLab(oneNode);
   const snapshots = [{ name: snapshot, takenAt: '2025-12-31T00:00:00.000Z' as Instant }];
   const file = alter(fixture, '/disks/', { ...facts, snapshots });
   const { signal } = new AbortController();
@@ -111,7 +103,7 @@ test.each(altered)('export, restore and delete refuse a data disk with %o', asyn
 });
 
 test('a corrupt disk can still be exported', async () => {
-  const fixture = await stopped(oneNode);
+  const fixture = await stoppedLab(oneNode);
   alter(fixture, '/disks/', { corrupt: true });
   const { signal } = new AbortController();
   const request = {
@@ -130,8 +122,7 @@ test.each(altered)('resize refuses a root or data disk with %o', async (facts, p
     ['/disks/', 'data_disk_broken'],
     ['/root.qcow2', 'image_chain_broken'],
   ] as const) {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     alter(fixture, part, facts);
     const larger = upRequest(oneNode.replaceAll('1GiB', '2GiB'), { command: 'resize' });
     const report = valueOf(await converge(fixture.ports, larger));
@@ -142,7 +133,7 @@ test.each(altered)('resize refuses a root or data disk with %o', async (facts, p
 });
 
 test.each(altered)('a retained disk with %o is not reused', async (facts, problem) => {
-  const fixture = await stopped(oneNode);
+  const fixture = await stoppedLab(oneNode);
   valueOf(await destroy(fixture.ports, stateRequest()));
   const file = alter(fixture, '/disks/', facts);
   expect(await converge(fixture.ports, upRequest(oneNode))).toMatchObject({

@@ -4,14 +4,13 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import type { Guest, ScriptRequest } from '../../../../src/ports/guest.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { bringUp, lab, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 const signal = new AbortController().signal;
 
 /** Queries two running guests, with the given clock offset for meta and behavior for node-1. */
 async function ask(clockAheadSeconds: number, changes: Partial<Guest> = {}) {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const scripts: ScriptRequest[] = [];
   const { guest } = fixture.ports;
   const ports = {

@@ -3,11 +3,10 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { startedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 test('without state, finds every running node and prefers the running instance of each', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const recreate = upRequest(twoNodes, { command: 'recreate', scope: ['meta'], wait: 'running' });
   expect(valueOf(await converge(fixture.ports, recreate)).status).toBe('complete');
   const nodes = fixture.store.history.at(-1)?.nodes ?? {};

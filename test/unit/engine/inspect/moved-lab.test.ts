@@ -5,7 +5,7 @@ import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const detail = 'a VM with its UUID runs from another lab directory, /home/u/original (pid 7)';
 
@@ -17,8 +17,7 @@ function labObservedAs(fixture: Lab, change: (seen: Evidence) => Evidence): Lab[
 }
 
 test('commands in a copied lab directory refuse to touch the running VM of the original', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = labObservedAs(fixture, () => ({
     ...{ kind: 'unknown', why: 'other_home', qmp: 'no_listener', process: 'other_home', detail },
   }));
@@ -40,8 +39,7 @@ test('commands in a copied lab directory refuse to touch the running VM of the o
 });
 
 test('a lab directory that was moved while its VM runs is reported as moved', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = labObservedAs(fixture, (seen) =>
     seen.kind === 'running' ? { ...seen, qmp: 'no_listener', movedFrom: '/home/u/before' } : seen,
   );

@@ -7,13 +7,11 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { listLabVms } from '../../../../src/engine/inspect/orphans.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
 
 async function labWithoutState() {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  fixture.host.effects.length = 0;
+  const fixture = await startedLab(oneNode);
   const store = createMemoryStore();
   return { host: fixture.host, store, ports: modelPorts(fixture.host, { store }) };
 }
@@ -30,7 +28,6 @@ test('an orphaned node with a damaged node.json is identified by its directory n
   expect(results.map(reasonsOf)).toEqual(results.map(() => ['unregistered_nodes']));
   expect([fixture.host.effects, fixture.store.history]).toEqual([[], []]);
   const [failed] = results[0]?.ok === false ? results[0].failures : [];
-  if (failed === undefined) throw new Error('up was not refused');
   expect(describeFailure(failed)).toMatchObject({ next: [['status']] });
 });
 
@@ -64,7 +61,6 @@ test('the error and status show the node, its directory and its process', async 
   const ports = withProcesses(fixture.ports, processes);
   const refused = await converge(ports, upRequest(oneNode));
   const [failed] = refused.ok ? [] : refused.failures;
-  if (failed === undefined) throw new Error('up was not refused');
   const { message } = describeFailure(failed);
   for (const word of [`nodes/meta-${uuid.slice(0, 8)}`, uuid, `pid ${identity.pid}`]) {
     expect(message).toContain(word);
@@ -93,7 +89,6 @@ test.each([
 /** A process table that lists the only VM of the lab under this name. */
 function withVmSeen(fixture: Pick<Lab, 'host' | 'ports'>, name = 'meta'): Lab['ports'] {
   const [vm] = fixture.host.vms;
-  if (vm === undefined) throw new Error('no VM runs');
   const [uuid, { identity }] = vm;
   const disk = JSON.stringify({
     filename: fixture.ports.layout.absolute(`nodes/${name}-${uuid.slice(0, 8)}/root.qcow2`),
@@ -115,7 +110,6 @@ test('a VM with an unreadable node.json is matched to its directory and can be s
   ]);
   const refused = await converge(ports, upRequest(oneNode));
   const [failed] = refused.ok ? [] : refused.failures;
-  if (failed === undefined) throw new Error('up was not refused');
   const { message, next } = describeFailure(failed);
   expect([message, next]).toEqual([
     expect.stringMatching(/^nodes\/meta-.*, its node\.json is unreadable\).*stop meta in this lab$/u),
@@ -129,8 +123,7 @@ test('a VM with an unreadable node.json is matched to its directory and can be s
 });
 
 test('stopping all known nodes reports an orphaned VM that is still running', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const seen = withVmSeen(fixture)
     .processes.findByArguments([])
     .map((each) => ({
@@ -162,9 +155,7 @@ test('without a lab, destroy and purge do nothing, and start and stop report the
 });
 
 test('purge checks for blockers before stopping anything', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  fixture.host.effects.length = 0;
+  const fixture = await startedLab(twoNodes);
   fixture.host.failing.set('check home', [
     { reason: 'unknown_file', folder: '/home/u/.paddock/keys', names: ['mine'], stays: 'everything' },
   ]);

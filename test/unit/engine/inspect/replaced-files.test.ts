@@ -6,14 +6,13 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import type { VmTarget } from '../../../../src/ports/backend.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const smaller = oneNode.replace('vm_disk: 1GiB', 'vm_disk: 768MiB');
 
 /** A running node, before and after the file of this disk is deleted or replaced. */
 async function withDeleted(kind: 'root_disk' | 'data_disk'): Promise<Lab & { readonly file: string }> {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const resource = allDisks(fixture.store.history.at(-1).nodes['meta']).find((each) => each.kind === kind);
   const file = fixture.ports.layout.absolute(resource?.file ?? '');
   const replacedDisks = ({ uuid }: VmTarget) => (fixture.host.vms.has(uuid) ? [file] : []);

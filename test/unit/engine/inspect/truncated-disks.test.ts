@@ -5,21 +5,15 @@ import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { exportDisk } from '../../../../src/engine/commands/disks/read.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 
 const nonPersistent = oneNode.replace(', persistent: true', '');
 const { signal } = new AbortController();
 
-async function stopped(text = oneNode): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, text);
-  valueOf(await stop(fixture.ports, stateRequest()));
-  fixture.host.effects.length = 0;
-  return fixture;
-}
+const stopped = (text = oneNode) => stoppedLab(text);
 
 /** Truncates the first file with a matching path and returns that path. */
 function cut(fixture: Lab, part: string): string {
@@ -110,16 +104,14 @@ test('snapshots of a truncated disk cannot be changed, because a write would hid
 });
 
 test('the disk of a running VM is not inspected', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   cut(fixture, '/disks/');
   expect(await warningsOf(fixture)).toEqual([]);
   expect((await converge(fixture.ports, upRequest(oneNode))).ok).toBe(true);
 });
 
 test('the disk of a killed VM is inspected', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   fixture.host.vms.clear();
   cut(fixture, '/disks/');
   expect(reasonsOf(await start(fixture.ports, stateRequest()))).toEqual(['disk_cut_off']);

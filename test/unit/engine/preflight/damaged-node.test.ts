@@ -2,19 +2,13 @@ import { expect, test } from 'vitest';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { type Lab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
-async function stopped(): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  valueOf(await stop(fixture.ports, stateRequest()));
-  fixture.host.effects.length = 0;
-  return fixture;
-}
+const stopped = () => stoppedLab(twoNodes);
 
 /** An image cache in which every image is corrupt. */
 function withDamagedImages(fixture: Lab): Lab['ports'] {

@@ -3,7 +3,7 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
-import { bringUp, lab, type Lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const manifest = (ports: string) => `all:
   vars: { vm_image: local-mini, vm_disks: [] }
@@ -38,8 +38,7 @@ test.each(['', '"5353:53/udp"'])('a node with the forwards [%s] starts', async (
 });
 
 test('a running node with a TCP forward keeps running, and is not stopped for a restart that would fail', async () => {
-  const fixture = lab();
-  await bringUp(fixture, manifest('"8080:80"'));
+  const fixture = await startedLab(manifest('"8080:80"'));
   const ports = withoutHumanMonitor(fixture);
   expect(valueOf(await converge(ports, upRequest(manifest('"8080:80"')))).failures).toEqual([]);
   expect(reasonsOf(await restart(ports, stateRequest()))).toEqual(['human_monitor_missing']);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 function withoutSsh(fixture: Lab): Lab['ports'] {
   const tools = () => fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
@@ -18,8 +18,7 @@ test('no node is created on a host without ssh', async () => {
 });
 
 test('without ssh, no node starts and no operation is opened to reach a guest', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const versions = fixture.store.history.length;
   expect(reasonsOf(await converge(withoutSsh(fixture), upRequest(oneNode)))).toEqual(['tool_missing']);
   expect(fixture.store.history).toHaveLength(versions);

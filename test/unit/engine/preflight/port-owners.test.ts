@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, lab, upRequest } from '../lab.ts';
+import { bringUp, lab, startedLab, upRequest } from '../lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 
 const host = (name, ports, octet = 10) => `    10.10.10.${octet}: { nodename: ${name}, vm_ports: [${ports}] }\n`;
@@ -57,8 +57,7 @@ test.each([
 });
 
 test('a node of the same lab is named without a lab', async () => {
-  const own = lab();
-  await bringUp(own, manifest(host('meta', '"8080:80"')));
+  const own = await startedLab(manifest(host('meta', '"8080:80"')));
   const moved = manifest(host('meta', ''), host('db', '"8080:80"', 11));
   const { failures } = await converge(allTaken(own.ports), upRequest(moved, { scope: ['db'] }));
   expect(failures).toMatchObject([{ reason: 'port_taken', node: 'db', holder: 'meta' }]);

@@ -2,12 +2,11 @@ import { expect, test } from 'vitest';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { changeFaults } from '../../../../src/engine/commands/network/faults.ts';
-import { bringUp, lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, oneNode, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 /** A lab whose node has been running since Paddock 0.1. */
 async function multicastLab() {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const networks = () => [...fixture.host.vms.values()].map(({ config }) => config.nics[0]);
   networks()[0].transport = 'multicast';
   fixture.host.effects.length = 0;

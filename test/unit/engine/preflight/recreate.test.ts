@@ -3,7 +3,7 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
 const withDisks = (disks: string, more = ''): string => `
@@ -14,12 +14,7 @@ all:
 `;
 const kept = '{ path: /a/data, size: 2GiB, fs: ext4, persistent: true }';
 
-async function runningLab(): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, withDisks(kept));
-  fixture.host.effects.length = 0;
-  return fixture;
-}
+const runningLab = () => startedLab(withDisks(kept));
 
 function recreate(ports: EnginePorts, text: string) {
   return converge(ports, upRequest(text, { command: 'recreate' }));
@@ -64,8 +59,7 @@ describe('recreate preflight', () => {
   });
 
   test('a persistent disk created with auto matches only its actual filesystem', async () => {
-    const fixture = lab();
-    await bringUp(fixture, withDisks(kept.replace('ext4', 'auto')));
+    const fixture = await startedLab(withDisks(kept.replace('ext4', 'auto')));
     const [file = '', facts = ''] = [...fixture.host.files].find(([name]) => name.includes('/disks/')) ?? [];
     fixture.host.files.set(file, facts.replace('{', '{"fileSystem":"ext4",'));
     const refused = await recreate(fixture.ports, withDisks(kept.replace('ext4', 'xfs')));

@@ -1,18 +1,14 @@
 import { expect, test } from 'vitest';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { hasOpenSteps } from '../../../../src/core/provision/status.ts';
-import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
-import { lab, resolved, upRequest, valueOf } from '../lab.ts';
-import { apply, provisioningOf, statuses, withSteps } from './steps-lab.ts';
+import { lab, resolved, valueOf } from '../lab.ts';
+import { apply, planOf, statuses, withSteps } from './steps-lab.ts';
 
 const manifest = (names: string, vars = '') =>
   withSteps(['name: a, run: one, rerun: changed'], { vars: `vm_packages: [${names}]\n    ${vars}`, dbNodes: 0 });
 
-function plannedSteps(it, text) {
-  const request = { ...upRequest(text), provisioning: provisioningOf(text), state: it.store.history.at(-1) ?? null };
-  return valueOf(computePlan(it.ports, request)).nodes[0].steps;
-}
+const plannedSteps = (it, text) => planOf(it, text).nodes[0].steps;
 
 async function runsOf(it, text, options = {}) {
   it.host.steps.runs.length = 0;

@@ -1,26 +1,20 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { withProvisioning } from '../../../../src/core/state/provisioning.ts';
-import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { migratedFrom } from '../../../lab/state/migrated-state.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
-import { apply, provision, provisioningOf, statuses, withSteps } from './steps-lab.ts';
+import { lab, reasonsOf, stateRequest, valueOf } from '../lab.ts';
+import { apply, planOf, provision, statuses, withSteps } from './steps-lab.ts';
 
 const steps = ['name: a, run: one', 'name: b, hosts: db, run: two', 'name: c, run: three'];
 const manifest = withSteps(steps);
 const allRuns = ['meta a', 'db-1 a', 'db-1 b', 'meta c', 'db-1 c'];
 const failed = { kind: 'exit', status: 3 };
 const reasons = (report) => report.failures.map(({ failure }) => failure.reason);
-
-function planOf(it, text) {
-  const state = it.store.history.at(-1) ?? null;
-  return valueOf(computePlan(it.ports, { ...upRequest(text), provisioning: provisioningOf(text), state }));
-}
 
 /** A lab on which the manifest has been applied. Its list of runs starts empty. */
 async function provisioned(text = manifest) {

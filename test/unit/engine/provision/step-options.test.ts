@@ -1,15 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { plannedSteps, stepPlanLines } from '../../../../src/ui/steps.ts';
-import { lab, reasonsOf, upRequest, valueOf } from '../lab.ts';
-import { apply, provision, provisioningOf, statuses, withSteps } from './steps-lab.ts';
+import { lab, reasonsOf, valueOf } from '../lab.ts';
+import { apply, planOf, provision, statuses, withSteps } from './steps-lab.ts';
 
 const failed = { kind: 'exit', status: 3 };
-
-function planOf(it, text: string) {
-  const state = it.store.history.at(-1) ?? null;
-  return valueOf(computePlan(it.ports, { ...upRequest(text), provisioning: provisioningOf(text), state }));
-}
 
 describe('a serial step', () => {
   const manifest = (step: string) => withSteps([`name: a, serial: true, ${step}`, 'name: b, run: y'], { dbNodes: 2 });

@@ -1,8 +1,8 @@
 import { prepareProvisioning } from '../../../../src/core/provision/prepare.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { computePlan, converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { provisionSteps } from '../../../../src/engine/commands/guests/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
-import { resolved, upRequest } from '../lab.ts';
+import { resolved, upRequest, valueOf } from '../lab.ts';
 
 /** `meta` has a persistent disk, and the group `db` has the other nodes. */
 export function withSteps(steps: readonly string[], { vars = '', dbNodes = 1 } = {}): string {
@@ -36,6 +36,11 @@ export function provisioningOf(text: string, env = {}) {
   const files = new Map((lab.steps ?? []).map(({ name, action }) => [name, file(action)]));
   const inventory = { directory: '/p', path: '/p/paddock.yml', text };
   return prepareProvisioning(lab, { files, certificates: new Map(), inventory, excluded: [], env, sha256 });
+}
+
+export function planOf({ ports, store }, text: string) {
+  const state = store.history.at(-1) ?? null;
+  return valueOf(computePlan(ports, { ...upRequest(text), provisioning: provisioningOf(text), state }));
 }
 
 export function apply(ports, text: string, changes = {}) {

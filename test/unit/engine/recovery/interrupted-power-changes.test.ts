@@ -4,7 +4,7 @@ import type { Hypervisor } from '../../../../src/ports/backend.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
-import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** A host on which every stored port is in use, as if its QEMU had been launched. */
 function withTakenPorts(fixture: Lab): Lab['ports'] {
@@ -15,8 +15,7 @@ function withTakenPorts(fixture: Lab): Lab['ports'] {
 }
 
 async function paused(): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   for (const vm of fixture.host.vms.values()) vm.state = 'paused';
   return fixture;
 }
@@ -34,8 +33,7 @@ test('up resumes a launched VM that never ran', async () => {
 });
 
 test('start fails on a QEMU that could not be stopped and explains how to kill it', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const unheard = failure('vm_unreachable', { node: 'meta', detail: 'connect: EAGAIN' });
   const unproven = failure('stop_unconfirmed', { node: 'meta', detail: 'it is silent', remedy: 'force' });
   const hypervisor: Hypervisor = {
@@ -56,8 +54,7 @@ test('start fails on a QEMU that could not be stopped and explains how to kill i
 });
 
 test('a previously ready guest is not reported as ready after a start without waiting', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   const ports = { ...fixture.ports, guest: { ...fixture.ports.guest, check: () => Promise.resolve(silent) } };
   const unheard = [{ action: 'none', state: 'running', ready: false }];
@@ -71,8 +68,7 @@ test.each([
   ['eventually exits is started again', 3],
   ['ignored the request is left running', Infinity],
 ])('after a stop times out, a guest that %s', async (_, probes) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const [vm] = fixture.host.vms.values();
   const late = failure('guest_still_up', { node: 'meta', waitedMs: 90_000 });
   fixture.host.failing.set('stop meta', [late]);
@@ -92,8 +88,7 @@ test.each([
 });
 
 test('a guest paused by a full host disk during shutdown resumes, exits and starts again', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const [vm] = fixture.host.vms.values();
   const unwritten = failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, shutdownRequested: true });
   fixture.host.failing.set('stop meta', [unwritten]);

@@ -1,8 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import type { StateStore } from '../../../../src/ports/state.ts';
-import { modelPorts } from '../../../fakes/model-ports.ts';
-import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
 
 const manifest = (words = '', others = ''): string => `
 all:
@@ -16,10 +14,7 @@ let old: string;
 
 /** Creates a stopped node whose recreate was killed while the replacement VM was still paused. */
 async function killedRecreate(words = ''): Promise<void> {
-  cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest());
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  expect(await cli.run('stop')).toMatchObject({ exit: 0 });
+  cli = await cliAfter(manifest(), 'up', 'stop');
   old = cli.state()?.nodes['meta']?.uuid ?? '';
   cli.manifests.set('paddock.yml', manifest(words));
   expect(await cli.killedAt('recreate --yes', 'after hypervisor.launch')).not.toBeNull();
@@ -59,17 +54,9 @@ describe('a replacement VM left by a killed recreate', () => {
 
   test('stop terminates it even if the last valid state predates it', async () => {
     const damage = failure('state_damaged', { file: '/h/state/0000000099.json', problem: 'is empty', lastGood: null });
-    const store = new Proxy(cli.store, {
-      get: (target, name) => {
-        const good: StateStore['read'] = () => Promise.resolve(ok(cli.store.history.at(-2) ?? null));
-        if (name === 'read') return () => Promise.resolve(fail(damage));
-        if (name === 'readLastGood') return good;
-        const value: unknown = Reflect.get(target, name, target);
-        return typeof value === 'function' ? (value.bind(target) as unknown) : value;
-      },
-    });
-    const ports = modelPorts(cli.host, { store, firstIdentifier: 500 });
-    const { answer } = await modelCli({ host: cli.host, store, ports }).run('stop');
+    cli.store.read = async () => fail(damage);
+    cli.store.readLastGood = async () => ok(cli.store.history.at(-2));
+    const { answer } = await cli.run('stop');
     expect(answer.nodes).toMatchObject([{ name: 'meta', action: 'stopped', address: '10.10.10.10' }]);
     expect(vms()).toEqual([]);
   });
@@ -91,9 +78,7 @@ describe('a replacement VM left by a killed recreate', () => {
 });
 
 test('the suggested commands undo a recreate killed during shutdown of the old VM', async () => {
-  cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest());
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  cli = await cliAfter(manifest(), 'up');
   old = cli.state()?.nodes['meta']?.uuid ?? '';
   expect(await cli.killedAt('recreate --yes', 'before hypervisor.stop')).not.toBeNull();
   expect((await cli.run('plan')).answer.note).toMatch(
@@ -109,9 +94,7 @@ test('the suggested commands undo a recreate killed during shutdown of the old V
 });
 
 test('plan and status list pending deletions for a recreate killed after the new VM ran', async () => {
-  cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest().replace('true }]', 'true }, { path: /old, size: 1GiB }]'));
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  cli = await cliAfter(manifest().replace('true }]', 'true }, { path: /old, size: 1GiB }]'), 'up');
   expect(await cli.killedAt('recreate --yes', 'before guest.awaitReady')).not.toBeNull();
   await cli.run('recover');
   const [planned] = (await cli.run('plan')).answer.nodes ?? [];
@@ -137,9 +120,7 @@ test('recreate resumes although its replacement VM holds the requested ports', a
 
 describe('a port held by a VM of this lab', () => {
   beforeEach(async () => {
-    cli = modelCli();
-    cli.manifests.set('paddock.yml', manifest(', vm_ports: ["8080:80"]'));
-    expect(await cli.run('up')).toMatchObject({ exit: 0 });
+    cli = await cliAfter(manifest(', vm_ports: ["8080:80"]'), 'up');
   });
 
   test('is not reported as used by another program', async () => {

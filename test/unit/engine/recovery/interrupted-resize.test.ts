@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
 
 const manifest = (cpus: number): string => `
 all:
@@ -8,9 +8,7 @@ all:
 `;
 
 async function labOf(): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest(1));
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  const cli = await cliAfter(manifest(1), 'up');
   cli.manifests.set('paddock.yml', manifest(2));
   return cli;
 }

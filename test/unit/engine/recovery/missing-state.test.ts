@@ -2,18 +2,10 @@ import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { unknownVmFailure } from '../../../../src/core/recovery/evidence.ts';
-import type { StateStore } from '../../../../src/ports/state.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { twoNodes } from '../lab.ts';
-import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
-
-const manifest = `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
-  hosts:
-    10.10.10.10: { nodename: meta, vm_disks: [{ path: /data, size: 1GiB, persistent: true }] }
-`;
+import { oneNode, twoNodes } from '../lab.ts';
+import { cliAfter, modelCli, type ModelCli } from '../../cli/model-cli.ts';
 
 const lockedDisk = {
   kind: 'unknown',
@@ -24,20 +16,14 @@ const lockedDisk = {
   trace: 'disk_in_use',
 } as const;
 
-async function stoppedLab(): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  expect(await cli.run('stop')).toMatchObject({ exit: 0 });
-  return cli;
-}
+const stoppedLab = () => cliAfter(oneNode, 'up', 'stop');
 
 /** Returns the same host without its state. */
 async function withoutState(): Promise<ModelCli> {
   const { host } = await stoppedLab();
   const store = createMemoryStore();
   const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500 }) });
-  cli.manifests.set('paddock.yml', manifest);
+  cli.manifests.set('paddock.yml', oneNode);
   return cli;
 }
 
@@ -72,12 +58,9 @@ test.each([
   ...['start node-1', 'restart node-1', 'destroy node-1 --yes', 'destroy node-1 --dry-run'],
   ...['recreate node-1 --yes', 'resize node-1', 'disk restore node-1 /data x --yes'],
 ])('when the state lacks one of two nodes, %s names its directory', async (line) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', twoNodes);
-  for (const first of ['up', 'stop']) expect(await cli.run(first)).toMatchObject({ exit: 0 });
+  const cli = await cliAfter(twoNodes, 'up', 'stop');
   const state = cli.state();
   const lab = state?.lab ?? null;
-  if (state === null || lab === null) throw new Error('no deployment');
   const without = <T>({ 'node-1': _, ...others }: Readonly<Record<string, T>>): Readonly<Record<string, T>> => others;
   const lost = { ...state, nodes: without(state.nodes), version: state.version + 1 };
   await cli.store.commit(state, { ...lost, lab: { ...lab, applied: without(lab.applied) } });
@@ -134,7 +117,7 @@ test.each([0, 1])(
     const { host } = made;
     const store = createMemoryStore();
     const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500 }) });
-    cli.manifests.set('paddock.yml', manifest);
+    cli.manifests.set('paddock.yml', oneNode);
     expect((await cli.run('status')).answer).toMatchObject({
       note: 'the state does not list meta; meta has more than one directory. To compare them, run recover --adopt in this lab',
     });
@@ -154,10 +137,7 @@ test.each([0, 1])(
 
 /** Creates two nodes without state. The process of the second is not visible from here. */
 async function withUnobservableNode(): Promise<ModelCli> {
-  const made = modelCli();
-  made.manifests.set('paddock.yml', twoNodes);
-  expect(await made.run('up')).toMatchObject({ exit: 0 });
-  expect(await made.run('stop')).toMatchObject({ exit: 0 });
+  const made = await cliAfter(twoNodes, 'up', 'stop');
   const store = createMemoryStore();
   const model = modelPorts(made.host, { store, firstIdentifier: 500 });
   const { hypervisor } = model;
@@ -196,8 +176,7 @@ test('without state, a VM that may run elsewhere is reported without circular su
 });
 
 test.each(['plan', 'hosts', 'ssh-config'])('%s behaves normally if no lab ever existed', async (line) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
+  const cli = await cliAfter(oneNode);
   const { exit, answer } = await cli.run(line);
   expect([exit, answer.reason]).toEqual(line === 'plan' ? [0, undefined] : [4, 'no_deployment']);
 });
@@ -206,18 +185,8 @@ test.each(['plan', 'hosts', 'ssh-config'])('%s behaves normally if no lab ever e
 async function withNewerState(): Promise<ModelCli> {
   const cli = await stoppedLab();
   const unread = failure('state_newer_schema', { file: '/h/state/0000000099.json', writtenBy: '9.9.9' });
-  const read: StateStore['read'] = () => Promise.resolve(fail(unread));
-  const newer = new Proxy(cli.store, {
-    get: (store, name) => {
-      if (name === 'read' || name === 'readLastGood') return read;
-      const value: unknown = Reflect.get(store, name, store);
-      return typeof value === 'function' ? (value.bind(store) as unknown) : value;
-    },
-  });
-  const ports = modelPorts(cli.host, { store: newer, firstIdentifier: 500 });
-  const other = modelCli({ host: cli.host, store: newer, ports });
-  other.manifests.set('paddock.yml', manifest);
-  return other;
+  cli.store.read = cli.store.readLastGood = async () => fail(unread);
+  return cli;
 }
 
 const acting = /paddock (?:up|start|stop|restart|reload|resize|recreate|destroy|purge|recover|disk restore)/u;

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { copyOf, modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, copyOf, type ModelCli } from '../../cli/model-cli.ts';
 
 const lab = (user: string, more = ''): string => `all:
   vars: { node_admin_username: ${user}, vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
@@ -13,9 +13,7 @@ const diskFull = [{ reason: 'disk_full', path: '/home', mountPoint: '/' }] as co
 let before: ModelCli;
 
 beforeAll(async () => {
-  before = modelCli();
-  before.manifests.set('paddock.yml', lab('dba'));
-  expect((await before.run('up')).exit).toBe(0);
+  before = await cliAfter(lab('dba'), 'up');
   before.manifests.set('paddock.yml', lab('ops'));
 });
 

@@ -8,7 +8,18 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { modelPorts, type ModelPorts } from '../../../fakes/model-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import {
+  bringUp,
+  lab,
+  type Lab,
+  oneNode,
+  reasonsOf,
+  startedLab,
+  stateRequest,
+  stoppedLab,
+  upRequest,
+  valueOf,
+} from '../lab.ts';
 
 type Run = (ports: ModelPorts) => Promise<unknown>;
 
@@ -103,12 +114,10 @@ test('a dry run gives the same verdicts without writing, and reports a live owne
 });
 
 test('a claimed step is marked lost without a probe', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = await killedAt(fixture, (each) => stop(each, stateRequest()), 'before hypervisor.stop');
   const newest = fixture.store.history.at(-1);
   const steps = newest?.operation?.steps.map((step) => ({ ...step, state: 'claimed' as const })) ?? [];
-  if (newest === undefined || newest.operation === null) throw new Error('no open operation');
   valueOf(await fixture.store.commit(newest, { ...newest, operation: { ...newest.operation, steps } }));
   const watched = withObservation(ports, () => unknown('probe_unavailable'));
   expect(verdictsOf(await recover(watched.ports, request()))).toEqual(['stop_vm lost']);
@@ -116,8 +125,7 @@ test('a claimed step is marked lost without a probe', async () => {
 });
 
 test('a failing probe is tried three times, and its verdict is stored', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const dead = await killedAt(fixture, (each) => stop(each, stateRequest()), 'before hypervisor.stop');
   const watched = withObservation(dead, () => unknown('probe_unavailable'));
   expect(verdictsOf(await recover(watched.ports, request()))).toEqual(['stop_vm retry']);
@@ -132,8 +140,7 @@ test('a failing probe is tried three times, and its verdict is stored', async ()
 });
 
 test('only stop finishes an interrupted stop whose VM is still running', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = await killedAt(fixture, (each) => stop(each, stateRequest()), 'before hypervisor.stop');
   expect(verdictsOf(await recover(ports, request()))).toEqual(['stop_vm retry']);
   expect(reasonsOf(await converge(ports, upRequest(oneNode)))).toEqual(['operation_interrupted']);
@@ -219,9 +226,7 @@ test('recovery has no effects other than state commits', async () => {
 });
 
 test('a start that died before its guest was ready waits for the guest when it is run again', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  await stop(fixture.ports, stateRequest());
+  const fixture = await stoppedLab(oneNode);
   const ports = await killedAt(fixture, (each) => start(each, stateRequest()), 'after hypervisor.cont');
   const report = valueOf(await start(ports, stateRequest()));
   expect(report.steps.map(({ kind, state }) => `${kind} ${state}`)).toEqual(['set_up_guest complete']);

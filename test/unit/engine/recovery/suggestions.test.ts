@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { copyOf, modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, copyOf, type ModelCli } from '../../cli/model-cli.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
 const manifest = (words = ''): string => `
@@ -10,12 +10,7 @@ all:
     10.10.10.11: { nodename: node-1 }
 `;
 
-async function labOf(): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest());
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  return cli;
-}
+const labOf = () => cliAfter(manifest(), 'up');
 
 interface Step {
   readonly kind: string;
@@ -156,9 +151,7 @@ describe('suggestions repeat the options stored with the operation', () => {
   const disk = manifest().replace('vm_disks: []', 'vm_disks: [{ path: /keep, size: 1GiB, persistent: true }]');
 
   async function killedWith(line: string, where: string, was = ''): Promise<ModelCli> {
-    const cli = modelCli();
-    cli.manifests.set('paddock.yml', disk);
-    expect(await cli.run('up')).toMatchObject({ exit: 0 });
+    const cli = await cliAfter(disk, 'up');
     if (was !== '') expect(await cli.run(was)).toMatchObject({ exit: 0 });
     expect(await cli.killedAt(line, where), line).not.toBeNull();
     return cli;

@@ -4,16 +4,11 @@ import { operationDetails } from '../../../../src/engine/commands/state/history.
 import { status as labStatus } from '../../../../src/engine/commands/state/status.ts';
 import { operationHistoryText } from '../../../../src/ui/history.ts';
 import { plainNodes, valueOf } from '../lab.ts';
-import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
 
 const manifest = plainNodes(2);
 
-async function labOf(): Promise<ModelCli> {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
-  expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  return cli;
-}
+const labOf = () => cliAfter(manifest, 'up');
 
 async function pastStop(cli: ModelCli): Promise<unknown> {
   const { operations } = (await cli.run('history')).answer as { readonly operations?: readonly { command: string }[] };
@@ -26,8 +21,7 @@ test.each([
   ['gone', false],
   ['unverifiable', false],
 ])('status names an open operation whose owner is %s, and calls it running: %s', async (liveness, isRunning) => {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', plainNodes(1));
+  const cli = await cliAfter(plainNodes(1));
   expect(await cli.killedAt('up', 'before hypervisor.launch')).not.toBeNull();
   const { id, steps } = cli.state().operation;
   const processes = { ...cli.ports.processes, checkLiveness: () => liveness };

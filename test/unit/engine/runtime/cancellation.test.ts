@@ -22,7 +22,6 @@ test('a canceled wait for the guest stays pending and is not an error', async ()
   expect(report.status).toBe('cancelled');
   expect(report.steps.at(-1)).toMatchObject({ kind: 'set_up_guest', state: 'pending' });
   const record = fixture.store.history.at(-1)?.nodes['meta'];
-  if (record === undefined) throw new Error('no record');
   expect(recordedState(record)).toBe('running');
   expect(record.guestSetup).toMatchObject({ state: 'pending', error: null });
   expect(valueOf(await converge(fixture.ports, upRequest(oneNode))).status).toBe('complete');

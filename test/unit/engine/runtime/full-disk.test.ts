@@ -4,7 +4,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { orDiskFull } from '../../../../src/engine/steps/disk-full.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
-import { bringUp, lab, oneNode, stateRequest, upRequest } from '../lab.ts';
+import { lab, oneNode, startedLab, stateRequest, stoppedLab, upRequest } from '../lab.ts';
 import { diskFullPoliciesOf, interceptCommits } from '../commit-spy.ts';
 
 const full = failure('disk_full', { path: '/home/u/.paddock/state', mountPoint: '/home' });
@@ -40,9 +40,7 @@ it('on a full disk, stop may prune old state versions, but up does so only to re
 });
 
 it.each([1, 2])('up leaves nothing behind and releases the lock if the disk is full at commit %i', async (commit) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  await stop(fixture.ports, stateRequest());
+  const fixture = await stoppedLab(oneNode);
   let commits = 0;
   fixture.store.beforeCommit = () => {
     commits += 1;
@@ -56,8 +54,7 @@ it.each([1, 2])('up leaves nothing behind and releases the lock if the disk is f
 });
 
 it('a restart whose stop fails on a full disk is recorded and does not block later commands', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const disk = { full: false };
   const roomy = interceptCommits(fixture, (whenFull) =>
     disk.full && whenFull !== 'delete_old_versions' ? full : null,

@@ -2,11 +2,10 @@ import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { bringUp, lab, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('logs are trimmed in the directories of existing nodes', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-1'] })));
   const asked: (readonly string[])[] = [];
   const home = {

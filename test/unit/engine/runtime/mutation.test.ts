@@ -8,7 +8,7 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { recover } from '../../../../src/engine/commands/state/recover.ts';
 import { withLock } from '../../../../src/engine/runtime/lock.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 
 const { signal } = new AbortController();
@@ -83,16 +83,14 @@ test('restore uses the backup name shown in a slow prompt', async () => {
 });
 
 test('destroy with nothing to confirm spares the nodes created while it waits', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   readFirst(fixture, fixture.store.history[0]);
   fixture.host.effects.length = 0;
   expectRefused(fixture, await prompting.destroy(fixture.ports));
 });
 
 test('adopt refuses a node that changed during the prompt', async () => {
-  const original = lab();
-  await bringUp(original, oneNode);
+  const original = await startedLab(oneNode);
   const fixture = withDocuments(original, []);
   const ports = duringPrompt(fixture, () => fixture.host.vms.clear());
   expectRefused(fixture, await adopt(ports, { yes: false, dryRun: false, signal }));
@@ -100,8 +98,7 @@ test('adopt refuses a node that changed during the prompt', async () => {
 });
 
 test('recover --accept refuses a VM that reappears during the prompt', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const { nodes } = fixture.store.history.at(-1);
   const observe = vi.spyOn(fixture.ports.hypervisor, 'observe');
   observe.mockResolvedValue({ kind: 'unknown', trace: 'none', detail: 'another PID namespace' });

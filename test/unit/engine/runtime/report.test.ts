@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest';
 import { nodeReport } from '../../../../src/engine/runtime/report.ts';
-import { bringUp, lab, oneNode, valueOf } from '../lab.ts';
+import { oneNode, startedLab, valueOf } from '../lab.ts';
 
 test.each([
   [['set_up_guest'], ['time: the clock was moved by 45 s']],
   [['stop_vm'], []],
   [[], []],
 ])('the steps %j report the guest repairs %j', async (done, repairs) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const state = valueOf(await fixture.store.read());
   const record = state?.nodes['meta'];
-  if (state === null || record === undefined || record.guest === null) throw new Error('meta is not set up');
   const repaired = { ...record, guest: { ...record.guest, repairs: ['time: the clock was moved by 45 s'] } };
   const run = { stage: null, failures: [], interrupted: false, done };
   expect(nodeReport(repaired, { outcome: null, before: null, action: 'none', state, run }).repairs).toEqual(repairs);

@@ -6,7 +6,7 @@ import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
-import { bringUp, type Lab, lab, plainNodes, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, lab, plainNodes, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
 const snapshot = (changes = {}) => ({ ...stateRequest(), name: 'base', diskOnly: false, ...changes });
@@ -40,8 +40,7 @@ releaseTest('200 nodes go through up, a snapshot and destroy', async () => {
 });
 
 async function savedLab(count: number) {
-  const fixture = lab();
-  await bringUp(fixture, plainNodes(count));
+  const fixture = await startedLab(plainNodes(count));
   valueOf(await saveSnapshot(fixture.ports, snapshot()));
   fixture.host.effects.length = 0;
   return fixture;

@@ -30,7 +30,6 @@ async function open(first: LabState = modelDocument()) {
 
 function stepOf<K extends ActionKind>(state: LabState, kind: K): OperationStep<Authorized<ActionOf<K>>> {
   const record = state.operation?.steps.find((each) => each.action.kind === kind);
-  if (record === undefined) throw new Error(`no step ${kind}`);
   return { id: record.id, action: record.action as Authorized<ActionOf<K>> };
 }
 

@@ -5,7 +5,7 @@ import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, resume, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
-import { bringUp, type Lab, lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 interface Boot {
   /** The console's lines by the second in which they appear. */
@@ -73,8 +73,7 @@ test('a first boot at a dead end fails 30 s later, keeps the VM and suggests ano
 });
 
 test('a node that has booted before is offered a repair, and no command that erases its disk', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const { ports } = booting(fixture, { output: { 1: bios, 2: 'grub> ' } });
   expect((await errorOf('restart', valueOf(await restart(ports, stateRequest())))).next).toEqual([
     'paddock logs meta',
@@ -118,8 +117,7 @@ test('a boot that has stalled before the wait began is shown', async () => {
 });
 
 test('a guest that continues from memory may be silent', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   valueOf(await suspend(fixture.ports, stateRequest()));
   const { ports, seconds } = booting(fixture, { output: {}, loginAt: 90 });
   valueOf(await resume(ports, stateRequest()));

@@ -6,7 +6,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { type Lab, oneNode, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20260101T000000Z';
 const back =
@@ -22,9 +22,7 @@ const both = (end: string, last: string): string =>
 
 /** A lab whose guest will find its data disk damaged. */
 async function damagedLab(): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(oneNode);
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
   fixture.host.effects.length = 0;
@@ -149,9 +147,7 @@ test.each([
   ['a new node with the same name', ['destroy', 'up']],
   ['after two replacements', ['recreate', 'destroy', 'up']],
 ] as const)('a restored disk is never reformatted, even after its snapshot is deleted: %s', async (_what, then) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(oneNode);
   putSnapshots(fixture, [snapshot]);
   const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
   valueOf(await restoreDisk(fixture.ports, { ...about, snapshot }));

@@ -6,7 +6,18 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, reasonsOf, stateRequest, twoNodes, upRequest, valueOf, type Lab } from '../lab.ts';
+import {
+  bringUp,
+  lab,
+  type Lab,
+  reasonsOf,
+  startedLab,
+  stateRequest,
+  stoppedLab,
+  twoNodes,
+  upRequest,
+  valueOf,
+} from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
 const controlledBy = (address: string) => threeNodes.replace('vars: {', `vars: { admin_ip: ${address},`);
@@ -14,13 +25,11 @@ const controlledBy = (address: string) => threeNodes.replace('vars: {', `vars: {
 function documentOf(fixture: Lab) {
   const state = fixture.store.history.at(-1);
   const labRecord = state?.lab ?? null;
-  if (state === undefined || labRecord === null) throw new Error('no deployment');
   return { state, lab: labRecord };
 }
 
 function uuidOf(fixture: Lab, name: string): Uuid {
   const record = documentOf(fixture).state.nodes[name];
-  if (record === undefined) throw new Error(`no ${name}`);
   return record.uuid;
 }
 
@@ -31,8 +40,7 @@ function received(fixture: Lab, name: string, about: 'names' | 'control'): reado
 }
 
 test('every guest knows its peers, the control node holds the key, and the others authorize it', async () => {
-  const fixture = lab();
-  await bringUp(fixture, threeNodes);
+  const fixture = await startedLab(threeNodes);
   const key = documentOf(fixture).lab.controlKey;
   expect(received(fixture, 'node-1', 'names')).toEqual([
     'host 10.10.10.10 meta',
@@ -54,9 +62,7 @@ test('every guest knows its peers, the control node holds the key, and the other
 });
 
 test('a changed alias and a new node reach every running guest, without a restart', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  fixture.host.effects.length = 0;
+  const fixture = await startedLab(twoNodes);
   await bringUp(fixture, threeNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [db],'));
   expect(received(fixture, 'meta', 'names')).toEqual([
     'host 10.10.10.10 meta',
@@ -70,9 +76,7 @@ test('a changed alias and a new node reach every running guest, without a restar
 });
 
 test('guests outside the selection are unchanged', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  fixture.host.effects.length = 0;
+  const fixture = await startedLab(twoNodes);
   const changed = twoNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [db],');
   valueOf(await converge(fixture.ports, upRequest(changed, { scope: ['node-1'] })));
   expect(fixture.host.effects.filter((effect) => effect.startsWith('script'))).toEqual(['script set-up node-1']);
@@ -81,8 +85,7 @@ test('guests outside the selection are unchanged', async () => {
 });
 
 test('moving the control role generates a new key', async () => {
-  const fixture = lab();
-  await bringUp(fixture, controlledBy('10.10.10.10'));
+  const fixture = await startedLab(controlledBy('10.10.10.10'));
   const before = documentOf(fixture).lab.controlKey;
   await bringUp(fixture, controlledBy('10.10.10.11'));
   const { lab: labRecord } = documentOf(fixture);
@@ -95,8 +98,7 @@ test('moving the control role generates a new key', async () => {
 });
 
 test('an unreachable peer reports a pending key revocation until the revocation is confirmed', async () => {
-  const fixture = lab();
-  await bringUp(fixture, controlledBy('10.10.10.10'));
+  const fixture = await startedLab(controlledBy('10.10.10.10'));
   fixture.host.failing.set('script set-up node-2', [
     { reason: 'guest_script_cut_off', node: 'node-2', script: 'set-up', detail: 'gone', connectionLost: false },
   ]);
@@ -157,8 +159,7 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
 });
 
 test('destroying the control node moves the role, and peers accept only the new key', async () => {
-  const fixture = lab();
-  await bringUp(fixture, threeNodes);
+  const fixture = await startedLab(threeNodes);
   const before = documentOf(fixture).lab.controlKey;
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
   expect(documentOf(fixture).lab).toMatchObject({ control: 'node-1', controlKey: null });
@@ -171,8 +172,7 @@ test('destroying the control node moves the role, and peers accept only the new 
 });
 
 test('the applied specs keep the control role on its current node', async () => {
-  const fixture = lab();
-  await bringUp(fixture, threeNodes);
+  const fixture = await startedLab(threeNodes);
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
   valueOf(await converge(fixture.ports, upRequest(null)));
   expect(documentOf(fixture).lab.applied['node-1']?.spec.control).toBe(true);
@@ -180,8 +180,7 @@ test('the applied specs keep the control role on its current node', async () => 
 });
 
 test('a guest that was set up for another spec is refused, and nothing is started', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const uuid = uuidOf(fixture, 'node-1');
   const lines = fixture.host.guests.get(uuid) ?? [];
   fixture.host.guests.set(
@@ -195,9 +194,7 @@ test('a guest that was set up for another spec is refused, and nothing is starte
 });
 
 test('start finishes an incomplete setup from the applied spec', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
-  valueOf(await stop(fixture.ports, stateRequest()));
+  const fixture = await stoppedLab(twoNodes);
   fixture.host.guests.delete(uuidOf(fixture, 'node-1'));
   fixture.host.effects.length = 0;
   valueOf(await start(fixture.ports, stateRequest()));
@@ -205,8 +202,7 @@ test('start finishes an incomplete setup from the applied spec', async () => {
 });
 
 test('recreate sends the new host key to the control node, so the next up does nothing', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const before = received(fixture, 'meta', 'control');
   valueOf(await converge(fixture.ports, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], yes: true })));
   expect(received(fixture, 'node-1', 'control')).toEqual([`accept ssh-ed25519 ${documentOf(fixture).lab.controlKey}`]);
@@ -219,8 +215,7 @@ test('recreate sends the new host key to the control node, so the next up does n
 });
 
 test('a recreated peer is detected even if the clock was set back', async () => {
-  const fixture = lab();
-  await bringUp(fixture, twoNodes);
+  const fixture = await startedLab(twoNodes);
   const clock = { ...fixture.ports.clock, now: () => '2025-12-30T00:00:00.000Z' as Instant };
   const back = { ...fixture.ports, clock };
   valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })));

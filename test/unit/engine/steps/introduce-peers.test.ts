@@ -2,7 +2,6 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import type { Event } from '../../../../src/core/events.ts';
-import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
@@ -11,7 +10,7 @@ import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts'
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { bringUp, type Lab, lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { type Lab, lab, lastState, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
 const unreachable = [failure('guest_not_ready', { node: 'meta', waitedMs: 1, lastError: 'refused' })];
@@ -23,33 +22,18 @@ function run(fixture: Lab, changes: Partial<PlannedRequest>, text = twoNodes) {
 const recreated = async (fixture: Lab, names: readonly string[] | null = ['node-1'], text = twoNodes) =>
   valueOf(await run(fixture, { command: 'recreate', scope: names }, text));
 
-function last(fixture: Lab): LabState {
-  const state = fixture.store.history.at(-1);
-  if (state === undefined) throw new Error('nothing was committed');
-  return state;
-}
+const nodeOf = (fixture: Lab, name: string) => lastState(fixture).nodes[name];
 
-function nodeOf(fixture: Lab, name: string): NodeRecord {
-  const record = last(fixture).nodes[name];
-  if (record === undefined) throw new Error(`no ${name}`);
-  return record;
-}
+const runningLab = (text = twoNodes) => startedLab(text);
 
-async function runningLab(text = twoNodes): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, text);
-  fixture.host.effects.length = 0;
-  return fixture;
-}
-
-const pendingFor = (fixture: Lab, name = 'meta') => pendingGuestUpdates(nodeOf(fixture, name), last(fixture));
+const pendingFor = (fixture: Lab, name = 'meta') => pendingGuestUpdates(nodeOf(fixture, name), lastState(fixture));
 
 /** The peer host keys known to the control guest, and the actual keys of those peers. */
 function keys(fixture: Lab, control = 'meta') {
   const received = (fixture.host.guests.get(nodeOf(fixture, control).uuid) ?? []).filter((line) =>
     line.startsWith('# control peer'),
   );
-  const peers = Object.values(last(fixture).nodes).filter(({ name }) => name !== control);
+  const peers = Object.values(lastState(fixture).nodes).filter(({ name }) => name !== control);
   const wanted = peers.map(({ name, address, hostKey }) => {
     const key = hostKey.outputs['publicKey'];
     return `# control peer ${name},${address} ${key}`;
@@ -88,7 +72,7 @@ describe('a new or recreated peer', () => {
     expect(now.guest).toEqual(before.guest);
     expect(now.guestSetup).toMatchObject({ state: 'complete' });
     expect(fixture.host.guests.get(now.uuid)).toContain(marker);
-    expect(last(fixture).events.map(({ kind, node }) => `${kind} ${node}`)).toContain('peers.introduced meta');
+    expect(lastState(fixture).events.map(({ kind, node }) => `${kind} ${node}`)).toContain('peers.introduced meta');
     expect(valueOf(await run(fixture, {})).operationId).toBeNull();
   });
 
@@ -117,7 +101,7 @@ describe('a new or recreated peer', () => {
     const fixture = await runningLab(twoNodes.replace(/ *10\.10\.10\.11.*\n/u, ''));
     valueOf(await run(fixture, { scope: ['node-1'] }));
     expectIntroduced(fixture);
-    expect(nodeOf(fixture, 'meta').guest?.controlKey).toBe(last(fixture).lab?.controlKey);
+    expect(nodeOf(fixture, 'meta').guest?.controlKey).toBe(lastState(fixture).lab?.controlKey);
   });
 
   test('shares one introduction step with other peers', async () => {

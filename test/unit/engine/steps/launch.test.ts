@@ -3,7 +3,7 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const withHeadroom = oneNode.replace('256MiB', '512MiB');
 const withForward = oneNode.replace('nodename: meta', 'nodename: meta\n      vm_ports: ["8080:80"]');
@@ -66,8 +66,7 @@ function withAccelerator({ ports }, accelerator) {
 }
 
 test.each(['hvf', 'kvm'])('memory that was saved under emulation stays emulated once %s works', async (accelerator) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   valueOf(await suspend(fixture.ports, stateRequest()));
   const ports = withAccelerator(fixture, accelerator);
   valueOf(await start(ports, stateRequest()));
@@ -93,8 +92,7 @@ test('memory that was saved under KVM is kept until KVM works again, and loads w
 });
 
 test('status reports forwards that have stopped working, and up reopens them without a restart', async () => {
-  const fixture = lab();
-  await bringUp(fixture, withForward);
+  const fixture = await startedLab(withForward);
   vmOf(fixture).forwards = [];
   const [node] = valueOf(await status(fixture.ports, { scope: null })).nodes;
   expect(node?.warnings).toMatchObject([{ reason: 'forwards_closed', forwards: ['127.0.0.1:8080:80'] }]);

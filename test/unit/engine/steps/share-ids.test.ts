@@ -40,7 +40,6 @@ async function startLab(manifest: string, server = mapping) {
   const ports = { ...fixture.ports, shareServers };
   await bringUp({ ...fixture, ports }, manifest);
   const record = fixture.store.history.at(-1)?.nodes['meta'];
-  if (record === undefined) throw new Error('the node was not created');
   return { ports, host, logins, record };
 }
 

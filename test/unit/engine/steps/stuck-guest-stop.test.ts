@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, lab, oneNode, upRequest, valueOf } from '../lab.ts';
+import { oneNode, startedLab, upRequest, valueOf } from '../lab.ts';
 
 const noDevice = 'No bootable device.';
 const kernel = '[    0.000000] Linux version 6.12';
@@ -18,8 +18,7 @@ test.each([
   { lines: ['grub>', 'grub> boot'], skipsShutdown: false },
   { lines: [kernel, 'You are in emergency mode'], skipsShutdown: false },
 ])('recreate waits for a shutdown unless no kernel has run: %j', async ({ lines, answers, skipsShutdown }) => {
-  const it = lab();
-  await bringUp(it, oneNode);
+  const it = await startedLab(oneNode);
   const { guest, hypervisor } = it.ports;
   vi.spyOn(hypervisor, 'watchConsole').mockResolvedValue(['SeaBIOS (version 1.16.2)', ...lines, ''].join('\r\n'));
   const silence = failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'timed out' });

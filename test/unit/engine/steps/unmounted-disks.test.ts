@@ -5,7 +5,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from '../provision/steps-lab.ts';
 
 const build = withSteps(['name: build, run: make']);
@@ -13,8 +13,7 @@ const failuresOf = (report) => report.failures.map(({ failure }) => failure);
 const reformats = ({ host }: Lab) => host.effects.filter((effect) => /^(snapshot|script reset-disk)/u.test(effect));
 
 async function damagedLab(manifest = oneNode): Promise<Lab> {
-  const fixture = lab();
-  await bringUp(fixture, manifest);
+  const fixture = await startedLab(manifest);
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
   return fixture;
@@ -47,8 +46,7 @@ test.each([
   ['resume', suspend, resume],
   ['snapshot restore', saveSnapshot, restoreSnapshot],
 ])('%s fails, reformats nothing and leaves the node ready', async (_command, prepare, run) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   valueOf(await prepare(fixture.ports, snapshot));
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();

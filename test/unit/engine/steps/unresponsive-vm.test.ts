@@ -10,7 +10,7 @@ import { status } from '../../../../src/engine/commands/state/status.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** A host with the given VM exit behavior and monitor status. */
 function hostWith(
@@ -34,8 +34,7 @@ const monitorWarning = (qmp) => ({ reason: 'monitor_unavailable', isGone: qmp ==
 test.each(['signal', 'quit'] as const)(
   'a VM that was stopped by %s instead of a shutdown gets a warning',
   async (how) => {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const ports = hostWith(fixture, { how });
     const stopped = valueOf(await stop(ports, stateRequest()));
     expect(stopped.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
@@ -55,8 +54,7 @@ test.each(['signal', 'quit'] as const)(
 );
 
 test('a forced stop or a clean shutdown produces no warning', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const forced = valueOf(await stop(hostWith(fixture, { how: 'quit' }), stateRequest({ force: true })));
   expect(forced.nodes.map((node) => node.warnings)).toEqual([[]]);
   valueOf(await start(fixture.ports, stateRequest()));
@@ -67,8 +65,7 @@ test.each([
   ['no_listener', 'its monitor is gone'],
   ['silent', 'its monitor does not answer'],
 ] as const)('status and up report a monitor that is %s: %s', async (qmp, text) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = hostWith(fixture, { qmp });
   const report = valueOf(await status(ports, { scope: null }));
   expect(report.nodes).toMatchObject([{ observed: 'running', reason: expect.stringContaining(text) as string }]);
@@ -82,8 +79,7 @@ test.each([
 });
 
 test('status --check names a hung QEMU, and does not wait for its guest', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = hostWith(fixture, { qmp: 'silent' });
   const check = async () => fail(failure('guest_not_ready', { node: 'meta', waitedMs: 1000, lastError: 'timed out' }));
   const guest = { ...ports.guest, check, awaitReady: () => expect.unreachable() };
@@ -97,8 +93,7 @@ test('status --check names a hung QEMU, and does not wait for its guest', async 
 });
 
 test.each(['no_listener', 'silent'])('start reports a monitor that is %s and probes the guest', async (qmp) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const ports = hostWith(fixture, { qmp });
   const report = valueOf(await start(ports, stateRequest()));
   expect(report).toMatchObject({ operationId: null, nodes: [{ ready: true, warnings: [monitorWarning(qmp)] }] });
@@ -116,8 +111,7 @@ test.each([
   { answerMs: 10_000, warnings: [] },
   { answerMs: Infinity, warnings: [monitorWarning('silent'), monitorWarning('silent')] },
 ])('a login waits its turn at a monitor that answers after $answerMs ms', async ({ answerMs, warnings }) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const { hypervisor } = fixture.ports;
   const observe: typeof hypervisor.observe = async (target, { monitorTimeoutMs = 3_000 } = {}) => ({
     ...(await hypervisor.observe(target)),
@@ -132,8 +126,7 @@ test.each([
 });
 
 test('start does not rely on an earlier readiness result', async () => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   const failed = valueOf(await start({ ...fixture.ports, guest: hangingGuest(fixture) }, stateRequest()));
   expect(failed.nodes).toMatchObject([{ ready: false, action: 'none' }]);
 });
@@ -143,8 +136,7 @@ test.each([
   ['restart', restart],
   ['destroy', destroy],
 ] as const)('%s reports an unresponsive monitor', async (_, run) => {
-  const fixture = lab();
-  await bringUp(fixture, oneNode);
+  const fixture = await startedLab(oneNode);
   fixture.ports.seen.length = 0;
   await run(hostWith(fixture, { qmp: 'silent' }), stateRequest());
   expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning('silent') });
@@ -162,8 +154,7 @@ function withHalt({ ports }, cause, pid) {
 
 describe.each(['guest', 'accelerator'])('a VM that was halted by its %s', (cause) => {
   async function halted() {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const pids = () => [...fixture.host.vms.values()].map(({ identity }) => identity.pid);
     return { ports: withHalt(fixture, cause, pids()[0]), pids };
   }
@@ -218,8 +209,7 @@ describe('while waiting for a guest', () => {
     ['up', (ports: Lab['ports']) => converge(ports, upRequest(oneNode))],
     ['start', (ports: Lab['ports']) => start(ports, stateRequest())],
   ])('%s fails if no QEMU monitor responds and explains how to kill the VM', async (_, run) => {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const { pid } = fixture.host.vms.values().next().value?.identity ?? { pid: 0 };
     const ports = { ...hostWith(fixture, { qmp: 'silent' }), clock: createManualClock(), guest: waitedFor(fixture) };
     const failed = valueOf(await run(ports));
@@ -279,8 +269,7 @@ describe('while waiting for a guest', () => {
   });
 
   test('resize fails on a paused VM, explains how to resume it and can then continue', async () => {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const larger = upRequest(oneNode.replace('vm_cpu: 1', 'vm_cpu: 2'), { command: 'resize' });
     const runScript: Lab['ports']['guest']['runScript'] = (_, { signal }) =>
       new Promise((resolve) => {
@@ -308,8 +297,7 @@ describe('while waiting for a guest', () => {
   test.each(['no_listener', 'silent on one', 'silent at first'] as const)(
     'the wait continues if a monitor is %s',
     async (monitor) => {
-      const fixture = lab();
-      await bringUp(fixture, oneNode);
+      const fixture = await startedLab(oneNode);
       let probes = 0;
       const { hypervisor } = fixture.ports;
       const observe: typeof hypervisor.observe = async (target) => {
@@ -400,8 +388,7 @@ describe('while waiting for a guest', () => {
   });
 
   test('a responding guest is set up regardless of its monitors', async () => {
-    const fixture = lab();
-    await bringUp(fixture, oneNode);
+    const fixture = await startedLab(oneNode);
     const { guest } = fixture.ports;
     const clock = createManualClock();
     const slowly: typeof guest = {
