@@ -1,4 +1,5 @@
 // The reason code of each command for each condition of a VM. Scripts depend on these codes.
+// The golden file omits the commands that are accepted.
 import { expect, test, vi } from 'vitest';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
@@ -48,12 +49,15 @@ async function reasonOf(condition, command) {
       return vm.pid === pid ? { ...vm, ...condition } : vm;
     });
   }
-  return (await cli.run(command)).answer.reason ?? 'accepted';
+  return (await cli.run(command)).answer.reason;
 }
 
 test('each command keeps its reason code for each condition', async () => {
   const lines = [];
   for (const [name, condition] of Object.entries(conditions))
-    for (const command of commands) lines.push(`${name}: ${command}: ${await reasonOf(condition, command)}\n`);
+    for (const command of commands) {
+      const reason = await reasonOf(condition, command);
+      if (reason !== undefined) lines.push(`${name}: ${command}: ${reason}\n`);
+    }
   await expect(lines.join('')).toMatchFileSnapshot('vm-conditions.txt');
 });

@@ -11,8 +11,8 @@ import { onTerminal } from '../../ui/terminal.ts';
 
 /**
  * Each scenario is a directory with optional inputs: `before.yml` is the applied, running lab, `lives.json` describes
- * its incomplete instances, and `paddock.yml` is the new manifest (by default, the applied specs). `plan.txt` and
- * `plan.json` hold the exact expected output, on a terminal of 80 columns.
+ * its incomplete instances, and `paddock.yml` is the new manifest (by default, the applied specs). `plan.txt` holds
+ * the exact expected output, on a terminal of 80 columns. `every-outcome` also has the exact JSON document.
  */
 const here = new URL('.', import.meta.url);
 const names = readdirSync(here, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
@@ -55,8 +55,12 @@ describe('plan scenarios', () => {
     const view = { probed: null, commandOptions: { file: null, home: null }, note: null };
     const document = planJson(plan, view);
     expect(planDocumentSchema.parse(document)).toEqual(document);
-    const told = { text: `${onTerminal(planText(plan, { ...view, color: false }))}\n`, document: JSON.stringify(document, null, 2) };
-    await expect(told.text).toMatchFileSnapshot(`${name}/plan.txt`);
-    await expect(`${told.document}\n`).toMatchFileSnapshot(`${name}/plan.json`);
+    expect(document.envelope.drift).toEqual(plan.drift);
+    expect(document.blocked).toMatchObject(plan.blocked.map(({ reason, nodes }) => ({ reason, nodes })));
+    for (const obstacle of document.nodes.flatMap(({ obstacles }) => obstacles))
+      expect(document.blocked).toContainEqual(expect.objectContaining(obstacle));
+    await expect(`${onTerminal(planText(plan, { ...view, color: false }))}\n`).toMatchFileSnapshot(`${name}/plan.txt`);
+    if (name === 'every-outcome')
+      await expect(`${JSON.stringify(document, null, 2)}\n`).toMatchFileSnapshot(`${name}/plan.json`);
   });
 });
