@@ -1,14 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../src/core/errors/result.ts';
+import { plainNodes } from '../engine/lab.ts';
 import { modelCli, type ModelCli } from './model-cli.ts';
 
-const manifest = (cpus: number): string => `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
-  hosts:
-    10.10.10.10: { nodename: meta }
-    10.10.10.11: { nodename: node-1, vm_cpu: ${cpus} }
-`;
+const manifest = (cpus: number) => plainNodes(2).replace('node-1', `node-1, vm_cpu: ${cpus}`);
 
 async function labOf(file: string): Promise<ModelCli> {
   const cli = modelCli();

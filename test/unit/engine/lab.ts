@@ -5,10 +5,10 @@ import { resolveManifest } from '../../../src/core/manifest/resolve.ts';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import type { PlannedRequest, StateRequest } from '../../../src/engine/runtime/ports.ts';
 import { converge } from '../../../src/engine/commands/nodes/apply.ts';
+import { stop } from '../../../src/engine/commands/nodes/lifecycle.ts';
 import { createMemoryStore, type MemoryStore } from '../../fakes/memory-store.ts';
 import { modelHost, type ModelHost } from '../../fakes/model-host.ts';
 import { modelPorts, type ModelPorts } from '../../fakes/model-ports.ts';
-import { stop } from '../../../src/engine/commands/nodes/lifecycle.ts';
 
 export interface Lab {
   readonly host: ModelHost;

@@ -1,12 +1,8 @@
 import { expect, test } from 'vitest';
 import { cliAfter } from '../model-cli.ts';
+import { plainNodes } from '../../engine/lab.ts';
 
-const manifest = (words: string) => `
-all:
-  vars: { vm_image: local-mini, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
-  hosts:
-    10.10.10.10: { nodename: meta, ${words} }
-`;
+const manifest = (words: string) => plainNodes(1).replace('meta', `meta, ${words}`);
 
 test('resize reports port changes before and after it runs, and up applies them', async () => {
   const cli = await cliAfter(manifest('vm_cpu: 1'), 'up');

@@ -1,13 +1,9 @@
 import { expect, test } from 'vitest';
 import { cliAfter, type ModelCli } from '../model-cli.ts';
 import { addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
+import { oneNode } from '../../engine/lab.ts';
 
-const manifest = (path: string): string => `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
-  hosts:
-    10.10.10.10: { nodename: meta, vm_disks: [{ path: ${path}, size: 1GiB, persistent: true }] }
-`;
+const manifest = (path: string) => oneNode.replace('/data', path);
 
 /**
  * Creates a lab whose /data disk was detached by a recreate that is unfinished because it did not wait for the

@@ -1,11 +1,8 @@
 import { expect, test } from 'vitest';
 import { cliAfter } from '../model-cli.ts';
+import { oneNode } from '../../engine/lab.ts';
 
-const manifest = (size: string): string => `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
-  hosts: { 10.10.10.10: { nodename: meta, vm_disks: [{ path: /data, size: ${size}, persistent: true }] } }
-`;
+const manifest = (size: string) => oneNode.replace('size: 1GiB', `size: ${size}`);
 
 test.each([[['recreate --yes']], [['destroy --yes', 'up']]])(
   'the next instance finishes file system growth left by an interrupted resize: %j',

@@ -1,5 +1,6 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { multipartUserData } from '../../../../src/core/guest/cloud-init.ts';
+import { multipartUserData, userDataOfSeed } from '../../../../src/core/guest/cloud-init.ts';
 
 const own = { defaults: '#cloud-config\nusers: []\n', overrides: '#cloud-config\nhostname: "a"\n' };
 
@@ -34,4 +35,16 @@ describe('multipartUserData', () => {
     const file = 'Content-Type: multipart/mixed; boundary="b"\nMIME-Version: 1.0\n\n--b\n\n#!/bin/sh\n--b--\n';
     expect(written(file)).toContain(`--paddock-1\n${file}\n--paddock-1\n`);
   });
+});
+
+it("keeps every byte of the user's file, within the MIME line length", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), (bytes) => {
+      const message = multipartUserData(bytes, { defaults: '', overrides: '' });
+      const [, body = 'absent'] = /filename="user-data"\n\n([^-]*)\n--/u.exec(Buffer.from(message).toString()) ?? [];
+      expect(body.replaceAll('\n', '')).toBe(btoa(String.fromCharCode(...bytes)));
+      expect(body.split('\n').filter((line) => line.length > 76)).toEqual([]);
+      expect(userDataOfSeed(message)).toEqual(Buffer.from(bytes));
+    }),
+  );
 });

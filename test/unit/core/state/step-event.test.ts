@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { bringUp, lab, oneNode, startedLab, stateRequest, valueOf } from '../../engine/lab.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { bringUp, lab, oneNode, startedLab, stateRequest, valueOf } from '../../engine/lab.ts';
 
 const told = (it: ReturnType<typeof lab>) =>
   (it.store.history.at(-1)?.events ?? []).map(({ node, text }) => `${node ?? 'deployment'}: ${text}`);

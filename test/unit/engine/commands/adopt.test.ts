@@ -10,6 +10,7 @@ import { recover } from '../../../../src/engine/commands/state/recover.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
+import { injectFault } from '../../../../src/engine/commands/nodes/faults.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import {
@@ -27,7 +28,6 @@ import {
 } from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
-import { injectFault } from '../../../../src/engine/commands/nodes/faults.ts';
 
 const guarded = oneNode.replace(
   'nodename: meta',
@@ -269,4 +269,42 @@ test('a node with unknown VM status is not adopted as stopped', async () => {
     [{ problem: `cannot determine whether its VM is running: ${detail}` }],
   ]);
   expect(lastState(fixture)?.nodes ?? {}).toEqual({});
+});
+
+test('rebuilt state keeps a disk that was marked persistent after its creation', async () => {
+  const made = lab();
+  const nonPersistent = oneNode.replace(', persistent: true', '');
+  expect(nonPersistent).not.toBe(oneNode);
+  await bringUp(made, nonPersistent);
+  await bringUp(made, oneNode);
+  const fixture = withDocuments(made, []);
+  valueOf(await adopt(fixture.ports, yes));
+  valueOf(await destroy(fixture.ports, stateRequest()));
+  expect(lastState(fixture)?.retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
+});
+
+test('an orphaned retained disk is reported and is never replaced by an empty disk', async () => {
+  const made = await startedLab(oneNode);
+  valueOf(await destroy(made.ports, stateRequest()));
+  const fixture = withDocuments(made, []);
+  const [disk] = valueOf(await status(fixture.ports, { scope: null })).unregisteredDisks;
+  expect(disk?.of).toEqual({ node: 'meta', disk: 'data' });
+  expect(reasonsOf(await converge(fixture.ports, upRequest(oneNode)))).toEqual(['unregistered_disks']);
+  expect(valueOf(await adopt(fixture.ports, yes)).retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
+  valueOf(await converge(fixture.ports, upRequest(oneNode)));
+  expect(lastState(fixture)?.nodes['meta']?.disks[0]?.file).toBe(disk?.file);
+});
+
+test('an adopted retained disk keeps its requested spec and matches its original manifest', async () => {
+  const disk = '{ path: /my-data, size: 1GiB, fs: ext4, persistent: true }';
+  const manifest = oneNode.replace(/vm_disks: \[.*\]/u, `vm_disks: [${disk}]`);
+  expect(manifest).toContain(disk);
+  const made = await startedLab(manifest);
+  valueOf(await destroy(made.ports, stateRequest()));
+  const fixture = withDocuments(made, []);
+  valueOf(await adopt(fixture.ports, yes));
+  const kept = lastState(made)?.retained.map((each) => ({ ...each, retainedAt: expect.any(String) as string }));
+  expect(lastState(fixture)?.retained).toEqual(kept);
+  valueOf(await converge(fixture.ports, upRequest(manifest)));
+  expect(lastState(fixture)?.retained).toEqual([]);
 });

@@ -13,8 +13,6 @@ import { type Lab, oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upR
 const nonPersistent = oneNode.replace(', persistent: true', '');
 const { signal } = new AbortController();
 
-const stopped = (text = oneNode) => stoppedLab(text);
-
 /** Truncates the first file with a matching path and returns that path. */
 function cut(fixture: Lab, part: string): string {
   const [file = '', facts = ''] = [...fixture.host.files].find(([name]) => name.includes(part)) ?? [];
@@ -42,7 +40,7 @@ test.each([
   ['a root disk', oneNode, '/root.qcow2', null, 'recreate', [['recreate', 'meta']]],
 ] as const)('truncating %s blocks start until the file is repaired', async (...words) => {
   const [, text, part, path, remedy, next] = words;
-  const fixture = await stopped(text);
+  const fixture = await stoppedLab(text);
   const file = cut(fixture, part);
   const larger = text.replace('vm_disk: 1GiB', 'vm_disk: 2GiB');
   const refused = [
@@ -63,7 +61,7 @@ test.each([
 });
 
 test('the suggested commands export the remaining data and recreate the node', async () => {
-  const fixture = await stopped(nonPersistent);
+  const fixture = await stoppedLab(nonPersistent);
   cut(fixture, '/root.qcow2');
   cut(fixture, '/disks/');
   const to = '/tmp/meta-data.qcow2';
@@ -75,7 +73,7 @@ test('the suggested commands export the remaining data and recreate the node', a
 });
 
 test('a replacement instance never reuses a truncated disk, and no suggested command needs the disk', async () => {
-  const fixture = await stopped();
+  const fixture = await stoppedLab(oneNode);
   cut(fixture, '/root.qcow2');
   const file = cut(fixture, '/disks/');
   const expected = { failures: [{ reason: 'disk_cut_off', node: 'meta', path: '/data', file, remedy: null }] };
@@ -95,7 +93,7 @@ test('a replacement instance never reuses a truncated disk, and no suggested com
 });
 
 test('snapshots of a truncated disk cannot be changed, because a write would hide the truncation', async () => {
-  const fixture = await stopped();
+  const fixture = await stoppedLab(oneNode);
   cut(fixture, '/disks/');
   const request = { node: 'meta', path: '/data', snapshot: 'any', yes: true, signal };
   expect(reasonsOf(await restoreDisk(fixture.ports, request))).toEqual(['disk_cut_off']);
@@ -118,7 +116,7 @@ test('the disk of a killed VM is inspected', async () => {
 });
 
 test('the whole node must be rebuilt if a persistent disk is also missing', async () => {
-  const fixture = await stopped();
+  const fixture = await stoppedLab(oneNode);
   cut(fixture, '/root.qcow2');
   fixture.host.files.delete([...fixture.host.files.keys()].find((name) => name.includes('/disks/')) ?? '');
   const again = ['destroy', 'meta'];

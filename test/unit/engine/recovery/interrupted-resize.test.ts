@@ -1,11 +1,8 @@
 import { expect, test } from 'vitest';
 import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
+import { plainNodes } from '../lab.ts';
 
-const manifest = (cpus: number): string => `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
-  hosts: { 10.10.10.10: { nodename: meta, vm_cpu: ${cpus} } }
-`;
+const manifest = (cpus: number) => plainNodes(1).replace('vm_cpu: 1', `vm_cpu: ${cpus}`);
 
 async function labOf(): Promise<ModelCli> {
   const cli = await cliAfter(manifest(1), 'up');

@@ -1,14 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { cliAfter, copyOf, type ModelCli } from '../../cli/model-cli.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
+import { plainNodes } from '../lab.ts';
 
-const manifest = (words = ''): string => `
-all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: []${words} }
-  hosts:
-    10.10.10.10: { nodename: meta }
-    10.10.10.11: { nodename: node-1 }
-`;
+const manifest = (words = '') => plainNodes(2).replace('vm_disks: []', `$&${words}`);
 
 const labOf = () => cliAfter(manifest(), 'up');
 

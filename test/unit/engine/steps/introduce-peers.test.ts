@@ -24,8 +24,6 @@ const recreated = async (fixture: Lab, names: readonly string[] | null = ['node-
 
 const nodeOf = (fixture: Lab, name: string) => lastState(fixture).nodes[name];
 
-const runningLab = (text = twoNodes) => startedLab(text);
-
 const pendingFor = (fixture: Lab, name = 'meta') => pendingGuestUpdates(nodeOf(fixture, name), lastState(fixture));
 
 /** The peer host keys known to the control guest, and the actual keys of those peers. */
@@ -60,7 +58,7 @@ function listened(fixture: Lab): { readonly lab: Lab; readonly warnings: string[
 
 describe('a new or recreated peer', () => {
   test('is introduced to the control node in the last step, with no other change to that node', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     const before = nodeOf(fixture, 'meta');
     const marker = fixture.host.guests.get(before.uuid)?.find((line) => line.startsWith('spec-hash'));
     const report = await recreated(fixture);
@@ -77,7 +75,7 @@ describe('a new or recreated peer', () => {
   });
 
   test('resolves by name to its new address', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     await recreated(fixture, ['node-1'], twoNodes.replace('10.10.10.11', '10.10.10.21'));
     const names = (fixture.host.guests.get(nodeOf(fixture, 'meta').uuid) ?? []).filter((line) =>
       line.startsWith('# names'),
@@ -91,21 +89,21 @@ describe('a new or recreated peer', () => {
   });
 
   test('is introduced by a command that selects only that peer', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     valueOf(await run(fixture, { scope: ['node-2'] }, threeNodes));
     expectIntroduced(fixture);
     expect(toldOf(fixture)).toHaveLength(1);
   });
 
   test('can join a one-node lab', async () => {
-    const fixture = await runningLab(twoNodes.replace(/ *10\.10\.10\.11.*\n/u, ''));
+    const fixture = await startedLab(twoNodes.replace(/ *10\.10\.10\.11.*\n/u, ''));
     valueOf(await run(fixture, { scope: ['node-1'] }));
     expectIntroduced(fixture);
     expect(nodeOf(fixture, 'meta').guest?.controlKey).toBe(lastState(fixture).lab?.controlKey);
   });
 
   test('shares one introduction step with other peers', async () => {
-    const fixture = await runningLab(threeNodes);
+    const fixture = await startedLab(threeNodes);
     await recreated(fixture, ['node-1', 'node-2'], threeNodes);
     expectIntroduced(fixture);
     expect(toldOf(fixture)).toHaveLength(1);
@@ -117,7 +115,7 @@ describe('a new or recreated peer', () => {
   ])(
     'is introduced when the recreated node that $role the control role is set up before the peer keys change',
     async ({ control, address }) => {
-      const fixture = await runningLab(threeNodes);
+      const fixture = await startedLab(threeNodes);
       const { hypervisor } = fixture.ports;
       const launch: typeof hypervisor.launch = async (running, ...more) => {
         while (running.node !== control && toldOf(fixture, control).length === 0) await setImmediate();
@@ -134,14 +132,14 @@ describe('a new or recreated peer', () => {
   );
 
   test('needs no introduction step if it is the control node', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     const { steps } = await recreated(fixture, ['meta']);
     expect(steps.map(({ kind }) => kind)).not.toContain('introduce_peers');
     expectIntroduced(fixture);
   });
 
   test('is introduced even if another peer fails', async () => {
-    const fixture = await runningLab(threeNodes);
+    const fixture = await startedLab(threeNodes);
     fixture.host.failing.set('launch node-2', [failure('disk_full', { path: '/home', mountPoint: '/' })]);
     expect((await recreated(fixture, ['node-1', 'node-2'], threeNodes)).status).toBe('partial');
     expectIntroduced(fixture);
@@ -150,7 +148,7 @@ describe('a new or recreated peer', () => {
 
 describe('an incomplete peer introduction', () => {
   test.each(['ready meta', 'script set-up meta'])('warns if %s fails, and up completes it', async (effect) => {
-    const { lab: fixture, warnings } = listened(await runningLab());
+    const { lab: fixture, warnings } = listened(await startedLab(twoNodes));
     fixture.host.failing.set(effect, unreachable);
     // Only a control node that misses the check is waited for.
     const guest = { ...fixture.ports.guest, check: async () => fail(...unreachable) };
@@ -168,7 +166,7 @@ describe('an incomplete peer introduction', () => {
   });
 
   test('warns if the control VM has exited, and up completes it', async () => {
-    const { lab: fixture, warnings } = listened(await runningLab());
+    const { lab: fixture, warnings } = listened(await startedLab(twoNodes));
     fixture.host.vms.delete(nodeOf(fixture, 'meta').uuid);
     expect((await recreated(fixture)).status).toBe('complete');
     expect(warnings).toEqual([expect.stringContaining('the VM is not running')]);
@@ -177,7 +175,7 @@ describe('an incomplete peer introduction', () => {
   });
 
   test('is completed when the stopped control node next starts', async () => {
-    const { lab: fixture, warnings } = listened(await runningLab());
+    const { lab: fixture, warnings } = listened(await startedLab(twoNodes));
     valueOf(await stop(fixture.ports, stateRequest({ scope: ['meta'] })));
     const { steps } = await recreated(fixture);
     expect(steps.map(({ kind }) => kind)).not.toContain('introduce_peers');
@@ -190,7 +188,7 @@ describe('an incomplete peer introduction', () => {
   });
 
   test('is completed by up if the command did not wait for the guest', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     valueOf(await run(fixture, { command: 'recreate', scope: ['node-1'], wait: 'running' }));
     expect(pendingFor(fixture)).toEqual(['peer_keys']);
     valueOf(await run(fixture, {}));
@@ -198,7 +196,7 @@ describe('an incomplete peer introduction', () => {
   });
 
   test('is confirmed from the guest by up if only the state update was lost', async () => {
-    const fixture = await runningLab();
+    const fixture = await startedLab(twoNodes);
     await recreated(fixture);
     const meta = nodeOf(fixture, 'meta');
     const guestSetup = withOutputs(meta.guestSetup, { peers: null });
@@ -214,7 +212,7 @@ describe('an incomplete peer introduction', () => {
 });
 
 test('is skipped for a control node with an outdated key, which up replaces', async () => {
-  const fixture = await runningLab(threeNodes);
+  const fixture = await startedLab(threeNodes);
   const moved = threeNodes.replace('vars: {', 'vars: { admin_ip: 10.10.10.12,');
   const late = failure('guest_script_late', { node: 'node-2', script: 'set-up', timeoutMs: 1000 });
   fixture.host.failing.set('script set-up node-2', [late]);
@@ -226,7 +224,7 @@ test('is skipped for a control node with an outdated key, which up replaces', as
 });
 
 test('a control role or name change on one node is reported once as pending for each other node', async () => {
-  const { lab: fixture, warnings } = listened(await runningLab(threeNodes));
+  const { lab: fixture, warnings } = listened(await startedLab(threeNodes));
   const moved = threeNodes
     .replace('vars: {', 'vars: { admin_ip: 10.10.10.12,')
     .replace('nodename: node-2,', 'nodename: node-2, vm_alias: [db],');
