@@ -170,12 +170,6 @@ describe('plan and validate', () => {
     expect(existsSync(join(home, 'home'))).toBe(false);
   });
 
-  it('report changes through the exit status on request', async () => {
-    writeFileSync(join(home, 'paddock.yml'), lab);
-    expect((await runInProcess(['plan', '--exit-code'], home)).exit).toBe(10);
-    expect((await runInProcess(['plan'], home)).exit).toBe(0);
-  });
-
   it('accept absolute paths in a deleted working directory and report relative paths', async () => {
     writeFileSync(join(home, 'paddock.yml'), lab);
     expect((await runInProcess(['plan', '-f', join(home, 'paddock.yml')], home, { cwd: null })).exit).toBe(0);

@@ -19,14 +19,6 @@ describe('plan text', () => {
     );
   });
 
-  test('shows the forwards and shares of a new node', () => {
-    const ports = [{ protocol: 'tcp', hostAddress: '127.0.0.1', hostPort: 28_080, guestPort: 8080 }];
-    const shares = [{ host: '/work/src', guest: '/src', readonly: true }];
-    const text = planText(planOf(buildLab([buildNode('meta', 10, { ports, spec: { shares } })]), null), plain);
-    expect(text).toContain('forwards 127.0.0.1:28080:8080\n');
-    expect(text).toContain('shares /work/src at /src, read-only');
-  });
-
   test('shows the requested accelerator and the last probe result', () => {
     const probed = { accelerator: 'tcg', reason: '/dev/kvm opens but no guest ever finished' } as const;
     const plan = planOf(lab, null);

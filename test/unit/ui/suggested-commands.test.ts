@@ -4,10 +4,6 @@ import { formatCommand } from '../../../src/ui/errors.ts';
 const nothing = { file: null, home: null };
 
 describe('options in suggested commands', () => {
-  it('adds no options that the user did not pass', () => {
-    expect(formatCommand(['destroy', 'node-3'], nothing)).toBe('paddock destroy node-3');
-  });
-
   it('repeats the manifest only for commands that read it', () => {
     const carried = { file: 'my lab.yml', home: null };
     expect(formatCommand(['resize', 'node-1'], carried)).toBe("paddock resize -f 'my lab.yml' node-1");

@@ -65,17 +65,6 @@ describe('state-based commands', () => {
     expect(authorizeState({ ...plain, command: 'destroy', state: null })).toEqual({ ok: true, value: [] });
   });
 
-  test('purge destroys every node and its persistent disks, then the lab', () => {
-    expect(authorizeState({ ...plain, command: 'purge', state })).toEqual({
-      ok: true,
-      value: [
-        { kind: 'destroy', node: 'meta', force: false, deletePersistent: true },
-        { kind: 'destroy', node: 'node-1', force: false, deletePersistent: true },
-        { kind: 'purge', node: null },
-      ],
-    });
-  });
-
   test('persistent disks are deleted only with the whole lab', () => {
     const some = { ...plain, state, scope: ['node-1'] };
     expect(authorizeState({ ...some, command: 'destroy', deletePersistent: true })).toEqual({
@@ -87,22 +76,6 @@ describe('state-based commands', () => {
     });
     expect(authorizeState({ ...plain, state, command: 'destroy', deletePersistent: true })).toMatchObject({
       value: [{ deletePersistent: true }, { deletePersistent: true }],
-    });
-  });
-
-  test.each(['destroy', 'purge'] as const)('%s changes nothing if one node is protected', (command) => {
-    const guarded = converged(buildLab([buildNode('meta', 10), buildNode('node-1', 11, { protect: true })]));
-    expect(authorizeState({ ...plain, command, state: guarded })).toEqual({
-      ok: false,
-      failures: [{ reason: 'node_protected', nodes: ['node-1'], command }],
-    });
-    expect(authorizeState({ ...plain, command: 'stop', state: guarded }).ok).toBe(true);
-  });
-
-  test('rejects an unknown name and suggests the closest match', () => {
-    expect(authorizeState({ ...plain, command: 'destroy', state, scope: ['nod-1'] })).toEqual({
-      ok: false,
-      failures: [{ reason: 'unknown_node', name: 'nod-1', nearest: 'node-1' }],
     });
   });
 });

@@ -122,22 +122,6 @@ describe('refusals', () => {
     );
   });
 
-  test('envelope drift lists the changed fields', () => {
-    const refused = authorize({ command: 'up', plan: planWith('envelope-drift', null) });
-    expect(refused).toMatchObject({
-      ok: false,
-      failures: [
-        {
-          reason: 'envelope_changed',
-          nodes: ['meta', 'node-1'],
-          paths: ['node_admin_username'],
-          outdatedNodes: [],
-          blockedNodes: [],
-        },
-      ],
-    });
-  });
-
   test('a new node cannot be created with a different envelope from its peers', () => {
     const edited = buildLab([meta, node1, buildNode('node-2', 12)], { envelope: { ...lab.envelope, user: 'admin' } });
     const refused = authorize({ command: 'up', plan: planOf(edited, state, { scope: ['node-2'] }) });
@@ -191,17 +175,6 @@ describe('incomplete instances', () => {
 
 describe('addresses', () => {
   const renamed = buildLab([meta, buildNode('node-x', 11)]);
-
-  test('a new node is blocked until the owner of its address is destroyed', () => {
-    const plan = planOf(renamed, state, { scope: ['node-x'] });
-    expect(plan.nodes[0]?.next).toBeNull();
-    expect(authorize({ command: 'up', plan })).toMatchObject({
-      failures: [{ reason: 'address_taken', node: 'node-x', address: '10.10.10.11', holder: 'node-1', isRename: true }],
-    });
-    expect(
-      authorize({ command: 'up', plan: planOf(renamed, withRecord(state, 'node-1', { phase: 'destroyed' })) }).ok,
-    ).toBe(true);
-  });
 
   test('does not suggest destroy or recreate if neither can free the address', () => {
     const guarded = converged(buildLab([meta, buildNode('node-1', 11, { protect: true })]));

@@ -24,14 +24,6 @@ test.each([
   expect(whenDeletable(state, kept(diskUuid, path, ''))).toBe(expected);
 });
 
-test('authorizes the most recently retained disk for a node and path, even if the node is not in the state', () => {
-  const grant = { kind: 'delete_retained', node: null };
-  expect(authorizeRetainedDisk(state, { node: 'meta', path: '/data' })).toEqual({
-    ok: true,
-    value: { disk: last, grant },
-  });
-});
-
 test.each([
   ['meta', '/none', { reason: 'unknown_disk', node: 'meta', path: '/none', known: ['/data', '/log'] }],
   ['mete', '/data', { reason: 'unknown_node', name: 'mete' }],

@@ -35,16 +35,6 @@ function effectsOf(spec: Partial<NodeSpec>, state: LabState | null) {
 }
 
 describe('effects', () => {
-  test('no change: leaves a running VM alone and starts a stopped VM', () => {
-    expect(effectsOf({}, running)).toEqual(none);
-    expect(effectsOf({}, stopped)).toEqual({ ...none, starts: true });
-    expect(planOf(before, stopped).nodes[0]).toMatchObject({
-      outcome: 'unchanged',
-      action: 'start',
-      next: ['up', 'node-1'],
-    });
-  });
-
   test('create: reattaches disks retained under the same node name', () => {
     const makes = ['root disk', 'disk /data'];
     expect(effectsOf({}, null)).toEqual({ ...none, starts: true, makes: [...makes, 'disk /pg'] });

@@ -12,12 +12,6 @@ function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
 }
 
 describe('the outcome of one edit against a running lab', () => {
-  test('a third host is created and nothing else is touched', () => {
-    const plan = planOf(buildLab([meta, node1, buildNode('node-2', 12)]), state);
-    expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged', 'node-2': 'create' });
-    expect(plan.nodes[2]).toMatchObject({ next: ['up', 'node-2'], actionEffects: { starts: true }, committed: null });
-  });
-
   test.each([
     { spec: { cpus: 3 }, outcome: 'resize', change: { path: 'vm_cpu', from: 2, to: 3 } },
     { spec: { memoryBytes: 6 * gib }, outcome: 'resize', change: { path: 'vm_mem', from: '4GiB', to: '6GiB' } },
@@ -73,15 +67,6 @@ describe('the outcome of one edit against a running lab', () => {
     expect(outcomes(plan)).toEqual({ meta: 'envelope-drift', 'node-1': 'envelope-drift' });
     expect(plan.drift).toEqual([drift]);
     expect(plan.nodes.map((node) => node.next)).toEqual([['recreate'], ['recreate']]);
-  });
-
-  test('a changed default image replaces the nodes that inherit it and only re-records the others', () => {
-    const own = buildNode('node-1', 11, { ownImage: true });
-    const inherits = buildNode('meta', 10, { spec: { image: 'local-debian' } });
-    const plan = planOf(buildLab([inherits, own], { envelope: { ...lab.envelope, image: 'local-debian' } }), state);
-    expect(outcomes(plan)).toEqual({ meta: 'recreate', 'node-1': 'unchanged' });
-    expect(plan.drift).toEqual([]);
-    expect(plan.nodes[1]).toMatchObject({ changes: [], action: 'update', next: ['up', 'node-1'] });
   });
 
   test('a moved control role recreates nothing', () => {

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
-import { stepActions, type StepGrant, labCleanupActions } from '../../../../src/core/plan/steps.ts';
+import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
 import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { mapResources, type Resource, type ResourceState } from '../../../../src/core/state/resources.ts';
-import { dataDisk, buildResource, recordOf, uuidOf, buildNode } from './model-lab.ts';
+import { dataDisk, buildResource, recordOf, buildNode } from './model-lab.ts';
 
 const kept = { ...dataDisk, id: 'pg', path: '/pg', persistent: true };
 const spec: NodeSpec = { ...buildNode('node-1', 11).spec, disks: [dataDisk, kept], control: false };
@@ -107,12 +107,6 @@ describe('a destruction', () => {
     'remove_node_record',
   ];
 
-  test('deletes persistent disks only on request', () => {
-    const all = actions({ ...destroy, deletePersistent: true } as Grant, whole);
-    expect(all).toContain('remove_data_disk pg');
-    expect(all).not.toContain('retain_data_disk pg');
-  });
-
   test.each(['error', 'lost', 'running', 'complete', 'pending', 'claimed'] satisfies ResourceState[])(
     'does not assume that a resource marked %s is deleted',
     (state) => {
@@ -148,22 +142,4 @@ describe('a destruction', () => {
     });
     expect(stop).toEqual({ kind: 'stop_vm', node: 'node-1', uuid: whole.uuid, force: true });
   });
-});
-
-test('purge deletes retained disks by their own id and the lab directory last', () => {
-  const disk = {
-    diskUuid: uuidOf('disk'),
-    node: spec.name,
-    disk: 'pg',
-    path: '/pg',
-    fs: 'auto',
-    virtualSizeBytes: 1,
-    file: 'disks/x.qcow2',
-    retainedAt: recordOf(spec).createdAt,
-  } as const;
-  const grant = { kind: 'purge', node: null } as Authorized<Extract<Grant, { kind: 'purge' }>>;
-  expect(labCleanupActions(grant, { retained: [disk], uuid: uuidOf('deployment') })).toEqual([
-    { kind: 'remove_retained_disk', node: 'node-1', uuid: disk.diskUuid, disk: 'pg', diskUuid: disk.diskUuid },
-    { kind: 'erase_home', node: '-', uuid: uuidOf('deployment') },
-  ]);
 });

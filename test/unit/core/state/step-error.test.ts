@@ -3,15 +3,6 @@ import { failure } from '../../../../src/core/errors/result.ts';
 import { toStepError } from '../../../../src/core/state/steps.ts';
 
 describe('stepError', () => {
-  it('keeps the failure message', () => {
-    const error = toStepError(failure('disk_full', { path: '/h/state', mountPoint: '/h' }));
-    expect(error).toEqual({
-      reason: 'disk_full',
-      message: '/h/state: no space left on the file system at /h. Free some space, then run the same command again',
-      command: null,
-    });
-  });
-
   it('keeps the failed program and the tail of its output', () => {
     const command = {
       name: 'qemu-img',

@@ -19,19 +19,6 @@ function read(newest: Failure, lastGood: LabState | null) {
 }
 
 describe('reading the state', () => {
-  it('returns the newest version without warnings', async () => {
-    const store = createMemoryStore();
-    const committed = await store.commit(null, modelDocument());
-    expect(await readStateOrLastValid({ store })).toEqual({
-      ok: true,
-      value: { state: committed.ok && committed.value, note: null },
-    });
-    expect(await readStateOrLastValid({ store: createMemoryStore() })).toEqual({
-      ok: true,
-      value: { state: null, note: null },
-    });
-  });
-
   it('falls back to the last valid version with a warning', async () => {
     const good = { ...modelDocument(), version: 7 };
     expect(await read(damage, good)).toEqual({

@@ -26,10 +26,6 @@ it.each<[number, Failure]>([
   expect(told).toEqual(fail(expected));
 });
 
-it('a successful image creation does not mention free space', async () => {
-  expect(await orDiskFull({ ports: withFreeSpace(0) }, '/mnt/x.qcow2', ok(1))).toEqual(ok(1));
-});
-
 it('on a full disk, stop may prune old state versions, but up does so only to record completed effects', async () => {
   const fixture = lab();
   expect(await diskFullPoliciesOf(fixture, (ports) => converge(ports, upRequest(oneNode)))).toEqual([

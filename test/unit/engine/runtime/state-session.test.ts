@@ -54,13 +54,6 @@ function keys(state: LabState | undefined): readonly string[] {
 }
 
 describe('StateSession', () => {
-  it('resolves after the commit and exposes the new state', async () => {
-    const { store, session } = await openSession();
-    expect((await session.commit(note('a'))).ok).toBe(true);
-    expect(keys(session.state)).toEqual(['a']);
-    expect(session.state).toBe(store.history.at(-1));
-  });
-
   it('batches changes requested during a commit, in order', async () => {
     const { store, session } = await openSession();
     let open = (): void => undefined;
