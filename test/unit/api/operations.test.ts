@@ -3,7 +3,7 @@ import { operations } from '../../../src/api/operations.ts';
 import { cliAfter, contextOf } from '../cli/model-cli.ts';
 import { twoNodes } from '../engine/lab.ts';
 
-const throughJson = (value: unknown) => JSON.parse(JSON.stringify(value));
+const throughJson = (value) => JSON.parse(JSON.stringify(value));
 
 const lifeCycle = [
   ['validate', {}],

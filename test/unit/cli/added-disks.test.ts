@@ -3,22 +3,22 @@ import { ok } from '../../../src/core/errors/result.ts';
 import { computePlan } from '../../../src/engine/commands/nodes/apply.ts';
 import { upRequest, valueOf } from '../engine/lab.ts';
 import { withDocuments } from '../engine/with-documents.ts';
-import { type ModelCli, modelCli } from './model-cli.ts';
+import { modelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
-const manifest = (disks: readonly string[], more = '') =>
+const manifest = (disks, more = '') =>
   `all:\n  vars: { vm_image: local-mini, vm_mem: 256MiB }\n  hosts:\n    10.10.10.10: { nodename: meta, vm_disks: [${disks.join()}], ${more} }\n`;
 const data = '{ path: /srv/data, size: 1GiB }';
 const osd = '{ name: osd, size: 1GiB, fs: none }';
 const wal = '{ name: wal, size: 1GiB, fs: none }';
 const kept = '{ path: /kept, size: 2GiB, persistent: true }';
 
-const attached = ({ host }: ModelCli) => [...host.vms.values()].flatMap(({ config }) => config.dataDisks);
-const serials = (cli: ModelCli) => attached(cli).map(({ serial }) => serial);
-const warningCodes = ({ ports }: ModelCli) => ports.seen.map(({ warning }) => warning?.reason);
-const planned = async (cli: ModelCli) => (await succeed(cli, 'plan')).nodes[0];
+const attached = ({ host }) => [...host.vms.values()].flatMap(({ config }) => config.dataDisks);
+const serials = (cli) => attached(cli).map(({ serial }) => serial);
+const warningCodes = ({ ports }) => ports.seen.map(({ warning }) => warning?.reason);
+const planned = async (cli) => (await succeed(cli, 'plan')).nodes[0];
 
-async function editedLab(edited: string, original = manifest([osd, data])) {
+async function editedLab(edited, original = manifest([osd, data])) {
   const cli = await runningLab(original);
   cli.manifests.set('paddock.yml', edited);
   return cli;
@@ -117,7 +117,7 @@ test('the deletion of a detached disk names the snapshots that need it, which ar
 
 const persistentWal = manifest([wal.replace(' }', ', persistent: true }')]);
 
-async function labWithDetachedDisk(...later: readonly string[]) {
+async function labWithDetachedDisk(...later) {
   const cli = await editedLab(manifest([wal]), manifest([]));
   for (const line of ['snapshot save old', 'reload']) await succeed(cli, line);
   const [{ file }] = attached(cli);

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { modelIdentity } from '../../fakes/model-host.ts';
-import { cliAfter, copyOf, type ModelCli, type ModelCliResult } from './model-cli.ts';
+import { cliAfter, copyOf } from './model-cli.ts';
 
-const lab = (a: number, b: number): string => `all:
+const lab = (a, b) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
   hosts:
     10.10.10.${a}: { nodename: a }
@@ -11,7 +11,7 @@ const lab = (a: number, b: number): string => `all:
 const apart = lab(11, 12);
 const swapped = lab(12, 11);
 
-let halfWay: ModelCli;
+let halfWay;
 
 /** Creates a half-finished address swap: b runs at the address of a, and a is stopped. */
 beforeAll(async () => {
@@ -22,14 +22,14 @@ beforeAll(async () => {
   expect(runningAt(halfWay)).toEqual(['b 10.10.10.11']);
 });
 
-const conflictWarnings = ({ answer }: ModelCliResult): readonly boolean[] => {
-  const nodes = (answer.nodes ?? []) as readonly { readonly warnings: readonly string[] }[];
+const conflictWarnings = ({ answer }) => {
+  const nodes = answer.nodes ?? [];
   return nodes.map(({ warnings }) =>
     warnings.some((each) => each.includes('To move a to its manifest address, run paddock recreate a')),
   );
 };
 
-function runningAt(cli: ModelCli): readonly string[] {
+function runningAt(cli) {
   const nodes = Object.values(cli.state()?.nodes ?? {});
   return nodes.filter(({ uuid }) => cli.host.vms.has(uuid)).map(({ name, address }) => `${name} ${address}`);
 }
@@ -42,7 +42,7 @@ describe('a node whose address was taken by another node', () => {
     ['up a', apart, ['paddock recreate b']],
     ['reload a', apart, ['paddock recreate b']],
     ['recreate a --yes', apart, ['paddock recreate b']],
-  ] as const)('%s does not start it and suggests a working fix', async (line, manifest, next) => {
+  ])('%s does not start it and suggests a working fix', async (line, manifest, next) => {
     const cli = await copyOf(halfWay);
     cli.manifests.set('paddock.yml', manifest);
     const refused = await cli.run(line);
@@ -110,7 +110,7 @@ describe('status', () => {
 });
 
 /** An earlier version of Paddock could leave this state. */
-async function bothRun(cli: ModelCli): Promise<void> {
+async function bothRun(cli) {
   const state = cli.state();
   const a = state?.nodes['a'];
   const vm = { ...a.vm, outputs: { power: 'running' } };

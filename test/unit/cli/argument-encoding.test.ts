@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { findNonUtf8Argument } from '../../../src/cli/parse.ts';
 
-const typed = (...words: readonly (string | Buffer)[]) => {
+const typed = (...words) => {
   const bytes = words.flatMap((word) => [Buffer.from(word), Buffer.of(0)]);
   return () => Buffer.concat(bytes);
 };

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { cliAfter, type JsonOutput, type ModelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
 const kept = '{ path: /data, size: 2GiB, fs: ext4, persistent: true }';
 const alone = `all:
@@ -12,44 +12,27 @@ const smaller = kept.replace('2GiB', '1GiB');
 const mismatches = [
   ['smaller', smaller, 'set size: 2GiB to keep it'],
   ['of another file system', kept.replace('fs: ext4', 'fs: xfs'), 'set fs: ext4 to keep it'],
-] as const;
+];
 
-interface PlannedNode {
-  readonly name: string;
-  readonly next: string | null;
-  readonly settled: boolean;
-  readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
-}
+const labOf = (manifest) => cliAfter(manifest, 'up');
 
-interface PlanAnswer extends JsonOutput {
-  readonly nodes: readonly PlannedNode[];
-  readonly blocked: readonly {
-    readonly reason: string;
-    readonly nodes: readonly string[];
-    readonly message: string;
-    readonly next: readonly string[];
-  }[];
-}
-
-const labOf = (manifest: string) => cliAfter(manifest, 'up');
-
-function edit(cli: ModelCli, from: string, to: string): void {
+function edit(cli, from, to) {
   const text = cli.manifests.get('paddock.yml') ?? '';
   expect(text).toContain(from);
   cli.manifests.set('paddock.yml', text.replace(from, to));
 }
 
-async function plan(cli: ModelCli): Promise<PlanAnswer> {
-  return (await cli.run('plan')).answer as PlanAnswer;
+async function plan(cli) {
+  return (await cli.run('plan')).answer;
 }
 
-async function works(cli: ModelCli, line: string): Promise<void> {
+async function works(cli, line) {
   expect(await cli.run(line), line).toMatchObject({ exit: 0 });
 }
 
-const effects = (cli: ModelCli) => cli.host.effects.length;
-const reasons = (answer: JsonOutput) => answer.failures?.map(({ reason }) => reason);
-const retained = (cli: ModelCli) => cli.state()?.retained.map(({ path }) => path);
+const effects = (cli) => cli.host.effects.length;
+const reasons = (answer) => answer.failures?.map(({ reason }) => reason);
+const retained = (cli) => cli.state()?.retained.map(({ path }) => path);
 
 describe('a retained disk that does not match the manifest', () => {
   test.each(mismatches)(
@@ -75,7 +58,7 @@ describe('a retained disk that does not match the manifest', () => {
         ['reload node-1', ['recreate_required', 'retained_incompatible']],
         ['resize --all', ['recreate_required', 'retained_incompatible']],
         ['recreate node-1 --yes', ['retained_incompatible']],
-      ] as const) {
+      ]) {
         const refused = await cli.run(line);
         expect([refused.exit, reasons(refused.answer), refused.answer.next]).toEqual([4, expected, []]);
       }
@@ -133,7 +116,7 @@ describe('a retained disk that does not match the manifest', () => {
     const refused = await cli.run('up');
     expect(refused.answer).toMatchObject({
       reason: 'retained_incompatible',
-      message: expect.stringMatching(/\. To discard the disk, run paddock disk delete node-1 \/data$/u) as string,
+      message: expect.stringMatching(/\. To discard the disk, run paddock disk delete node-1 \/data$/u),
       next: [],
     });
     await works(cli, 'disk delete node-1 /data --yes');

@@ -3,8 +3,8 @@ import { openChannel } from '../../../src/cli/streaming.ts';
 
 describe('a channel', () => {
   it('blocks the sender until the value is received', async () => {
-    const channel = openChannel<number>();
-    const order: string[] = [];
+    const channel = openChannel();
+    const order = [];
     const sending = (async () => {
       for (const value of [1, 2, 3]) {
         await channel.send(value);
@@ -20,7 +20,7 @@ describe('a channel', () => {
   });
 
   it('releases the sender when the receiver stops', async () => {
-    const channel = openChannel<number>();
+    const channel = openChannel();
     const sent = [channel.send(1), channel.send(2)];
     for await (const _ of channel.values) break;
     await Promise.all([...sent, channel.send(3)]);

@@ -1,18 +1,18 @@
 import { expect, test, vi } from 'vitest';
 import { withDocuments } from '../engine/with-documents.ts';
-import { type ModelCli, modelCli } from './model-cli.ts';
+import { modelCli } from './model-cli.ts';
 import { runningLab, savedLab, succeed } from './snapshot-lab.ts';
 
-const manifest = (vars: string, rest = '') =>
+const manifest = (vars, rest = '') =>
   `all:\n  vars: { vm_image: local-mini, vm_mem: 256MiB }\n  hosts:\n    10.10.10.10: { nodename: meta, ${vars} }\n${rest}`;
 const [open, closed] = [manifest(''), manifest('vm_internet: false')];
 
-const access = ({ host }: ModelCli) =>
+const access = ({ host }) =>
   [...host.vms.values()].map(({ config }) => (config.internet === false ? 'closed' : 'open')).join();
-const reported = async (cli: ModelCli, command: string) => (await succeed(cli, command)).nodes[0].internet;
+const reported = async (cli, command) => (await succeed(cli, command)).nodes[0].internet;
 const reasons = ({ warningDetails = [] }) => warningDetails.map(({ reason }) => reason);
 
-function edit(cli: ModelCli, text: string) {
+function edit(cli, text) {
   cli.manifests.set('paddock.yml', text);
   return cli;
 }

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
-import type { Approver } from '../../../src/ports/host.ts';
 import { lab, twoNodes } from '../engine/lab.ts';
 import { modelPorts } from '../../fakes/model-ports.ts';
 import { modelCli } from './model-cli.ts';
 
 test('recreating the whole lab requires confirmation even if no node exists', async () => {
   const it = lab();
-  const asked: string[] = [];
+  const asked = [];
   const ports = { ...it.ports, approver: { confirm: unanswered(asked) } };
   const cli = modelCli({ ...it, ports });
   cli.manifests.set('paddock.yml', twoNodes);
@@ -25,7 +24,7 @@ test('recreating the whole lab requires confirmation even if no node exists', as
   expect((await cli.run('recreate --yes')).exit).toBe(0);
 });
 
-function unanswered(asked: string[]): Approver['confirm'] {
+function unanswered(asked) {
   return ({ lines }) => {
     asked.push(...lines);
     return Promise.resolve({ kind: 'no_terminal' });

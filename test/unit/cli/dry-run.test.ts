@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { traits } from '../../../src/core/traits.ts';
 import { twoNodes } from '../engine/lab.ts';
-import { cliAfter, type ModelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 import { runSuccessfully } from './retained-disk.ts';
 import { savedLab, succeed } from './snapshot-lab.ts';
 
@@ -28,10 +28,10 @@ const cases = [
 ];
 
 /** Taking the lock is a commit, so it shows in `commits`. */
-const observe = ({ store, host }: ModelCli) =>
+const observe = ({ store, host }) =>
   structuredClone({ commits: store.history.length, files: host.files, vms: host.vms, effects: host.effects });
 
-async function runDry(cli: ModelCli, line: string) {
+async function runDry(cli, line) {
   const before = observe(cli);
   const result = await cli.run(`${line} --dry-run`);
   expect(observe(cli), line).toEqual(before);
@@ -91,7 +91,7 @@ describe.each(cases)('$name $args --dry-run', ({ name, args, wrong, before = [] 
 });
 
 describe('stop --dry-run', () => {
-  const linesOf = async (cli: ModelCli, line: string) => (await runDry(cli, line)).answer.lines;
+  const linesOf = async (cli, line) => (await runDry(cli, line)).answer.lines;
 
   test('lists what each node would lose', async () => {
     const cli = await savedLab();

@@ -2,28 +2,21 @@ import { PassThrough } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { openEventView, withInterruptNotice } from '../../../src/cli/event-view.ts';
-import type { NodeName } from '../../../src/core/base/primitives.ts';
 import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
 import { finalScreen } from '../ui/terminal.ts';
 
-function terminal(over: { readonly isTTY?: boolean; readonly rows?: number; readonly columns?: number } = {}) {
+function terminal(over = {}) {
   return Object.assign(new PassThrough(), { isTTY: true, rows: 24, columns: 80, ...over });
 }
 
-const finished = { kind: 'node_finished', node: 'meta' as NodeName, result: 'ready', detail: null } as const;
+const finished = { kind: 'node_finished', node: 'meta', result: 'ready', detail: null };
 
 const opened = { kind: 'operation_opened', operationId: 'op', command: 'up', nodes: ['meta', 'idle'] };
 const starting = { kind: 'step_changed', node: 'meta', action: 'start_vm', disk: null, state: 'running' };
-const closed = (status: string) => ({ kind: 'operation_closed', operationId: 'op', status });
-const warning = (reason: string, text: string) => ({ kind: 'warning', node: null, reason, text, next: [] });
+const closed = (status) => ({ kind: 'operation_closed', operationId: 'op', status });
+const warning = (reason, text) => ({ kind: 'warning', node: null, reason, text, next: [] });
 
-async function shown(options: {
-  readonly stderr: ReturnType<typeof terminal>;
-  readonly env?: { readonly [name: string]: string };
-  readonly live?: boolean;
-  readonly verbose?: boolean;
-  readonly events?: readonly object[];
-}): Promise<string> {
+async function shown(options) {
   const { stderr, env = { TERM: 'xterm' }, live = true, verbose = false, events = [finished] } = options;
   const view = await openEventView({ stderr, env, live, verbose });
   for (const event of events) view.emit(event);
@@ -95,10 +88,10 @@ describe('openEventView', () => {
 });
 
 describe('answeringInterrupt', () => {
-  const emitted = async (whileOpenMs: number): Promise<readonly unknown[]> => {
+  const emitted = async (whileOpenMs) => {
     vi.useFakeTimers();
     try {
-      const events: unknown[] = [];
+      const events = [];
       const stop = new AbortController();
       const view = withInterruptNotice({ emit: (event) => events.push(event), close: () => undefined }, stop.signal);
       stop.abort('SIGINT');
@@ -113,7 +106,7 @@ describe('answeringInterrupt', () => {
 
   it('explains why an interrupted command is waiting and how to exit immediately', async () => {
     expect(await emitted(1000)).toEqual([
-      { kind: 'note', text: expect.stringMatching(/^interrupted: .*Ctrl-C again to exit immediately$/u) as string },
+      { kind: 'note', text: expect.stringMatching(/^interrupted: .*Ctrl-C again to exit immediately$/u) },
     ]);
   });
 

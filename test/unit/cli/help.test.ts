@@ -7,7 +7,7 @@ import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 const topLevel = [...new Set(commands.map(topLevelName))];
 
-function help(line: string): string {
+function help(line) {
   return parseCommandLine(line.split(' ').filter(Boolean), commands).text;
 }
 

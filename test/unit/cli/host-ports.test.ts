@@ -4,7 +4,7 @@ import { refusalLine } from '../../../src/core/network/refusals.ts';
 import { copyInto, otherLab, sendFrozen } from '../engine/copy.ts';
 import { valueOf } from '../engine/lab.ts';
 import { withDocuments } from '../engine/with-documents.ts';
-import { type ModelCli, modelCli } from './model-cli.ts';
+import { modelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
 const step = 'vm_provision: [{ name: s, run: "true" }]';
@@ -16,7 +16,7 @@ const manifest = (web = '', db = '', vars = '') => `all:
 `;
 const ports = (value) => `vm_host_ports: ${JSON.stringify(value)}`;
 
-function edit(cli: ModelCli, ...args) {
+function edit(cli, ...args) {
   cli.manifests.set('paddock.yml', manifest(...args));
   return cli;
 }
@@ -26,7 +26,7 @@ const opened = (cli) => ['web', 'db'].map((name) => vmOf(cli, name).filter.loopb
 const processes = ({ host }) => [...host.vms.values()].map(({ identity }) => identity.pid);
 
 /** Collects the open ports at the start of each step. */
-function watchSteps(cli: ModelCli) {
+function watchSteps(cli) {
   const seen = [];
   const { runStep } = cli.ports.guest;
   vi.spyOn(cli.ports.guest, 'runStep').mockImplementation((...args) => {

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { modelCli } from './model-cli.ts';
 import { succeed } from './snapshot-lab.ts';
 
-function openLab(entry: string) {
+function openLab(entry) {
   const cli = modelCli();
   const vars = `vm_image: local-mini, vm_mem: 256MiB, vm_disks: [], vm_ports: ["${entry}"]`;
   cli.manifests.set('paddock.yml', `all: { vars: { ${vars} }, hosts: { 10.10.10.10: { nodename: web } } }`);

@@ -1,15 +1,14 @@
 import { expect, test } from 'vitest';
 import { pendingGuestUpdates } from '../../../src/core/guest/pending.ts';
-import type { ModelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
-const manifest = (vars: string) =>
+const manifest = (vars) =>
   `all:\n  vars: { vm_image: local-mini, vm_mem: 256MiB }\n  hosts:\n    10.10.10.10: { nodename: meta, ${vars} }\n`;
 const before = manifest('vm_nics: [dmz]');
 const after = manifest('vm_nics: [lan, dmz], vm_interface: eth1');
 
-const nicIds = ({ host }: ModelCli) => [...host.vms.values()].flatMap(({ config }) => config.nics.map(({ id }) => id));
-const planned = async (cli: ModelCli) => (await succeed(cli, 'plan')).nodes[0];
+const nicIds = ({ host }) => [...host.vms.values()].flatMap(({ config }) => config.nics.map(({ id }) => id));
+const planned = async (cli) => (await succeed(cli, 'plan')).nodes[0];
 
 async function editedLab(edited = after) {
   const cli = await runningLab(before);

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Command } from '../../../src/cli/command.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 
-function command(name: string, over: Partial<Command> = {}): Command {
+function command(name, over = {}) {
   return {
     name,
     summary: `does ${name}`,
@@ -35,13 +34,13 @@ const table = [
   command('resize'),
 ];
 
-function parsed(...argv: string[]) {
+function parsed(...argv) {
   const line = parseCommandLine(argv, table);
   if (line.kind !== 'run') throw new Error(`not run: ${JSON.stringify(line)}`);
   return { name: line.command.name, ...line.input, global: line.global };
 }
 
-function problem(...argv: string[]): string {
+function problem(...argv) {
   const line = parseCommandLine(argv, table);
   return line.kind === 'invalid' ? JSON.stringify(line.failures) : line.kind;
 }

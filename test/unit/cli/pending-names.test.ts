@@ -1,14 +1,11 @@
 import { expect, test } from 'vitest';
 import { plainNodes } from '../engine/lab.ts';
-import { cliAfter, type ModelCli } from './model-cli.ts';
+import { cliAfter } from './model-cli.ts';
 
 const manifest = plainNodes(3);
 
-async function warned(cli: ModelCli): Promise<readonly string[]> {
-  const nodes = (await cli.run('status')).answer.nodes as readonly {
-    readonly name: string;
-    readonly warnings: readonly string[];
-  }[];
+async function warned(cli) {
+  const nodes = (await cli.run('status')).answer.nodes;
   return nodes.flatMap(({ name, warnings }) =>
     warnings.some((text) => text.startsWith('hosts file update pending')) ? [name] : [],
   );

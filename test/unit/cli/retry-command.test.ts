@@ -1,22 +1,19 @@
 import { expect, test } from 'vitest';
 import { retryCommands } from '../../../src/ui/outcomes.ts';
-import type { Failure } from '../../../src/core/errors/result.ts';
-import type { NodeName } from '../../../src/core/base/primitives.ts';
-import type { NodeReport, OperationReport } from '../../../src/core/report/reports.ts';
 
-const silent: Failure = { reason: 'guest_not_ready', node: 'c', waitedMs: 1, lastError: 'refused' };
+const silent = { reason: 'guest_not_ready', node: 'c', waitedMs: 1, lastError: 'refused' };
 
-function node(name: string, state: NodeReport['state']): NodeReport {
+function node(name, state) {
   const rest = { outcome: null, ready: false, address: '', ssh: null, accelerator: null, warnings: [], repairs: [] };
-  return { name: name as NodeName, action: 'none', state, ...rest };
+  return { name: name, action: 'none', state, ...rest };
 }
 
-function report(status: OperationReport['status'], states: readonly NodeReport['state'][]): OperationReport {
+function report(status, states) {
   const nodes = states.map((state, index) => node(['a', 'b', 'c'][index] ?? '', state));
   return { operationId: null, status, nodes, steps: [], failures: [], retained: [] };
 }
 
-const typed = (names: readonly string[], options = {}) => ({ arguments: names, options });
+const typed = (names, options = {}) => ({ arguments: names, options });
 
 test('suggests no retry for a finished command', () => {
   expect(retryCommands('up', report('complete', ['running']), typed([]))).toEqual([]);
@@ -27,7 +24,7 @@ test('retries only nodes that failed or were not attempted', () => {
   expect(retryCommands('up', partial, typed([]))).toEqual([['up', 'b', 'c']]);
   const unready = {
     ...report('partial', ['running', 'running', 'running']),
-    failures: [{ node: 'c' as NodeName, stage: 'set_up_guest', failure: silent }],
+    failures: [{ node: 'c', stage: 'set_up_guest', failure: silent }],
   };
   expect(retryCommands('up', unready, typed([]))).toEqual([['up', 'c']]);
 });

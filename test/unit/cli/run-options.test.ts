@@ -22,7 +22,7 @@ const commands = [
   ['snapshot delete base --yes', null, 'delete_saved_vm'],
 ];
 
-async function mostAtOnce(line: string, before: string | null, kind: string) {
+async function mostAtOnce(line, before, kind) {
   const cli = await savedLab(manifest);
   if (before !== null) await succeed(cli, before);
   if (kind === 'plug_cpus') cli.manifests.set('paddock.yml', manifest.replace('vm_cpu: 1', 'vm_cpu: 2'));

@@ -5,18 +5,11 @@ import { parse } from 'yaml';
 import { commands } from '../../../src/cli/command-table.ts';
 import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
-let home: string;
+let home;
 
 beforeEach(() => {
   home = createTestDirectory();
 });
-
-interface FailedDocument {
-  readonly error: string;
-  readonly reason: string;
-  readonly next: readonly string[];
-  readonly failures: readonly object[];
-}
 
 const lab = `all:
   vars: { vm_image: local-mini }
@@ -40,7 +33,7 @@ describe('structured output', () => {
     [['logs', '--json', '--source', 'syslog'], 2, 'usage_error'],
   ])('%j prints one failure document and exits with %i', async (argv, exit, reason) => {
     const typed = await runInProcess(argv, home);
-    const document = JSON.parse(typed.stdout) as FailedDocument;
+    const document = JSON.parse(typed.stdout);
     expect({ exit: typed.exit, reason: document.reason }).toEqual({ exit, reason });
     expect(document.failures).not.toHaveLength(0);
     expect(Object.keys(document)).toEqual(
@@ -125,7 +118,7 @@ describe('text output', () => {
     expect(typed).toEqual({
       exit: 2,
       stdout: '',
-      stderr: expect.stringMatching(/^error: no manifest found.*\nnext: paddock --home \S+ init\n$/) as string,
+      stderr: expect.stringMatching(/^error: no manifest found.*\nnext: paddock --home \S+ init\n$/),
     });
   });
 
@@ -199,7 +192,7 @@ describe('init', () => {
   it('does not write a file that its suggested commands would ignore', async () => {
     expect(await runInProcess(['init', '-f', '-'], home)).toMatchObject({
       exit: 2,
-      stderr: expect.stringMatching(/^error: init cannot write to stdout/) as string,
+      stderr: expect.stringMatching(/^error: init cannot write to stdout/),
     });
     expect(readdirSync(home)).toEqual([]);
   });

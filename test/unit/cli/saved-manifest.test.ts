@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
-import type { LoadedManifest } from '../../../src/core/manifest/loaded.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { parseSavedManifest } from '../../../src/core/recovery/rebuild.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
@@ -12,10 +11,10 @@ import { createTestDirectory } from './run-in-process.ts';
 
 const text = 'all: { hosts: { 10.10.10.10: { nodename: meta, vm_protect: true, vm_user_data: ../ud.sh } } }\n';
 
-const read = (file: string) => loadManifest({ manifests: createManifestFiles(Readable.from([])) }, { file, cwd: '/' });
+const read = (file) => loadManifest({ manifests: createManifestFiles(Readable.from([])) }, { file, cwd: '/' });
 
 /** Resolves a manifest in the named directory, with its user data next to that directory. */
-async function desiredIn(folder: string, name: string): Promise<LoadedManifest> {
+async function desiredIn(folder, name) {
   mkdirSync(join(folder, name));
   writeFileSync(join(folder, 'ud.sh'), '#!/bin/sh\n');
   writeFileSync(join(folder, name, 'paddock.yml'), text);

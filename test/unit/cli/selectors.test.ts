@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { cliAfter, copyOf, modelCli, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf, modelCli } from './model-cli.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
@@ -10,14 +10,14 @@ const manifest = `all:
     10.10.10.13: { nodename: left-alone, vm_skip: true }
 `;
 
-let whole: ModelCli;
+let whole;
 
 beforeAll(async () => {
   whole = await cliAfter(manifest, 'up');
 });
 
 describe('invalid node names are rejected without changes', () => {
-  const selecting = ['plan', 'up', 'resize', 'recreate', 'reload', 'start', 'stop', 'restart', 'destroy'] as const;
+  const selecting = ['plan', 'up', 'resize', 'recreate', 'reload', 'start', 'stop', 'restart', 'destroy'];
   const wrong = [
     { names: ['nod-1'], reason: 'unknown_node', says: 'did you mean node-1' },
     { names: ['10.10.10.12'], reason: 'unknown_node', says: 'did you mean node-2' },
@@ -47,7 +47,7 @@ describe('a scope', () => {
     .replace('nodename: meta', 'nodename: meta, vm_alias: [db], vm_protect: true, vm_cpu: 2')
     .replace('nodename: node-1', 'nodename: node-1, vm_alias: [web]')
     .replace(/ *10\.10\.10\.12.*\n/u, '');
-  const appliedOf = (cli: ModelCli) => cli.state()?.lab?.applied ?? {};
+  const appliedOf = (cli) => cli.state()?.lab?.applied ?? {};
 
   test('limits planning and applying, leaving other nodes byte-identical', async () => {
     const cli = await copyOf(whole);
@@ -60,7 +60,7 @@ describe('a scope', () => {
     for (const name of ['meta', 'node-2']) {
       expect(JSON.stringify(after[name])).toBe(JSON.stringify(before[name]));
     }
-    const records = (from: ModelCli) => JSON.stringify([from.state()?.nodes['meta'], from.state()?.nodes['node-2']]);
+    const records = (from) => JSON.stringify([from.state()?.nodes['meta'], from.state()?.nodes['node-2']]);
     expect(records(cli)).toBe(records(whole));
   });
 

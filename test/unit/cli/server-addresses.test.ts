@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { cliAfter } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
-const manifest = (web: string, db = '198.51.100.21') => `all:
+const manifest = (web, db = '198.51.100.21') => `all:
   vars: { vm_image: local-mini, vm_mem: 256MiB }
   hosts:
     10.10.10.10: { nodename: meta }
@@ -12,7 +12,7 @@ const manifest = (web: string, db = '198.51.100.21') => `all:
 const first = manifest('203.0.113.11');
 
 /** The input that a guest last received for a stage. */
-const received = (cli, node: string, stage = 'system') =>
+const received = (cli, node, stage = 'system') =>
   cli.host.guests.get(cli.state().nodes[node].uuid).flatMap((line) => line.split(`# ${stage} `).slice(1));
 const isOutdated = async (cli) => JSON.stringify(await succeed(cli, 'status')).includes('update pending');
 

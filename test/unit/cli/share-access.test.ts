@@ -10,12 +10,12 @@ const subordinate = { ...older, sandbox: { kind: 'unshare' }, mapping: { kind: '
 const restricted = { ...subordinate, mapping: { kind: 'namespace', prefersOwnSandbox: true } };
 const writable = 'vm_shares: [{ host: /srv, guest: /src, readonly: false }]';
 const readOnly = 'vm_shares: [{ host: /srv, guest: /src }]';
-const writableWith = (keys: string) => writable.replace(' }', `, ${keys} }`);
+const writableWith = (keys) => writable.replace(' }', `, ${keys} }`);
 const nineP = writableWith('transport: 9p');
 const persistent = 'vm_disks: [{ path: /data, size: 1GiB, persistent: true }]';
 
 /** The model's host user has uid 501. A null server is not installed. */
-async function sharingLab(server, variables: readonly string[], { nineP = true, image = 'local-mini' } = {}) {
+async function sharingLab(server, variables, { nineP = true, image = 'local-mini' } = {}) {
   const cli = modelCli();
   cli.host.files.set('/srv', 'folder');
   const node = ['nodename: meta', ...variables].join(', ');
@@ -95,7 +95,7 @@ it.each([
 });
 
 /** The ID mapping and the sandbox of each server that the command starts. */
-async function launchedBy(lab, line: string) {
+async function launchedBy(lab, line) {
   const launch = vi.spyOn(lab.ports.shareServers, 'launch');
   launch.mockClear();
   expect(await lab.run(line)).toMatchObject({ exit: 0 });

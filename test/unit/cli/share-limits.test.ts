@@ -4,7 +4,7 @@ import { openFileWarnings } from '../../../src/engine/shares/inspect.ts';
 import { fakeIdentity } from '../../fakes/fake-processes.ts';
 import { modelCli } from './model-cli.ts';
 
-function sharingLab(nodes: readonly string[], image = 'local-mini') {
+function sharingLab(nodes, image = 'local-mini') {
   const cli = modelCli();
   for (const source of ['/srv/a', '/srv/b']) cli.host.files.set(source, 'folder');
   const hosts = nodes.map((share, index) => `    10.10.10.1${index}: { vm_shares: [{ guest: /src, ${share} }] }\n`);
@@ -13,7 +13,7 @@ function sharingLab(nodes: readonly string[], image = 'local-mini') {
   return cli;
 }
 
-const writes = (host: string) => `host: ${host}, readonly: false`;
+const writes = (host) => `host: ${host}, readonly: false`;
 
 it.each([
   ['two nodes write to one directory', [writes('/srv/a'), writes('/srv/a')], 'local-mini', ['share_locks_local']],

@@ -8,7 +8,7 @@ const recordOf = (cli) => cli.state().nodes['node-1'];
 const tags = (cli) => [...cli.host.vms.values()].flatMap(({ config }) => config.shares.map(({ tag }) => tag));
 const sockets = (cli) => [...cli.host.files.keys()].filter((file) => /\.fs\d+$/u.test(file));
 
-async function share(cli, keys: string, host = '/srv/a') {
+async function share(cli, keys, host = '/srv/a') {
   cli.host.files.set(host, 'folder');
   cli.manifests.set(
     'paddock.yml',

@@ -3,7 +3,7 @@ import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
-const parse = (line: string) => parseCommandLine(line.split(' '), commands);
+const parse = (line) => parseCommandLine(line.split(' '), commands);
 
 const hostCommands = commands.filter(
   ({ takesGuestCommand, passesArguments }) => !takesGuestCommand && !passesArguments,
@@ -78,7 +78,7 @@ test.each(['rm', 'delete'])('%s alone deletes nothing', (word) => {
 test.each(['heal', 'partition a', 'delay a 1ms'])(
   'network %s does not suggest creating a mistyped lab',
   async (args) => {
-    const run = async (line: string) => {
+    const run = async (line) => {
       const argv = [...line.split(' '), '--json'];
       const { exit, stdout } = await runInProcess(argv, createTestDirectory(), { env: { PADDOCK_HOME: undefined } });
       return { exit, ...JSON.parse(stdout) };

@@ -9,9 +9,9 @@ const manifest = (meta = '') => plainNodes(2).replace('nodename: meta', `nodenam
 const forward = 'vm_ports: ["8080:80"]';
 
 /** Runs `commands` in a new lab. Ports that are added to `busy` belong to another program. */
-async function labAfter(text: string, ...commands: string[]) {
+async function labAfter(text, ...commands) {
   const fixture = lab();
-  const busy = new Set<unknown>();
+  const busy = new Set();
   const { resources, processes } = fixture.ports;
   const cli = modelCli({
     ...fixture,
@@ -92,7 +92,7 @@ it('up prints the forwards and counts a changed forward', async () => {
 
 it('announces the wait for a guest once', async () => {
   const { ports } = await labAfter(plainNodes(1), 'up', 'stop');
-  const lines: (string | null)[] = [];
+  const lines = [];
   valueOf(
     await start({ ...ports, events: { emit: (event) => void lines.push(eventLine(event, false)) } }, stateRequest()),
   );

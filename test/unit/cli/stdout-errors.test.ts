@@ -4,10 +4,10 @@ import { writeAll } from '../../../src/cli/output.ts';
 import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 /** A stdout that accepts `room` characters and then fails with `code`. */
-function failing(code: string, room = 0): Writable {
+function failing(code, room = 0) {
   let left = room;
   return new Writable({
-    write(chunk: Buffer, _encoding, done) {
+    write(chunk, _encoding, done) {
       if (left <= 0) done(Object.assign(new Error(code), { code }));
       else done();
       left -= chunk.length;

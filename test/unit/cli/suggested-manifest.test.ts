@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../src/core/errors/result.ts';
 import { plainNodes } from '../engine/lab.ts';
-import { modelCli, type ModelCli } from './model-cli.ts';
+import { modelCli } from './model-cli.ts';
 
-const manifest = (cpus: number) => plainNodes(2).replace('node-1', `node-1, vm_cpu: ${cpus}`);
+const manifest = (cpus) => plainNodes(2).replace('node-1', `node-1, vm_cpu: ${cpus}`);
 
-async function labOf(file: string): Promise<ModelCli> {
+async function labOf(file) {
   const cli = modelCli();
   cli.manifests.set(file, manifest(1));
   expect(await cli.run(`up -f ${file}`)).toMatchObject({ exit: 0 });
@@ -13,7 +13,7 @@ async function labOf(file: string): Promise<ModelCli> {
 }
 
 /** Creates a lab with an interrupted resize. */
-async function interruptedResize(file: string): Promise<ModelCli> {
+async function interruptedResize(file) {
   const cli = await labOf(file);
   cli.manifests.set(file, manifest(3));
   cli.host.failing.set('plug node-1 3', [
@@ -23,17 +23,15 @@ async function interruptedResize(file: string): Promise<ModelCli> {
   return cli;
 }
 
-const resizeAdvice = async (cli: ModelCli): Promise<string> => {
+const resizeAdvice = async (cli) => {
   const { answer } = await cli.run('status');
-  const [, node] = (answer.nodes ?? []) as readonly { readonly resize: { readonly next: string } | null }[];
+  const [, node] = answer.nodes ?? [];
   return node?.resize?.next ?? '';
 };
 
-async function recoverAdvice(cli: ModelCli): Promise<readonly (string | null)[]> {
+async function recoverAdvice(cli) {
   const { answer } = await cli.run('recover --dry-run');
-  const { operations } = answer as {
-    readonly operations: readonly { readonly steps: readonly { next: string | null }[] }[];
-  };
+  const { operations } = answer;
   return operations.flatMap(({ steps }) => steps.map(({ next }) => next));
 }
 

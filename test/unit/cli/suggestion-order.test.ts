@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { Uuid } from '../../../src/core/base/primitives.ts';
 import { orderSuggestions } from '../../../src/core/errors/hints.ts';
-import { cliAfter, copyOf, type ModelCli } from './model-cli.ts';
+import { cliAfter, copyOf } from './model-cli.ts';
 
 describe('adviceInOrder', () => {
   test('puts read-only commands first, then commands that free resources', () => {
@@ -50,15 +49,15 @@ describe('adviceInOrder', () => {
   });
 });
 
-const line = (octet: number, words: string): string => `    10.10.10.${octet}: { ${words} }\n`;
-const top = (vars = ''): string => `all:
+const line = (octet, words) => `    10.10.10.${octet}: { ${words} }\n`;
+const top = (vars = '') => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: []${vars} }
   hosts:
 `;
 const lab = top() + line(10, 'nodename: meta') + line(11, 'nodename: node-1') + line(12, 'nodename: node-2');
 
 /** Manifests that are refused for more than one reason. */
-const edits: { readonly [name: string]: string } = {
+const edits = {
   renamed: top() + line(10, 'nodename: meta') + line(11, 'nodename: other-1') + line(12, 'nodename: node-2'),
   'all renamed': top() + line(10, 'nodename: one') + line(11, 'nodename: two') + line(12, 'nodename: three'),
   'another lab': top(', node_admin_username: ops') + line(20, 'nodename: db-1') + line(21, 'nodename: db-2'),
@@ -84,9 +83,9 @@ const edits: { readonly [name: string]: string } = {
     line(13, 'nodename: db-1'),
 };
 
-let whole: ModelCli | null = null;
+let whole = null;
 
-async function labWith(text: string): Promise<ModelCli> {
+async function labWith(text) {
   if (whole === null) {
     whole = await cliAfter(lab, 'up');
   }
@@ -95,11 +94,10 @@ async function labWith(text: string): Promise<ModelCli> {
   return cli;
 }
 
-const asking = (command: string): string =>
-  /^paddock (?:destroy|recreate)\b/u.test(command) ? `${command} --yes` : command;
+const asking = (command) => (/^paddock (?:destroy|recreate)\b/u.test(command) ? `${command} --yes` : command);
 
 /** Runs the commands in order. None may destroy a VM that an earlier command created. */
-async function follow(cli: ModelCli, lines: readonly string[], made: Set<Uuid>): Promise<void> {
+async function follow(cli, lines, made) {
   for (const next of lines) {
     const before = new Set(cli.host.vms.keys());
     expect(await cli.run(asking(next)), next).toMatchObject({ exit: 0 });
@@ -117,7 +115,7 @@ describe.each(Object.entries(edits))('%s', (name, text) => {
     '%s: the suggested commands converge in order without destroying a new instance',
     async (command) => {
       const cli = await labWith(text);
-      const made = new Set<Uuid>();
+      const made = new Set();
       for (let refusals = 0; ; refusals += 1) {
         expect(refusals, 'it leads nowhere').toBeLessThan(4);
         const ended = await cli.run(command);

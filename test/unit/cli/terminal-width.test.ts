@@ -11,7 +11,7 @@ import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 const columns = 40;
 const long = 'word '.repeat(30).trim();
-const tooLong = (text: string) => text.split('\n').filter((line) => line.length > columns);
+const tooLong = (text) => text.split('\n').filter((line) => line.length > columns);
 
 function terminal() {
   const { stream, text } = collector();
@@ -58,7 +58,7 @@ test('a prompt is wrapped', async () => {
   expect(text().replaceAll('\n  ', ' ')).toBe(`${long}\nType purge to confirm: `);
 });
 
-async function runBothWays(line: string) {
+async function runBothWays(line) {
   const home = createTestDirectory();
   writeFileSync(join(home, 'paddock.yml'), plainNodes(2));
   const env = { NO_COLOR: '1' };

@@ -7,14 +7,14 @@ const address = '203.0.113.21';
 const [routed, bypass] = ['', 'vm_default_route: management'];
 const holder = `vm_server_addresses: ${address}`;
 
-const manifest = (web: string, db: string | null, steps = '[]') => `all:
+const manifest = (web, db, steps = '[]') => `all:
   vars: { vm_image: local-mini, vm_mem: 256MiB, vm_ansible: { local_tasks: false }, vm_provision: ${steps} }
   hosts:
     10.10.10.10: { nodename: web, ${web} }
 ${db === null ? '' : `    10.10.10.11: { nodename: db, ${db} }`}
 `;
 
-async function editedLab(from: string | null, to: string, web = routed) {
+async function editedLab(from, to, web = routed) {
   const cli = await runningLab(manifest(web, from));
   cli.manifests.set('paddock.yml', manifest(web, to, '[{ name: s, run: "true" }]'));
   return cli;
@@ -64,7 +64,7 @@ test.each(
   ]),
 )('a peer with %j gets the warnings %j whenever it may lack its routes', async (web, expected) => {
   const cli = await editedLab(routed, holder, web);
-  const warnedBy = async (line: string) => {
+  const warnedBy = async (line) => {
     cli.ports.seen.length = 0;
     await succeed(cli, line);
     return cli.ports.seen.flatMap(({ warning }) => (warning?.reason === 'way_out_server' ? [warning.nodes] : []));

@@ -3,7 +3,7 @@ import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { savedLab, succeed } from './snapshot-lab.ts';
 
-const parse = (line: string) => parseCommandLine(line.split(' '), commands);
+const parse = (line) => parseCommandLine(line.split(' '), commands);
 
 test.each([
   ['global-status', ['paddock list']],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { bootOutcome } from '../../../src/ui/boot-check.ts';
 
-function outcomeOf(statuses: Record<string, string>) {
+function outcomeOf(statuses) {
   return bootOutcome(
     {
       passed: false,

@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../../src/core/errors/result.ts';
-import type { NodeName } from '../../../src/core/base/primitives.ts';
 import { commandFailureJson, failureLines } from '../../../src/ui/errors.ts';
 
 const carried = { file: 'lab.yml', home: null };
-const node3 = 'node-3' as NodeName;
+const node3 = 'node-3';
 const refusal = (action) => ({
   nodes: [node3],
   causes: [{ name: node3, action, changes: [], isBlocked: false }],
@@ -26,7 +25,7 @@ describe('JSON error output', () => {
     const shape = {
       error: 'conflict',
       reason: 'nodes_removed',
-      message: expect.stringContaining('node-3') as unknown,
+      message: expect.stringContaining('node-3'),
       nodes: ['node-3'],
       next: ['paddock destroy node-3'],
       left: 'nothing',

@@ -9,7 +9,7 @@ describe('overall failure class', () => {
     [['resource', 'runtime'], 'runtime'],
     [['runtime', 'integrity'], 'integrity'],
     [['integrity', 'cancelled'], 'cancelled'],
-  ] as const)('of %j the worst is %s, in either order', (classes, worst) => {
+  ])('of %j the worst is %s, in either order', (classes, worst) => {
     expect(mostSevereClass(classes)).toBe(worst);
     expect(mostSevereClass([...classes].reverse())).toBe(worst);
   });

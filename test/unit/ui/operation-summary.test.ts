@@ -1,13 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { Instant, NodeName, Uuid } from '../../../src/core/base/primitives.ts';
-import type { NodeReport, OperationReport } from '../../../src/core/report/reports.ts';
 import { operationText } from '../../../src/ui/status.ts';
 
 const ssh = { host: '127.0.0.1', port: 40022, user: 'dba' };
 
-function node(name: string, over: Partial<NodeReport> = {}): NodeReport {
+function node(name, over = {}) {
   return {
-    name: name as NodeName,
+    name: name,
     outcome: 'create',
     action: 'created',
     state: 'running',
@@ -21,11 +19,11 @@ function node(name: string, over: Partial<NodeReport> = {}): NodeReport {
   };
 }
 
-function report(over: Partial<OperationReport>): OperationReport {
-  return { operationId: 'op' as Uuid, status: 'complete', nodes: [], steps: [], failures: [], retained: [], ...over };
+function report(over) {
+  return { operationId: 'op', status: 'complete', nodes: [], steps: [], failures: [], retained: [], ...over };
 }
 
-const started = (...names: string[]) => names.map((name) => ({ node: name, kind: 'start_vm', state: 'complete' }));
+const started = (...names) => names.map((name) => ({ node: name, kind: 'start_vm', state: 'complete' }));
 
 describe('operation summary', () => {
   it.each([
@@ -93,14 +91,14 @@ describe('operation summary', () => {
 
   it('lists every retained disk', () => {
     const disk = {
-      diskUuid: 'd' as Uuid,
-      node: 'node-1' as NodeName,
+      diskUuid: 'd',
+      node: 'node-1',
       disk: 'data',
       path: '/data',
-      fs: 'ext4' as const,
+      fs: 'ext4',
       virtualSizeBytes: 128 * 2 ** 30,
       file: 'disks/d.qcow2',
-      retainedAt: '2026-01-01T00:00:00.000Z' as Instant,
+      retainedAt: '2026-01-01T00:00:00.000Z',
     };
     expect(operationText('destroy', report({ retained: [disk] }), {})).toContain(
       'retained disk: /data of node-1, 128GiB, disks/d.qcow2',

@@ -6,9 +6,9 @@ import { planJson, planText, validateJson, validateText } from '../../../src/ui/
 import { converged, planOf, sha256, buildLab, buildNode } from '../core/plan/model-lab.ts';
 
 const lab = buildLab([buildNode('meta', 10), buildNode('node-1', 11)]);
-const source = { kind: 'file', path: 'lab.yml', sha256: sha256('lab') } as const;
+const source = { kind: 'file', path: 'lab.yml', sha256: sha256('lab') };
 const commandOptions = { file: 'my lab.yml', home: '/tmp/h' };
-const plain = { note: null, probed: null, commandOptions: { file: null, home: null }, color: false } as const;
+const plain = { note: null, probed: null, commandOptions: { file: null, home: null }, color: false };
 
 describe('plan text', () => {
   test('repeats the given options in every suggested command', () => {
@@ -20,7 +20,7 @@ describe('plan text', () => {
   });
 
   test('shows the requested accelerator and the last probe result', () => {
-    const probed = { accelerator: 'tcg', reason: '/dev/kvm opens but no guest ever finished' } as const;
+    const probed = { accelerator: 'tcg', reason: '/dev/kvm opens but no guest ever finished' };
     const plan = planOf(lab, null);
     expect(planText(plan, plain)).toContain('accelerator: auto, not probed yet');
     expect(planText(plan, { ...plain, probed })).toContain(
@@ -93,7 +93,7 @@ describe('a valid manifest', () => {
   const resolved = buildLab(
     [buildNode('meta', 10), buildNode('node-1', 11, { protect: true, spec: { image: 'u24:stable' } })],
     {
-      skipped: [{ name: 'ext' as never, address: '10.10.10.50' }],
+      skipped: [{ name: 'ext', address: '10.10.10.50' }],
     },
   );
   const valid = validateJson(resolved, source, [
@@ -124,7 +124,7 @@ test('both documents have a JSON Schema that forbids extra properties', () => {
     expect(publishedSchemas[file]()).toMatchObject({
       type: 'object',
       additionalProperties: false,
-      title: expect.stringMatching(/^paddock /) as unknown,
+      title: expect.stringMatching(/^paddock /),
     });
   }
 });

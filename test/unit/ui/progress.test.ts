@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../../src/core/errors/result.ts';
-import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { noNode } from '../../../src/core/plan/actions.ts';
 import { eventLine } from '../../../src/ui/progress.ts';
 import { toDisplayEvent } from '../../../src/ui/warnings.ts';
 
-const meta = 'meta' as NodeName;
-const step = { kind: 'step_changed', node: meta, action: 'create_root_disk', disk: null } as const;
-const id = 'op-1' as Uuid;
+const meta = 'meta';
+const step = { kind: 'step_changed', node: meta, action: 'create_root_disk', disk: null };
+const id = 'op-1';
 
 describe('progress event lines', () => {
   it.each([
@@ -73,7 +72,7 @@ describe('progress event lines', () => {
       kind: 'node_failed',
       node: meta,
       failure: failure('port_taken', { port: 80, address: '127.0.0.1', holder: null }),
-    } as const;
+    };
     expect(eventLine(toDisplayEvent(event, { file: null, home: null }), false)).toBe(
       'meta: error: port 127.0.0.1:80 is in use by another program. Free the port and retry',
     );

@@ -1,14 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { Instant, NodeName, Uuid } from '../../../src/core/base/primitives.ts';
-import type { NodeStatus, StatusReport } from '../../../src/core/report/reports.ts';
 import { statusText } from '../../../src/ui/status.ts';
 import { onTerminal } from './terminal.ts';
 
-const gone = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' } as const;
+const gone = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' };
 
-function node(over: Partial<NodeStatus> = {}): NodeStatus {
+function node(over = {}) {
   return {
-    name: 'meta' as NodeName,
+    name: 'meta',
     address: '10.10.10.10',
     recorded: 'running',
     observed: 'running',
@@ -31,14 +29,14 @@ function node(over: Partial<NodeStatus> = {}): NodeStatus {
 }
 
 const lab = {
-  id: '0b7c' as Uuid,
-  createdAt: '2026-01-01T00:00:00.000Z' as Instant,
+  id: '0b7c',
+  createdAt: '2026-01-01T00:00:00.000Z',
   subnet: '10.10.10.0/24',
   user: 'dba',
-  control: 'meta' as NodeName,
+  control: 'meta',
 };
 
-function report(over: Partial<StatusReport>): StatusReport {
+function report(over) {
   return { deployment: lab, note: null, nodes: [], retained: [], unregistered: [], unregisteredDisks: [], ...over };
 }
 
@@ -50,7 +48,7 @@ describe('status text', () => {
   });
 
   it('lists the retained disks of a destroyed lab', () => {
-    const retained = [{ node: 'meta', path: '/data', virtualSizeBytes: 2 ** 30, file: 'data.qcow2' }] as never;
+    const retained = [{ node: 'meta', path: '/data', virtualSizeBytes: 2 ** 30, file: 'data.qcow2' }];
     expect(statusText(report({ deployment: null, retained }), carried)).toBe(
       'the lab has no nodes\nretained disk: /data of meta, 1GiB, data.qcow2',
     );
@@ -62,7 +60,7 @@ describe('status text', () => {
   });
 
   it('orders nodes by address', () => {
-    const nodes = [node(), node({ name: 'web' as NodeName, address: '10.10.10.9' })];
+    const nodes = [node(), node({ name: 'web', address: '10.10.10.9' })];
     expect(statusText(report({ nodes }), carried)).toMatch(/^web .*\nmeta /m);
   });
 
@@ -80,7 +78,7 @@ describe('status text', () => {
     const long = 'a long message '.repeat(12).trim();
     const nodes = [
       node({
-        name: name as NodeName,
+        name: name,
         image,
         ports,
         pid: 4194304,
@@ -115,7 +113,7 @@ describe('status text', () => {
   });
 
   it('shows the requested sizes, observed sizes and next command for an unfinished resize', () => {
-    const sizes = [{ path: 'vm_cpu', asked: 3, seen: 2 }] as const;
+    const sizes = [{ path: 'vm_cpu', asked: 3, seen: 2 }];
     const text = statusText(report({ nodes: [node({ resize: { sizes, next: ['resize', 'meta'] } })] }), carried);
     expect(text.split('\n').slice(-2)).toEqual([
       'meta: resize is partly applied: vm_cpu 3 requested, 2 observed',
@@ -127,7 +125,7 @@ describe('status text', () => {
     const sizes = [
       { path: 'vm_cpu', asked: 3, seen: 3 },
       { path: 'vm_mem', asked: '2GiB', seen: '2GiB' },
-    ] as const;
+    ];
     const text = statusText(report({ nodes: [node({ resize: { sizes, next: ['resize', 'meta'] } })] }), carried);
     expect(onTerminal(text).split('\n').slice(-3)).toEqual([
       'meta: resize is partly applied: vm_cpu 3 requested, 3 observed; vm_mem 2GiB',

@@ -1,16 +1,14 @@
 import { expect, test } from 'vitest';
-import type { Instant, NodeName } from '../../../src/core/base/primitives.ts';
-import type { PastStep } from '../../../src/core/report/reports.ts';
 import { stepTimeline } from '../../../src/ui/history.ts';
 
-function at(second: number): Instant {
-  return `2026-01-01T00:00:${String(second).padStart(2, '0')}.000Z` as Instant & string;
+function at(second) {
+  return `2026-01-01T00:00:${String(second).padStart(2, '0')}.000Z`;
 }
 
-function step(kind: string, from: number | null, to: number | null): PastStep {
+function step(kind, from, to) {
   return {
     id: `meta/${kind}`,
-    node: 'meta' as NodeName & string,
+    node: 'meta',
     kind,
     disk: null,
     state: 'complete',

@@ -12,9 +12,9 @@ const document = {
 };
 
 describe.each([
-  ['JSON', jsonText, (text: string): unknown => JSON.parse(text)],
-  ['YAML', yamlText, (text: string): unknown => parse(text)],
-] as const)('%s', (_, draw, read) => {
+  ['JSON', jsonText, (text) => JSON.parse(text)],
+  ['YAML', yamlText, (text) => parse(text)],
+])('%s', (_, draw, read) => {
   it('preserves the document and escapes terminal control characters', () => {
     const text = draw(document);
     expect(read(text)).toEqual(document);

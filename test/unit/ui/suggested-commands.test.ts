@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { formatCommand } from '../../../src/ui/errors.ts';
 
-const nothing = { file: null, home: null };
-
 describe('options in suggested commands', () => {
   it('repeats the manifest only for commands that read it', () => {
     const carried = { file: 'my lab.yml', home: null };

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { wantedLeadMs } from '../../../../src/backends/shares/watcher/clock.ts';
 
-const sample = (hostMs: number, uptimeMs: number, leadMs: number, errorMs = 5) => ({
+const sample = (hostMs, uptimeMs, leadMs, errorMs = 5) => ({
   hostMs,
   errorMs,
   uptimeMs,

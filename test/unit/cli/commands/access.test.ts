@@ -3,11 +3,10 @@ import { expect, test } from 'vitest';
 import { commands } from '../../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../../src/cli/parse.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import type { Guest } from '../../../../src/ports/guest.ts';
 import { startedLab, twoNodes } from '../../engine/lab.ts';
 import { modelCli } from '../model-cli.ts';
 
-async function running(guest: Partial<Guest> = {}) {
+async function running(guest = {}) {
   const model = await startedLab(twoNodes);
   return modelCli({ ...model, ports: { ...model.ports, guest: { ...model.ports.guest, ...guest } } });
 }
@@ -68,7 +67,7 @@ test.each([
   ['', '+meta +node-1 -meta -node-1'],
   ['--parallel 1', '+meta -meta +node-1 -node-1'],
 ])('exec --all %s runs in the order %s', async (option, expected) => {
-  const events: string[] = [];
+  const events = [];
   const cli = await running({
     async capture({ name }) {
       events.push(`+${name}`);

@@ -26,7 +26,7 @@ esac
 );
 
 /** Returns the completions that bash offers for the last word, without the builtins that Bash 3.2 lacks. */
-function offered(...words: readonly string[]): readonly string[] {
+function offered(...words) {
   const script = `enable -n mapfile readarray compopt; source ${join(folder, 'bash')}; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _paddock; printf '%s\\n' "\${COMPREPLY[@]}"`;
   const ended = spawnSync('bash', ['--norc', '-c', script, 'bash', 'paddock', ...words], {
     encoding: 'utf8',
@@ -43,7 +43,7 @@ const namedValues = [
   ['up --image ', ['u24', 'local-mini']],
   ['image rm lo', ['local-mini']],
   ['init --from sho', []],
-] as const;
+];
 
 describe('completion in bash', () => {
   it('offers every command', () => {
@@ -99,18 +99,15 @@ describe('completion in bash', () => {
 });
 
 describe('completion in other shells', () => {
-  it.each(['zsh', 'fish'] as const)(
-    'the %s script lists every command and parses if the shell is installed',
-    (shell) => {
-      const script = shellScript(shell, table);
-      for (const { name } of commands) expect(script).toContain(name.split(' ')[0]);
-      const file = join(folder, shell);
-      writeFileSync(file, script);
-      const parsed = spawnSync(shell, [shell === 'fish' ? '--no-execute' : '-n', file], { encoding: 'utf8' });
-      if (parsed.error === undefined) expect([parsed.status, parsed.stderr]).toEqual([0, '']);
-      else process.stdout.write(`not parsed: the completion for ${shell}, which is not installed\n`);
-    },
-  );
+  it.each(['zsh', 'fish'])('the %s script lists every command and parses if the shell is installed', (shell) => {
+    const script = shellScript(shell, table);
+    for (const { name } of commands) expect(script).toContain(name.split(' ')[0]);
+    const file = join(folder, shell);
+    writeFileSync(file, script);
+    const parsed = spawnSync(shell, [shell === 'fish' ? '--no-execute' : '-n', file], { encoding: 'utf8' });
+    if (parsed.error === undefined) expect([parsed.status, parsed.stderr]).toEqual([0, '']);
+    else process.stdout.write(`not parsed: the completion for ${shell}, which is not installed\n`);
+  });
 
   it('fish offers labs and images if it is installed', () => {
     const file = join(folder, 'names.fish');
@@ -140,7 +137,7 @@ describe('explain', () => {
     expect((await runInProcess(['explain'], home)).stdout).toContain('\nvm_mem\n');
     expect(await runInProcess(['explain', 'vm_memm'], home)).toMatchObject({
       exit: 2,
-      stderr: expect.stringContaining('vm_mem') as string,
+      stderr: expect.stringContaining('vm_mem'),
     });
     expect(JSON.parse((await runInProcess(['explain', 'vm_cpu', '--json'], home)).stdout)).toMatchObject({
       kind: 'variable',

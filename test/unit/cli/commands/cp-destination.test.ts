@@ -9,7 +9,7 @@ test('a copy from a node cannot write into or overwrite the lab directory', asyn
     [`meta:/etc/hosts ${home}/state/`, `${home}/state/`],
     [`meta:/etc/hosts ${home}`, home],
     ['-r meta:.paddock /home/u', home],
-  ] as const) {
+  ]) {
     const { exit, answer } = await cli.run(`cp ${words}`);
     expect([exit, answer.reason, answer.message]).toEqual([2, 'path_in_home', expect.stringMatching(`^${path}: `)]);
   }

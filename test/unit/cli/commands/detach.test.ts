@@ -6,17 +6,17 @@ import { ServerConnection } from '../../../../src/api/remote/connection.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 
-let root: string;
+let root;
 const homes = { default: '.paddock', shop: '.paddock-labs/shop' };
-const recordPath = (lab: string) => join(root, homes[lab], 'remote.json');
-const nameOnServer = (lab: string) => JSON.parse(readFileSync(recordPath(lab), 'utf8')).name;
+const recordPath = (lab) => join(root, homes[lab], 'remote.json');
+const nameOnServer = (lab) => JSON.parse(readFileSync(recordPath(lab), 'utf8')).name;
 
-function run(project: string, line: string) {
+function run(project, line) {
   mkdirSync(join(root, project), { recursive: true });
   return runInProcess(line.split(' '), root, { cwd: join(root, project), env: { PADDOCK_HOME: undefined } });
 }
 
-function record(lab: string, name: string) {
+function record(lab, name) {
   mkdirSync(join(root, homes[lab]), { recursive: true });
   writeFileSync(recordPath(lab), JSON.stringify({ server: 'server', name, inUse: true }));
 }
@@ -42,7 +42,7 @@ test('the printed command attaches the detached lab, and leaves the other lab al
 
 test('a lab that is attached again has its created passwords', async () => {
   const labId = '0b9c1c7e-1111-4222-8333-444455556666';
-  const password = (lab: string) => join(root, '.paddock-labs', lab, 'paddock-rehearsal/passwords/db');
+  const password = (lab) => join(root, '.paddock-labs', lab, 'paddock-rehearsal/passwords/db');
   vi.spyOn(ServerConnection.prototype, 'askOpen').mockResolvedValue(ok(labId));
   writeFileSync(recordPath('shop'), JSON.stringify({ server: 'server', name: 'shop-2', inUse: true, labId }));
   mkdirSync(dirname(password('shop')), { recursive: true });

@@ -82,13 +82,13 @@ test.each([
 
 test('lists the disk and refuses without a terminal or --yes', async () => {
   const { cli, file } = await labWithRetainedDisk();
-  const asked: string[] = [];
+  const asked = [];
   const ports = {
     ...modelPorts(cli.host, { store: cli.store }),
     approver: {
-      confirm: ({ lines }: { readonly lines: readonly string[] }) => {
+      confirm: ({ lines }) => {
         asked.push(...lines);
-        return Promise.resolve({ kind: 'no_terminal' } as const);
+        return Promise.resolve({ kind: 'no_terminal' });
       },
     },
   };

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { captureCommand } from '../../../../src/engine/commands/guests/exec.ts';
 import { uuidOf } from '../../core/plan/model-lab.ts';
@@ -27,10 +26,10 @@ test.each([3, 255])('exec returns and reports exit status %i', async (exitStatus
 
 test('exec reports an unreachable guest as a failure, not as a guest exit status', async () => {
   const { ports } = await running();
-  const lost = fail({ reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' } as const);
+  const lost = fail({ reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' });
   const guest = { ...ports.guest, check: () => Promise.resolve(lost) };
-  const target = { name: 'meta' as NodeName, uuid: uuidOf('meta'), user: 'dba', port: 1 };
-  const run = (status: string) =>
+  const target = { name: 'meta', uuid: uuidOf('meta'), user: 'dba', port: 1 };
+  const run = (status) =>
     captureCommand({ guest }, target, { argv: ['exit', status], signal: new AbortController().signal });
   expect(await run('255')).toMatchObject({
     failures: [{ reason: 'guest_not_ready', connectionLost: true, left: 'unknown' }],

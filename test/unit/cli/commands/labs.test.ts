@@ -9,23 +9,23 @@ import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { bringUp, lab as modelLab, twoNodes } from '../../engine/lab.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 
-let root: string;
-const at = (path: string) => join(root, path);
+let root;
+const at = (path) => join(root, path);
 
-function run(directory: string, line: string, env = {}) {
+function run(directory, line, env = {}) {
   mkdirSync(at(directory), { recursive: true });
   return runInProcess(line.split(' '), root, { cwd: at(directory), env: { PADDOCK_HOME: undefined, ...env } });
 }
 
-async function json(directory: string, line: string, env = {}) {
+async function json(directory, line, env = {}) {
   return JSON.parse((await run(directory, `--json ${line}`, env)).stdout);
 }
 
 /** Stores the state of a two-node model lab in a lab directory. */
-async function storeLab(home: string, { hasVms = true, manifest = twoNodes } = {}) {
+async function storeLab(home, { hasVms = true, manifest = twoNodes } = {}) {
   const model = modelLab();
   await bringUp(model, manifest);
-  const layout = { absolute: (path: string) => join(at(home), path) };
+  const layout = { absolute: (path) => join(at(home), path) };
   const store = createStateStore({
     layout,
     version: '0',
@@ -248,7 +248,7 @@ it('installs separate SSH names for labs with the same nodes', async () => {
 });
 
 it("hides a lab directory from Git, but not the user's files in it", async () => {
-  const git = (...args: string[]) => execFileSync('git', ['-C', at('web'), ...args], { encoding: 'utf8' });
+  const git = (...args) => execFileSync('git', ['-C', at('web'), ...args], { encoding: 'utf8' });
   git('init', '-q');
   const discard = await storeLab('web/lab');
   await storeLab('web');

@@ -4,7 +4,7 @@ import { cliAfter, modelCli } from '../model-cli.ts';
 
 async function runningLab() {
   const cli = await cliAfter(plainNodes(3));
-  const faultsAfter = async (...lines: string[]) => {
+  const faultsAfter = async (...lines) => {
     for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
     return (await cli.run('status')).answer.network.faults;
   };
@@ -93,14 +93,14 @@ async function labWithNetworks() {
     `all: { vars: { vm_image: local-mini, vm_disks: [] }, hosts: { ${hosts.join(', ')} } }`,
   );
   expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  const change = async (line: string) => {
+  const change = async (line) => {
     const { answer } = await cli.run(`network ${line}`);
     return answer.reason ?? answer.faults;
   };
   return { cli, change };
 }
 
-const on = (network: string, ...nodes: string[]) => ({ ...partition(...nodes), network });
+const on = (network, ...nodes) => ({ ...partition(...nodes), network });
 
 test('--network limits a fault to one network, whatever its spelling', async () => {
   const { change } = await labWithNetworks();
@@ -138,7 +138,7 @@ test.each([
 
 test('--link-down follows its nodes through later faults, and may name every node', async () => {
   const { cli, change } = await labWithNetworks();
-  const down = (fault: object) => ({ ...fault, linkDown: true });
+  const down = (fault) => ({ ...fault, linkDown: true });
   expect(await change('partition a b --network dmz --link-down')).toEqual([down(on('dmz', 'a', 'b'))]);
   expect(await change('partition b --link-down')).toEqual([down(on('dmz', 'a')), down(partition('b'))]);
   expect(await change('heal b --network dmz')).toEqual([down(on('dmz', 'a')), down(on('inventory', 'b'))]);
@@ -146,7 +146,7 @@ test('--link-down follows its nodes through later faults, and may name every nod
   expect((await cli.run('status')).answer.network.faults).toEqual([down(on('inventory', 'b')), partition('a')]);
 });
 
-const cut = (nodes: string, from: string, rest = {}) => ({
+const cut = (nodes, from, rest = {}) => ({
   ...partition(...nodes.split(' ')),
   from: from.split(' '),
   ...rest,

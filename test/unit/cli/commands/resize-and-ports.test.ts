@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { cliAfter } from '../model-cli.ts';
 import { plainNodes } from '../../engine/lab.ts';
 
-const manifest = (words: string) => plainNodes(1).replace('meta', `meta, ${words}`);
+const manifest = (words) => plainNodes(1).replace('meta', `meta, ${words}`);
 
 test('resize reports port changes before and after it runs, and up applies them', async () => {
   const cli = await cliAfter(manifest('vm_cpu: 1'), 'up');

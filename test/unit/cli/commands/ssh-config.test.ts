@@ -8,7 +8,7 @@ import { createStateStore } from '../../../../src/host/state/store.ts';
 import { bringUp, lab as modelLab, twoNodes } from '../../engine/lab.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 
-let home: string;
+let home;
 const config = () => join(home, '.ssh', 'config');
 
 beforeEach(async () => {
@@ -16,7 +16,7 @@ beforeEach(async () => {
   // Writes the state of a lab created on a model host to a real lab directory.
   const model = modelLab();
   await bringUp(model, twoNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [pg.lab],'));
-  const layout = { home: join(home, 'home'), absolute: (path: string) => join(home, 'home', path) };
+  const layout = { home: join(home, 'home'), absolute: (path) => join(home, 'home', path) };
   const processes = createProcesses();
   const store = createStateStore({ layout, version: '0', identifiers: createIdentifiers(), processes });
   const read = await model.store.read();
@@ -96,7 +96,7 @@ describe('ssh-config', () => {
   it('follows the entries of the specified file in an automatic update', async () => {
     await runInProcess(['ssh-config', '--install', '--config', 'mine'], home);
     const mine = readFileSync(join(home, 'mine'), 'utf8');
-    const namesAfterUpdate = async (entries: string) => {
+    const namesAfterUpdate = async (entries) => {
       writeFileSync(join(home, 'mine'), mine + entries);
       await runInProcess(['stop'], home);
       return readFileSync(join(home, 'home', 'keys', 'ssh_config'), 'utf8').match(/(?<=^Host ).*/gmu);

@@ -32,7 +32,7 @@ test('an unknown node changes nothing, and up protects the nodes again', async (
   expect((await cli.run('purge --yes')).answer).toMatchObject({ reason: 'node_protected', nodes: ['meta', 'db'] });
 });
 
-async function labWithEdit(text: string) {
+async function labWithEdit(text) {
   const cli = await cliAfter(manifest.replace('true', 'false'), 'up');
   cli.manifests.set('paddock.yml', text);
   return cli;
@@ -54,7 +54,7 @@ test.each(deletions)('%s honors a vm_protect that up has not applied, until unpr
 const overwrites = ['snapshot restore saved', 'disk import db / /work/disk.qcow2', 'disk delete db /data'];
 
 /** The node db is stopped, and has a snapshot and a retained disk. */
-async function labWithCopies(edit: string) {
+async function labWithCopies(edit) {
   const withoutDisk = manifest.replace('true', 'false').replace('db }', 'db, vm_disks: [] }');
   const cli = await labWithEdit(withoutDisk);
   for (const line of ['reload db', 'stop', 'snapshot save saved'])

@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import { cliAfter, type ModelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 import { addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
 import { oneNode } from '../../engine/lab.ts';
 
-const manifest = (path: string) => oneNode.replace('/data', path);
+const manifest = (path) => oneNode.replace('/data', path);
 
 /**
  * Creates a lab whose /data disk was detached by a recreate that is unfinished because it did not wait for the
  * guest.
  */
-async function movedElsewhere(): Promise<{ readonly cli: ModelCli; readonly disk: string | undefined }> {
+async function movedElsewhere() {
   const cli = await cliAfter(manifest('/data'), 'up');
   const disk = dataDisk(cli);
   cli.manifests.set('paddock.yml', manifest('/moved'));
@@ -18,10 +18,9 @@ async function movedElsewhere(): Promise<{ readonly cli: ModelCli; readonly disk
   return { cli, disk };
 }
 
-const dataDisk = (cli: ModelCli): string | undefined => cli.state()?.nodes['meta']?.disks[0]?.diskUuid ?? undefined;
+const dataDisk = (cli) => cli.state()?.nodes['meta']?.disks[0]?.diskUuid ?? undefined;
 
-const diskFiles = ({ host }: ModelCli): readonly string[] =>
-  [...host.files.keys()].filter((file) => file.includes('/disks/'));
+const diskFiles = ({ host }) => [...host.files.keys()].filter((file) => file.includes('/disks/'));
 
 test('a disk detached by an unfinished recreate is reported, and the next recreate reattaches it', async () => {
   const { cli, disk } = await movedElsewhere();

@@ -1,26 +1,25 @@
 import { expect, test } from 'vitest';
 import { oneNode } from '../../engine/lab.ts';
-import { cliAfter, modelCli, type ModelCli } from '../model-cli.ts';
+import { cliAfter, modelCli } from '../model-cli.ts';
 
 const old = 'paddock-reset-20251231T000000Z';
 
 const stoppedLab = () => cliAfter(oneNode, 'up', 'stop');
 
-const fileOf = ({ host }: ModelCli, part: string): string =>
-  [...host.files.keys()].find((file) => file.includes(part)) ?? '';
+const fileOf = ({ host }, part) => [...host.files.keys()].find((file) => file.includes(part)) ?? '';
 
 test.each([
   [
     'a missing root disk',
     'node_file_missing',
-    async (cli: ModelCli) => Promise.resolve(cli.host.files.delete(fileOf(cli, '/root.qcow2'))),
+    async (cli) => Promise.resolve(cli.host.files.delete(fileOf(cli, '/root.qcow2'))),
   ],
   [
     'a half restored disk',
     'restore_unfinished',
-    async (cli: ModelCli) => {
+    async (cli) => {
       const file = fileOf(cli, '/disks/');
-      const facts = JSON.parse(cli.host.files.get(file) ?? '') as object;
+      const facts = JSON.parse(cli.host.files.get(file) ?? '');
       const snapshots = [{ name: old, takenAt: '2025-12-31T00:00:00.000Z' }];
       cli.host.files.set(file, JSON.stringify({ ...facts, snapshots }));
       expect(
@@ -39,7 +38,7 @@ test.each([
   expect(refused.answer.reason).toBe(reason);
   expect(answer.blocked).toMatchObject([{ reason, nodes: ['meta'], message: refused.answer.message }]);
   const [node] = (await cli.run('status')).answer.nodes ?? [];
-  expect(node).toMatchObject({ warnings: [expect.stringMatching(/Restore the file|disk restore meta/u) as string] });
+  expect(node).toMatchObject({ warnings: [expect.stringMatching(/Restore the file|disk restore meta/u)] });
 });
 
 test('the suggestion from up rebuilds a node that never ran and lost its root disk', async () => {

@@ -1,17 +1,16 @@
 import { expect, test } from 'vitest';
 import { twoNodes } from '../../engine/lab.ts';
-import { cliAfter, type ModelCli } from '../model-cli.ts';
+import { cliAfter } from '../model-cli.ts';
 import { labWithRetainedDisk, addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
 
 const deletion = 'disk delete meta /data';
 
 test.each([
-  ['was removed', ({ host }: ModelCli, file: string) => void host.files.delete(file), [deletion]],
-  ['was emptied', ({ host }: ModelCli, file: string) => void host.files.set(file, ''), [deletion]],
+  ['was removed', ({ host }, file) => void host.files.delete(file), [deletion]],
+  ['was emptied', ({ host }, file) => void host.files.set(file, ''), [deletion]],
   [
     'was truncated',
-    ({ host }: ModelCli, file: string) =>
-      void host.files.set(file, (host.files.get(file) ?? '').replace('{', '{"cutOff":true,')),
+    ({ host }, file) => void host.files.set(file, (host.files.get(file) ?? '').replace('{', '{"cutOff":true,')),
     ['disk export meta /data meta-data.qcow2 --retained', deletion],
   ],
 ])(
@@ -38,7 +37,7 @@ test('explains that newer retained disks must be deleted before an older lost di
   const { cli } = await labWithRetainedDisk();
   const older = await addOlderRetainedDisk(cli);
   const state = cli.state();
-  const retained = state.retained.map((disk) => (disk.file === older ? disk : { ...disk, fs: 'xfs' as const }));
+  const retained = state.retained.map((disk) => (disk.file === older ? disk : { ...disk, fs: 'xfs' }));
   expect(await cli.store.commit(state, { ...state, version: state.version + 1, retained })).toMatchObject({
     ok: true,
   });
@@ -46,15 +45,15 @@ test('explains that newer retained disks must be deleted before an older lost di
   cli.manifests.set('paddock.yml', twoNodes.replace('size: 1GiB', 'size: 1GiB, fs: ext4'));
   expect(await cli.run('up meta')).toMatchObject({
     answer: {
-      message: expect.stringContaining('delete the disks retained after it, then run paddock disk delete') as string,
+      message: expect.stringContaining('delete the disks retained after it, then run paddock disk delete'),
       next: ['paddock disk list'],
     },
   });
 });
 
 /** Replaces the disk with an image of half or twice the size. */
-function resized({ host }: ModelCli, file: string, factor: number): void {
-  const facts = JSON.parse(host.files.get(file) ?? '') as { readonly virtualSizeBytes: number };
+function resized({ host }, file, factor) {
+  const facts = JSON.parse(host.files.get(file) ?? '');
   host.files.set(file, JSON.stringify({ ...facts, virtualSizeBytes: facts.virtualSizeBytes * factor }));
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { cliAfter } from '../model-cli.ts';
 import { runningLab, succeed } from '../snapshot-lab.ts';
 
-const manifest = (disks: string) =>
+const manifest = (disks) =>
   `all:\n  vars: { vm_image: local-mini, vm_mem: 256MiB }\n  hosts:\n    10.10.10.10: { nodename: meta, vm_disks: [${disks}] }\n`;
 const data = (fields = '') => manifest(`{ path: /data, size: 1GiB, ${fields} }`);
 

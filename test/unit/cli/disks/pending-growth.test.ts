@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { cliAfter } from '../model-cli.ts';
 import { oneNode } from '../../engine/lab.ts';
 
-const manifest = (size: string) => oneNode.replace('size: 1GiB', `size: ${size}`);
+const manifest = (size) => oneNode.replace('size: 1GiB', `size: ${size}`);
 
 test.each([[['recreate --yes']], [['destroy --yes', 'up']]])(
   'the next instance finishes file system growth left by an interrupted resize: %j',

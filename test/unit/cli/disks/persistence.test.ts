@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
-import { modelCli, type ModelCli } from '../model-cli.ts';
+import { modelCli } from '../model-cli.ts';
 
-const manifest = (disks: string): string => `all:
+const manifest = (disks) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
   hosts:
     10.10.10.11: { nodename: n1, vm_disks: [${disks}] }
@@ -10,18 +10,18 @@ const persistent = '{ path: /data, size: 1GiB, fs: ext4, persistent: true }';
 const plain = persistent.replace('true', 'false');
 const xfs = persistent.replace('ext4', 'xfs');
 
-async function labOf(disks: string): Promise<ModelCli> {
+async function labOf(disks) {
   const cli = modelCli();
   await works(cli, disks, 'up');
   return cli;
 }
 
-async function works(cli: ModelCli, disks: string, ...lines: readonly string[]): Promise<void> {
+async function works(cli, disks, ...lines) {
   cli.manifests.set('paddock.yml', manifest(disks));
   for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
 }
 
-async function refused(cli: ModelCli, disks: string, ...lines: readonly string[]): Promise<void> {
+async function refused(cli, disks, ...lines) {
   cli.manifests.set('paddock.yml', manifest(disks));
   for (const line of lines) {
     const { exit, answer } = await cli.run(line);
@@ -36,16 +36,16 @@ async function refused(cli: ModelCli, disks: string, ...lines: readonly string[]
 }
 
 /** Returns the file of the node's /data disk. */
-function attached(cli: ModelCli): string {
+function attached(cli) {
   return cli.state()?.nodes['n1']?.disks.find(({ disk }) => disk === 'data')?.file ?? '';
 }
 
-function fileExists(cli: ModelCli, file: string): boolean {
+function fileExists(cli, file) {
   return cli.host.files.has(`/home/u/.paddock/${file}`);
 }
 
 /** Builds a state in which a retained disk was attached although its spec is not persistent. */
-async function markAttachedAsEphemeral(cli: ModelCli): Promise<void> {
+async function markAttachedAsEphemeral(cli) {
   const state = cli.state();
   const own = state?.nodes['n1'];
   const disks = own.spec.disks.map((disk) => ({ ...disk, persistent: false }));
@@ -214,7 +214,7 @@ describe('an ephemeral disk that the manifest changes to persistent: true', () =
 });
 
 describe('a node with a persistent disk and older retained disks for the same path', () => {
-  async function withOlder(): Promise<{ readonly cli: ModelCli; readonly older: string; readonly own: string }> {
+  async function withOlder() {
     const cli = await labOf(persistent);
     const older = attached(cli);
     await works(cli, '', 'recreate n1 --yes');
@@ -244,7 +244,7 @@ describe('a node with a persistent disk and older retained disks for the same pa
   test('is checked against the disk that would be attached, not the older disk', async () => {
     const { cli, own } = await withOlder();
     const state = cli.state();
-    const retained = state.retained.map((disk) => ({ ...disk, fs: 'xfs' as const }));
+    const retained = state.retained.map((disk) => ({ ...disk, fs: 'xfs' }));
     const other = { ...state, version: state.version + 1, retained };
     expect(await cli.store.commit(state, other)).toMatchObject({ ok: true });
     await works(cli, persistent, 'recreate n1 --yes');

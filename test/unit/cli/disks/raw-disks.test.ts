@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { vmArgv } from '../../../../src/backends/qemu/process/args.ts';
 import { machineProfiles } from '../../../../src/backends/qemu/host/features.ts';
-import { modelCli, type ModelCli } from '../model-cli.ts';
+import { modelCli } from '../model-cli.ts';
 import { runSuccessfully } from '../retained-disk.ts';
 
-const raw = (name: string, size = '1GiB'): string => `{ name: ${name}, size: ${size}, fs: none, persistent: true }`;
-const mounted = (path: string): string => `{ path: ${path}, size: 1GiB, persistent: true }`;
+const raw = (name, size = '1GiB') => `{ name: ${name}, size: ${size}, fs: none, persistent: true }`;
+const mounted = (path) => `{ path: ${path}, size: 1GiB, persistent: true }`;
 
 /** The first disk is on line 7. */
-function describeDisks(cli: ModelCli, disks: readonly string[]): ModelCli {
+function describeDisks(cli, disks) {
   const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
   hosts:
@@ -20,19 +20,19 @@ ${disks.map((disk) => `        - ${disk}\n`).join('')}`;
   return cli;
 }
 
-async function labWith(...disks: readonly string[]): Promise<ModelCli> {
+async function labWith(...disks) {
   const cli = describeDisks(modelCli(), disks);
   await runSuccessfully(cli, 'up');
   return cli;
 }
 
 /** The serials of the running VM's disks, in the order of their PCI slots. */
-function serials({ host }: ModelCli): readonly string[] {
+function serials({ host }) {
   const argv = [...host.vms.values()].flatMap(({ config }) => vmArgv(config, machineProfiles.amd64));
   return argv.flatMap((argument) => /"serial":"([^"]+)"/u.exec(argument)?.[1] ?? []);
 }
 
-function diskFiles(cli: ModelCli): Record<string, string> {
+function diskFiles(cli) {
   return Object.fromEntries(cli.state()?.nodes['store']?.disks.map(({ disk, file }) => [disk, file]) ?? []);
 }
 

@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest';
 import { migratedFrom } from '../../../lab/state/migrated-state.ts';
 import { withDocuments } from '../../engine/with-documents.ts';
-import { type ModelCli, modelCli } from '../model-cli.ts';
+import { modelCli } from '../model-cli.ts';
 import { runSuccessfully } from '../retained-disk.ts';
 import { runningLab, succeed } from '../snapshot-lab.ts';
 
-const manifest = (disks: readonly string[], more = '') =>
+const manifest = (disks, more = '') =>
   `all:\n  vars: { vm_image: local-mini, vm_mem: 256MiB }\n  hosts:\n    10.10.10.10: { nodename: meta, vm_disks: [${disks.join()}], ${more} }\n`;
 const data = '{ path: /data, size: 2GiB }';
 const below = '{ path: /data/below, size: 1GiB }';
 const kept = '{ path: /kept, size: 2GiB, persistent: true }';
 const [osd, wal, log] = ['osd', 'wal', 'log'].map((name) => `{ name: ${name}, size: 1GiB, fs: none }`);
 
-const attached = ({ host }: ModelCli) => [...host.vms.values()].flatMap(({ config }) => config.dataDisks);
-const serials = (cli: ModelCli) => attached(cli).map(({ serial }) => serial);
-const retained = (cli: ModelCli) => cli.state().retained.map(({ path }) => path);
-const planned = async (cli: ModelCli) => (await succeed(cli, 'plan')).nodes[0];
-const edit = (cli: ModelCli, disks, more = '') => cli.manifests.set('paddock.yml', manifest(disks, more));
+const attached = ({ host }) => [...host.vms.values()].flatMap(({ config }) => config.dataDisks);
+const serials = (cli) => attached(cli).map(({ serial }) => serial);
+const retained = (cli) => cli.state().retained.map(({ path }) => path);
+const planned = async (cli) => (await succeed(cli, 'plan')).nodes[0];
+const edit = (cli, disks, more = '') => cli.manifests.set('paddock.yml', manifest(disks, more));
 
-async function reloadWith(cli: ModelCli, disks) {
+async function reloadWith(cli, disks) {
   edit(cli, disks);
   await runSuccessfully(cli, 'reload', 'plan --exit-code');
 }

@@ -1,17 +1,13 @@
 import { expect, test } from 'vitest';
-import { startActiveTimeout, type Timers } from '../../../../src/core/base/timeout.ts';
+import { startActiveTimeout } from '../../../../src/core/base/timeout.ts';
 
 /** Fake timers that fire in order. A suspended process sees one timer fire very late. */
 function fakeTimers() {
-  interface Timer {
-    readonly then: () => void;
-    readonly ms: number;
-  }
-  const set: Timer[] = [];
-  const timers: Timers<Timer> = {
+  const set = [];
+  const timers = {
     setTimeout(then, ms) {
       set.push({ then, ms });
-      return set.at(-1) as Timer;
+      return set.at(-1);
     },
     clearTimeout(timer) {
       set.splice(set.indexOf(timer), 1);
@@ -22,15 +18,15 @@ function fakeTimers() {
 
 test('a timeout runs in slices, counts a pause as one slice, and waits once more for pending input', () => {
   const { set, timers } = fakeTimers();
-  const ends: string[] = [];
+  const ends = [];
   startActiveTimeout(4_000, timers, () => ends.push('over'));
-  const waited: number[] = [];
+  const waited = [];
   for (let next = set.shift(); next !== undefined; next = set.shift()) {
     expect(ends).toEqual([]);
     waited.push(next.ms);
     next.then();
   }
-  expect(waited).toEqual([...Array<number>(8).fill(500), 0]);
+  expect(waited).toEqual([...Array(8).fill(500), 0]);
   expect(ends).toEqual(['over']);
 });
 

@@ -5,8 +5,8 @@ import { emptyState } from '../../../../src/core/state/model.ts';
 import { resolved } from '../../engine/lab.ts';
 import { withSteps } from '../../engine/provision/steps-lab.ts';
 
-const manifest = (value: boolean) => withSteps([], { vars: `vm_cache: ${value}` });
-const withNode = (phase: string) => ({ ...emptyState('test'), nodes: { meta: { name: 'meta', phase } } });
+const manifest = (value) => withSteps([], { vars: `vm_cache: ${value}` });
+const withNode = (phase) => ({ ...emptyState('test'), nodes: { meta: { name: 'meta', phase } } });
 const labs = { new: null, destroyed: withNode('destroyed'), existing: withNode('creating') };
 
 test.each([

@@ -11,7 +11,7 @@ import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 const steps = ['name: a, run: one', 'name: b, hosts: db, script: b.sh', 'name: c, hosts: meta, run: three'];
 const manifest = withSteps(steps);
 
-function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, digests = {}, ...changes } = {}) {
+function keyOf(text, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, digests = {}, ...changes } = {}) {
   const { envelope, runtime, nodes } = desiredFromManifest(resolved(text), { appliedControl: null, sha256 });
   const provisioning = provisioningOf(text, env);
   const source = {
@@ -29,7 +29,7 @@ function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env 
   return templateKey(source, { sha256, digestSecret: (secret, salt) => sha256(secret + salt), ...digests });
 }
 
-function template(id: string, key, problem: string | null = null) {
+function template(id, key, problem = null) {
   return {
     id,
     directory: `/${id}`,
@@ -86,8 +86,7 @@ describe('a template misses', () => {
 });
 
 describe('a miss names', () => {
-  const edit = (step: string, from: string, to: string) =>
-    [step, step.replace(from, to)].map((each) => keyOf(withSteps([`name: a, ${each}`])));
+  const edit = (step, from, to) => [step, step.replace(from, to)].map((each) => keyOf(withSteps([`name: a, ${each}`])));
   const withVars = (...vars) => vars.map((each) => keyOf(withSteps(['name: a, run: x'], { vars: each })));
   const withSecrets = (...values) => values.map((each) => keyOf(manifest, { secrets: new Map([['a', each]]) }));
   const many = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`S${index + 10}`, 'x']));
@@ -152,7 +151,7 @@ test('a template of Paddock 0.3 misses, because its key has no format', () => {
 });
 
 test('the longest intact prefix is chosen', () => {
-  const prefix = (count: number) => keyOf(withSteps(steps.slice(0, count)));
+  const prefix = (count) => keyOf(withSteps(steps.slice(0, count)));
   const edited = template('edited', keyOf(manifest.replace('three', 'four')));
   const templates = [template('0', prefix(0)), edited, template('2', prefix(2)), template('1', prefix(1))];
   expect(chooseTemplate(templates, prefix(3))).toMatchObject({ id: '2' });
@@ -163,7 +162,7 @@ test('the longest intact prefix is chosen', () => {
 });
 
 test('a changed secret is explained by the template that differs in nothing else', () => {
-  const keyWith = (text: string, value: string) =>
+  const keyWith = (text, value) =>
     keyOf(text, { inheritedSecrets: new Map([['a', new Map([['db-1', { PASSWORD: value }]])]]) });
   const edited = template('edited', keyWith(manifest.replace('run: one', 'run: other'), 'old'));
   const templates = [edited, template('same', keyWith(manifest, 'old'))];

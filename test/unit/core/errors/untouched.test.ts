@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { describeFailure, markNothingChanged } from '../../../../src/core/errors/catalog.ts';
-import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 
 const full = failure('disk_full', { path: '/h/state', mountPoint: '/h' });
 
-function left(given: Failure): string | undefined {
+function left(given) {
   const result = markNothingChanged(fail(given));
   return result.ok ? undefined : result.failures.map((each) => describeFailure(each).left).join();
 }

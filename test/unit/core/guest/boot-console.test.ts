@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { consoleLines, readBootProgress, relaunchLine } from '../../../../src/core/guest/boot-console.ts';
 
 const esc = '\u001b';
-const log = (...lines: string[]) => lines.join('\r\n');
+const log = (...lines) => lines.join('\r\n');
 
 const bios = `${esc}c${esc}[?7l${esc}[2J${esc}[0mSeaBIOS (version 1.16.2-debian-1.16.2-1)`;
 const uefi = `${esc}[2J${esc}[01;01HBdsDxe: loading Boot0001 "UEFI Misc Device" from PciRoot(0x0)/Pci(0x4,0x0)`;
@@ -45,7 +45,7 @@ const deadEnds = [
   ['initramfs_shell', [grub, '(initramfs) [   70.1] random: crng init done', '[   80.2] another message']],
   ['initramfs_shell', [kernel, service, 'Entering emergency mode. Exit the shell to continue.', 'dracut:/# ']],
   ['emergency_mode', [kernel, timedOut, emergency, service, ...Array(99).fill(cloudInit)]],
-] as const;
+];
 
 describe.each(deadEnds)('%s, as in %j,', (kind, lines) => {
   test('is a dead end', () => {
@@ -80,7 +80,7 @@ test('the third panic without a login is a dead end, although the guest reboots'
     '[ 3.1] Kernel panic - not syncing: No working init found',
     '[ 3.2] Rebooting in 10 seconds..',
   ];
-  const kindAfter = (...lines: string[]) => readBootProgress(log(...lines)).deadEnd?.kind;
+  const kindAfter = (...lines) => readBootProgress(log(...lines)).deadEnd?.kind;
   expect(kindAfter(...crash, ...crash, bios)).toBeUndefined();
   expect(kindAfter(...crash, ...crash, ...crash, bios, grub)).toBe('kernel_panic');
   expect(kindAfter(...crash, ...crash, 'meta login: ', ...crash)).toBeUndefined();

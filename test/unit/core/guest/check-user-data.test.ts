@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { checkUserData } from '../../../../src/core/guest/cloud-init.ts';
 
-function check(text: string, encoding: BufferEncoding = 'utf8'): string | null {
+function check(text, encoding = 'utf8') {
   return checkUserData(Buffer.from(text, encoding));
 }
 

@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
-import { cloudInitFiles, type GuestSeed } from '../../../../src/core/guest/cloud-init.ts';
+import { cloudInitFiles } from '../../../../src/core/guest/cloud-init.ts';
 
-const seed: GuestSeed = {
-  uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid,
+const seed = {
+  uuid: '0b9c1c7e-1111-4222-8333-444455556666',
   hostname: 'node-1',
   login: { user: 'dba', uid: 88, publicKey: 'ssh-ed25519 AAAALOGIN' },
   hostKey: {
@@ -17,7 +16,7 @@ const seed: GuestSeed = {
   userData: null,
 };
 
-function text(name: string, from: GuestSeed = seed): string {
+function text(name, from = seed) {
   const file = cloudInitFiles(from).find((each) => each.name === name);
   return Buffer.from(file?.bytes ?? []).toString('utf8');
 }
@@ -28,7 +27,7 @@ describe('cloudInitFiles', () => {
   });
 
   it('creates the login user with a key, sudo and no password', () => {
-    const data = parse(text('user-data')) as { users: readonly unknown[]; ssh_pwauth: boolean; disable_root: boolean };
+    const data = parse(text('user-data'));
     expect(text('user-data').startsWith('#cloud-config\n')).toBe(true);
     expect(data.users).toEqual([
       {
@@ -51,15 +50,13 @@ describe('cloudInitFiles', () => {
   });
 
   it('leaves the uid to the guest when none is fixed', () => {
-    const data = parse(text('user-data', { ...seed, login: { ...seed.login, user: 'ann', uid: null } })) as {
-      users: readonly unknown[];
-    };
+    const data = parse(text('user-data', { ...seed, login: { ...seed.login, user: 'ann', uid: null } }));
     expect(data.users[0]).toMatchObject({ name: 'ann' });
     expect(data.users[0]).not.toHaveProperty('uid');
   });
 
   it('installs the exact host key and removes keys included in the image', () => {
-    const data = parse(text('user-data')) as { ssh_keys: unknown; ssh_deletekeys: boolean };
+    const data = parse(text('user-data'));
     expect(data.ssh_keys).toEqual({ ed25519_private: seed.hostKey.privateKey, ed25519_public: 'ssh-ed25519 AAAAHOST' });
     expect(data.ssh_deletekeys).toBe(true);
   });
@@ -89,11 +86,11 @@ describe('cloudInitFiles', () => {
   });
 
   it('wraps custom user data without changing the generated configuration', () => {
-    const alone = parse(text('user-data')) as object;
+    const alone = parse(text('user-data'));
     const mail = text('user-data', { ...seed, userData: Buffer.from('#!/bin/sh\nexit 1\n') });
     const [, first = '', ...ours] = mail.split(/^--paddock-1(?:--)?\n/mu);
     expect(Buffer.from(first.split('\n\n')[1] ?? '', 'base64').toString()).toBe('#!/bin/sh\nexit 1\n');
-    const documents = ours.filter((part) => part !== '').map((part) => parse(part.slice(part.indexOf('#'))) as object);
+    const documents = ours.filter((part) => part !== '').map((part) => parse(part.slice(part.indexOf('#'))));
     expect(documents).toHaveLength(2);
     expect({ ...documents[0], ...documents[1] }).toEqual(alone);
     expect(Object.keys(documents[1] ?? {})).toEqual([

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseCopyRequest } from '../../../../src/core/guest/copy.ts';
 import { scpArgv } from '../../../../src/core/guest/ssh.ts';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
 
 describe('readCopyRequest', () => {
   it.each([
@@ -24,19 +23,19 @@ describe('readCopyRequest', () => {
   ])('refuses %j', (words, problem) => {
     expect(parseCopyRequest(words)).toMatchObject({
       ok: false,
-      failures: [{ reason: 'usage_error', problem: expect.stringContaining(problem) as string }],
+      failures: [{ reason: 'usage_error', problem: expect.stringContaining(problem) }],
     });
   });
 });
 
 describe('scpArgv', () => {
-  const connection = { uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid, user: 'dba', port: 2222 };
+  const connection = { uuid: '0b9c1c7e-1111-4222-8333-444455556666', user: 'dba', port: 2222 };
   const files = { loginKey: 'login', knownHosts: 'known_hosts' };
   const plain = { recursive: false, preserve: false, progress: false };
-  const operands = (argv: readonly string[]) => argv.slice(argv.indexOf('--') + 1);
+  const operands = (argv) => argv.slice(argv.indexOf('--') + 1);
 
   it('pins the host key and selects SFTP explicitly', () => {
-    const copy = { ...plain, direction: 'to_node', sources: ['/a'], destination: '/b' } as const;
+    const copy = { ...plain, direction: 'to_node', sources: ['/a'], destination: '/b' };
     const line = scpArgv(connection, files, copy).join(' ');
     expect(line).toMatch(/^-s -F none -o IdentityFile=login /);
     expect(line).toContain('-o HostKeyAlias=0b9c1c7e-1111-4222-8333-444455556666 ');
@@ -47,7 +46,7 @@ describe('scpArgv', () => {
   });
 
   it('escapes special characters in guest paths', () => {
-    const from = { ...plain, direction: 'from_node', destination: '/h' } as const;
+    const from = { ...plain, direction: 'from_node', destination: '/h' };
     const sources = ['a*b?c[d]e\\f', '~', '~/x', '~root', '', '-x', 'a b'];
     expect(operands(scpArgv(connection, files, { ...from, sources }))).toEqual([
       '127.0.0.1:a\\*b\\?c\\[d\\]e\\\\f',
@@ -59,7 +58,7 @@ describe('scpArgv', () => {
       '127.0.0.1:a b',
       '/h',
     ]);
-    const to = { ...plain, direction: 'to_node', sources: ['/st*r'], destination: 'st*r' } as const;
+    const to = { ...plain, direction: 'to_node', sources: ['/st*r'], destination: 'st*r' };
     expect(operands(scpArgv(connection, files, to))).toEqual(['/st*r', '127.0.0.1:st*r']);
   });
 });

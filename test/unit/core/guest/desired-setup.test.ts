@@ -1,25 +1,17 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import {
-  appliedLab,
-  desiredSetup,
-  guestSpecHash,
-  type SetupContext,
-  type LabView,
-} from '../../../../src/core/guest/setup.ts';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
+import { appliedLab, desiredSetup, guestSpecHash } from '../../../../src/core/guest/setup.ts';
 import { updateNode } from '../../../../src/core/state/nodes.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 const key = testUuid(7000);
 
 /** Three nodes with host keys and a control node with a control key. */
-function lab(): LabState {
+function lab() {
   const state = modelDocument(3);
   const held = { ...state, lab: { ...state.lab, controlKey: key } };
-  return Object.values(held.nodes).reduce<LabState>(
+  return Object.values(held.nodes).reduce(
     (each, { name }) =>
       updateNode(name, (record) => ({
         ...record,
@@ -29,23 +21,23 @@ function lab(): LabState {
   );
 }
 
-function facts(state: LabState, changes: Partial<LabView> = {}): SetupContext {
+function facts(state, changes = {}) {
   return { state, lab: { ...appliedLab(state), ...changes }, sha256 };
 }
 
-const node = (state: LabState, name: string) => state.nodes[name];
+const node = (state, name) => state.nodes[name];
 
-function linesOf(name: string, given: SetupContext): ReturnType<typeof desiredSetup>['stages'] {
+function linesOf(name, given) {
   return desiredSetup(node(given.state, name), given).stages;
 }
 
 describe('desired guest setup', () => {
   it('repeats the address stage of release 0.4 only for a node that has NIC files', () => {
-    const hasReleasedDigest = (state: LabState) => {
+    const hasReleasedDigest = (state) => {
       const { lines, digest } = linesOf('node-1', facts(state)).address;
       return digest === sha256(lines.join('\n')).slice(0, 16);
     };
-    const rename = updateNode('node-1' as NodeName, (record) => ({
+    const rename = updateNode('node-1', (record) => ({
       ...record,
       spec: { ...record.spec, interface: 'eth1' },
     }));
@@ -84,7 +76,7 @@ describe('desired guest setup', () => {
   it('changes only for the control node when a peer host key changes', () => {
     const before = facts(lab());
     const after = facts(
-      updateNode('node-1' as NodeName & string, (record) => ({
+      updateNode('node-1', (record) => ({
         ...record,
         hostKey: { ...record.hostKey, outputs: { publicKey: 'new' } },
       }))(before.state),
@@ -94,7 +86,7 @@ describe('desired guest setup', () => {
   });
 
   it('requests a new key while the control role is moving', () => {
-    const given = facts(lab(), { control: 'node-1' as NodeName & string });
+    const given = facts(lab(), { control: 'node-1' });
     expect(linesOf('meta', given).control.lines).toEqual(['accept to-be-made']);
     expect(linesOf('node-1', given).control.lines[0]).toBe('private to-be-made');
   });
@@ -102,9 +94,7 @@ describe('desired guest setup', () => {
   it('lets the only node log in to itself, and omits the names of nodes being destroyed', () => {
     const one = facts(lab(), { specs: { meta: facts(lab()).lab.specs['meta'] } });
     expect(linesOf('meta', one).control.lines).toEqual([`private ${key}`, expect.stringMatching(/^self meta,/u)]);
-    const destroying = updateNode('node-1' as NodeName & string, (record) => ({ ...record, phase: 'destroying' }))(
-      lab(),
-    );
+    const destroying = updateNode('node-1', (record) => ({ ...record, phase: 'destroying' }))(lab());
     expect(linesOf('meta', facts(destroying)).names.lines).toEqual([
       'host 10.10.10.10 meta',
       'host 10.10.10.12 node-2',
@@ -120,7 +110,7 @@ describe('desired guest setup', () => {
 describe('guest setup hash', () => {
   const given = facts(lab());
   const meta = node(given.state, 'meta');
-  const hash = (changes: object, envelope = given.lab.envelope): string =>
+  const hash = (changes, envelope = given.lab.envelope) =>
     guestSpecHash({ envelope, node: { ...meta.spec, ...changes } }, sha256);
 
   it.each([

@@ -14,8 +14,7 @@ const missing = ['mdir', 'mtype', 'file', 'fsck.fat'].filter(
 describe('seed volume compatibility with external tools', needs(missing.join(', '), missing.length === 0), () => {
   const folder = mkdtempSync(join(tmpdir(), 'paddock-seed-'));
   const image = join(folder, 'seed.img');
-  const run = (program: string, ...argv: readonly string[]): string =>
-    execFileSync(program, argv, { encoding: 'utf8', env: { PATH: path } });
+  const run = (program, ...argv) => execFileSync(program, argv, { encoding: 'utf8', env: { PATH: path } });
   const big = `#cloud-config\n${'# line\n'.repeat(4000)}`;
 
   beforeAll(() => {

@@ -2,10 +2,9 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { buildFat12Volume } from '../../../../src/core/guest/fat12.ts';
-import type { SeedFile } from '../../../../src/core/guest/cloud-init.ts';
 import { readFat12 } from './read-fat12.ts';
 
-const three: readonly SeedFile[] = [
+const three = [
   { name: 'meta-data', bytes: new TextEncoder().encode('instance-id: "x"\n') },
   { name: 'user-data', bytes: new TextEncoder().encode(`#cloud-config\n${'k: "v"\n'.repeat(300)}`) },
   { name: 'network-config', bytes: new TextEncoder().encode('version: 2\n') },
@@ -72,6 +71,6 @@ describe('fat12Volume', () => {
   });
 });
 
-function volumeId(volume: Uint8Array): number {
+function volumeId(volume) {
   return new DataView(volume.buffer).getUint32(39, true);
 }

@@ -11,19 +11,16 @@ describe('SSH Include lines', () => {
     );
   });
 
-  it.each(['nothing', 'file', 'folder'] as const)(
-    'are removed without changing other bytes after creating %s',
-    (created) => {
-      fc.assert(
-        fc.property(fc.array(fc.constantFrom('\r\n', '\n', '\r', 'Host *', ' ', '\u00ff', '\0', '# x')), (words) => {
-          const text = words.join('');
-          const changed = withInclude(text, fragment, created);
-          expect(hasInclude(changed, fragment)).toBe(true);
-          expect(withoutInclude(changed, fragment)).toEqual({ text, created });
-        }),
-      );
-    },
-  );
+  it.each(['nothing', 'file', 'folder'])('are removed without changing other bytes after creating %s', (created) => {
+    fc.assert(
+      fc.property(fc.array(fc.constantFrom('\r\n', '\n', '\r', 'Host *', ' ', '\u00ff', '\0', '# x')), (words) => {
+        const text = words.join('');
+        const changed = withInclude(text, fragment, created);
+        expect(hasInclude(changed, fragment)).toBe(true);
+        expect(withoutInclude(changed, fragment)).toEqual({ text, created });
+      }),
+    );
+  });
 
   it('are removed after the user has moved them', () => {
     const [remark = '', line = ''] = withInclude('', fragment, 'file').split('\n');

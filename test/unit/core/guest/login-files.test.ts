@@ -3,7 +3,7 @@ import { splitListings } from '../../../../src/core/guest/login-files.ts';
 
 const marker = 'paddock: login files\n';
 const before = '7 -rw- 80 10:00 .ssh/authorized_keys\n8 -rw- 40 10:00 /etc/group\n';
-const session = (after: string) => `output\n${marker}${before}${marker}${after}`;
+const session = (after) => `output\n${marker}${before}${marker}${after}`;
 
 test('a login survives the installation of keys', () => {
   const after =

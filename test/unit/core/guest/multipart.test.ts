@@ -4,12 +4,12 @@ import { multipartUserData, userDataOfSeed } from '../../../../src/core/guest/cl
 
 const own = { defaults: '#cloud-config\nusers: []\n', overrides: '#cloud-config\nhostname: "a"\n' };
 
-function written(file: string): string {
+function written(file) {
   return Buffer.from(multipartUserData(Buffer.from(file, 'latin1'), own)).toString('latin1');
 }
 
 /** Splits a MIME message at the boundary into (headers, body) parts. */
-function parts(mail: string, boundary: string): readonly (readonly [string, string])[] {
+function parts(mail, boundary) {
   const pieces = mail.split(`--${boundary}\n`).slice(1);
   return pieces.map((piece) => {
     const [headers = '', ...body] = piece.split('\n\n');

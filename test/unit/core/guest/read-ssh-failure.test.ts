@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { verifyGuestIdentity } from '../../../../src/core/guest/results.ts';
 import { renderKnownHosts, classifySshFailure } from '../../../../src/core/guest/ssh.ts';
-import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 
-const uuid = '0b9c1c7e-1111-4222-8333-444455556666' as Uuid;
-const other = '1b9c1c7e-1111-4222-8333-444455556666' as Uuid;
+const uuid = '0b9c1c7e-1111-4222-8333-444455556666';
+const other = '1b9c1c7e-1111-4222-8333-444455556666';
 
 describe('readSshFailure', () => {
   it.each([
@@ -22,7 +21,7 @@ describe('readSshFailure', () => {
     const failed = 'Host key verification failed.\r\n';
     expect(classifySshFailure(unknown + failed)).toMatchObject({
       kind: 'identity',
-      detail: expect.stringContaining('missing from keys/known_hosts') as string,
+      detail: expect.stringContaining('missing from keys/known_hosts'),
     });
     expect(classifySshFailure(failed).detail).toContain('unexpected host key');
   });
@@ -35,14 +34,14 @@ describe('readSshFailure', () => {
 
 describe('judgeGuest', () => {
   it('accepts the expected id regardless of case and line ending', () => {
-    expect(verifyGuestIdentity({ name: 'n' as NodeName, uuid }, `${uuid.toUpperCase()}\n`)).toEqual({
+    expect(verifyGuestIdentity({ name: 'n', uuid }, `${uuid.toUpperCase()}\n`)).toEqual({
       ok: true,
       value: { instanceId: uuid },
     });
   });
 
   it('rejects a different guest and names it', () => {
-    const judged = verifyGuestIdentity({ name: 'n' as NodeName, uuid }, other);
+    const judged = verifyGuestIdentity({ name: 'n', uuid }, other);
     expect(judged).toEqual({
       ok: false,
       failures: [

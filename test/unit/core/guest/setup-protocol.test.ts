@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { clockOffsetSeconds, parseMarker, parseSetupResult } from '../../../../src/core/guest/results.ts';
 import {
-  type DesiredSetup,
   isSetupComplete,
   hasEditedFiles,
   renderSetupInput,
@@ -9,22 +8,19 @@ import {
 } from '../../../../src/core/guest/setup.ts';
 import { filesChecksumCommand, parseGuestCheck } from '../../../../src/core/guest/check.ts';
 import { guestStages } from '../../../../src/core/state/model.ts';
-import type { SpecHash } from '../../../../src/core/base/primitives.ts';
 import { testUuid } from '../../../fakes/model-document.ts';
 
-const lines: { readonly [stage: string]: readonly string[] } = {
+const lines = {
   hostname: ['hostname meta'],
   names: ['host 10.10.10.10 meta'],
   control: ['private key', 'peer node-1,10.10.10.11 ssh-ed25519 AAAA', 'self meta ssh-ed25519 BBBB'],
   shares: ['share paddock-share-0 ro /a b'],
   disks: ['disk data auto /data', 'disk pg xfs /pg'],
 };
-const desired: DesiredSetup = {
+const desired = {
   uuid: testUuid(1),
-  specHash: 'a'.repeat(64) as SpecHash & string,
-  stages: Object.fromEntries(
-    guestStages.map((stage) => [stage, { digest: `d-${stage}`, lines: lines[stage] ?? [] }]),
-  ) as DesiredSetup['stages'],
+  specHash: 'a'.repeat(64),
+  stages: Object.fromEntries(guestStages.map((stage) => [stage, { digest: `d-${stage}`, lines: lines[stage] ?? [] }])),
 };
 
 const whole = [
@@ -58,9 +54,9 @@ describe('guest setup marker', () => {
   });
 
   it.each([
-    ['limited', (line: string) => line.replace('d-control ok', 'd-control limited'), ['control']],
-    ['of another digest', (line: string) => line.replace('d-names', 'd-other'), ['names']],
-    ['not named', (line: string) => line.replace('stage disks', 'stage else'), ['disks']],
+    ['limited', (line) => line.replace('d-control ok', 'd-control limited'), ['control']],
+    ['of another digest', (line) => line.replace('d-names', 'd-other'), ['names']],
+    ['not named', (line) => line.replace('stage disks', 'stage else'), ['disks']],
   ])('does not confirm a stage that is %s', (_what, edit, unfinished) => {
     expect(unfinishedStages(desired, { ...seen, marker: parseMarker(whole.map(edit)) })).toEqual(unfinished);
   });

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { forLoginShell } from '../../../../src/core/guest/login-shell.ts';
 import { sshArgv } from '../../../../src/core/guest/ssh.ts';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
 
-const connection = { uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid, user: 'dba', port: 2222 };
+const connection = { uuid: '0b9c1c7e-1111-4222-8333-444455556666', user: 'dba', port: 2222 };
 const files = { loginKey: 'login', knownHosts: 'known_hosts' };
 
 describe('sshArgv', () => {

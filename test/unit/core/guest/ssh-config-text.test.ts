@@ -1,14 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { renderSshConfig } from '../../../../src/core/guest/ssh.ts';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
 
 const host = {
   names: ['meta', 'pg.lab', '10.10.10.10'],
-  uuid: '0b9c1c7e-1111-4222-8333-444455556666' as Uuid,
+  uuid: '0b9c1c7e-1111-4222-8333-444455556666',
   user: 'dba',
   port: 2222,
 };
-const filesOf = (home: string) => ({ home, loginKey: `${home}/keys/login`, knownHosts: `${home}/keys/known_hosts` });
+const filesOf = (home) => ({ home, loginKey: `${home}/keys/login`, knownHosts: `${home}/keys/known_hosts` });
 
 describe('sshConfigText', () => {
   it('pins each host with the same options that Paddock passes to ssh', () => {

@@ -1,15 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import {
-  cachePaths,
-  serializeImageRecord,
-  parseImageRecord,
-  type StoredImage,
-} from '../../../../src/core/image/records.ts';
+import { cachePaths, serializeImageRecord, parseImageRecord } from '../../../../src/core/image/records.ts';
 import { checkImport, detectUnsupportedFormat } from '../../../../src/core/image/facts.ts';
 import { imageJson, imageListText } from '../../../../src/ui/images.ts';
 
 const digest = `sha256:${'ab'.repeat(32)}`;
-const image: StoredImage = {
+const image = {
   alias: 'local-mini',
   arch: 'amd64',
   file: '/cache/x.qcow2',
@@ -31,7 +26,7 @@ const facts = {
   corrupt: false,
   externalDataFile: null,
   snapshots: [],
-} as const;
+};
 
 describe('image records', () => {
   it('round-trip through serialization', () => {
@@ -109,6 +104,6 @@ describe('image list', () => {
   });
 
   it('gives scripts exactly the expected fields', () => {
-    expect(imageJson({ ...image, extra: 1 } as StoredImage)).toEqual(shown);
+    expect(imageJson({ ...image, extra: 1 })).toEqual(shown);
   });
 });

@@ -1,26 +1,18 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import type { Failure } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { diagnosticsOf, oneHost, readText } from './resolve-text.ts';
-
-interface Case {
-  readonly title: string;
-  readonly text: string;
-  readonly expected: readonly string[];
-}
 
 const folder = new URL('bad/', import.meta.url);
 
 const files = readdirSync(folder).filter((name) => name.endsWith('.txt'));
 
 /** Parses the cases in one file. See bad/README.md for the format. */
-function casesOf(file: string): readonly Case[] {
+function casesOf(file) {
   const blocks = readFileSync(new URL(file, folder), 'utf8').split('\n\n## ');
   return blocks.map((block) => {
     const [title = '', ...lines] = block.replace(/^## /, '').trimEnd().split('\n');
-    const marked = (mark: string): readonly string[] =>
-      lines.filter((line) => line.startsWith(mark)).map((line) => line.slice(2));
+    const marked = (mark) => lines.filter((line) => line.startsWith(mark)).map((line) => line.slice(2));
     const variables = marked('+');
     return {
       title,
@@ -30,7 +22,7 @@ function casesOf(file: string): readonly Case[] {
   });
 }
 
-function shown(failure: Failure): string {
+function shown(failure) {
   return `${failure.reason} ${describeFailure(failure).message}`;
 }
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { wayOutWarnings } from '../../../../src/core/network/internet.ts';
 import { diagnosticsOf, oneHost, resolved } from './resolve-text.ts';
 
-const withProxy = (proxy: string) => `all:
+const withProxy = (proxy) => `all:
   vars: { vm_internet: false }
   hosts:
     10.10.10.10: { nodename: meta, vm_proxy: "${proxy}" }

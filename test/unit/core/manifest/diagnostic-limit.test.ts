@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { diagnosticsOf, messages, oneHost } from './resolve-text.ts';
 
 const cases = [
-  { name: 'unknown variables', line: (n: number) => `vm_x${n}: 1`, reason: 'unknown_variable' },
+  { name: 'unknown variables', line: (n) => `vm_x${n}: 1`, reason: 'unknown_variable' },
   { name: 'duplicate keys', line: () => 'vm_cpu: 2', reason: 'duplicate_key' },
 ];
 

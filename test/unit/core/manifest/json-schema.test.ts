@@ -28,7 +28,7 @@ test('the schema and the reader know the same variables', () => {
   expect(Object.keys(vars.properties).toSorted()).toEqual([...variableNames, 'ansible_host'].toSorted());
 });
 
-function accepts(text: string): boolean {
+function accepts(text) {
   return manifestSchema.safeParse(parse(text, { merge: true, logLevel: 'silent' })).success;
 }
 

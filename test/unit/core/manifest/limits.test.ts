@@ -3,7 +3,7 @@ import { diagnosticsOf, resolved } from './resolve-text.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
 /** An inventory of hosts 10.10.10.9 and up, each with the same lines. */
-function inventory(count: number, ...lines: readonly string[]): string {
+function inventory(count, ...lines) {
   const hosts = Array.from({ length: count }, (_, index) =>
     [`    10.10.10.${index + 9}:`, ...lines.map((line) => `      ${line}`)].join('\n'),
   );

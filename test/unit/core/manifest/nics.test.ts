@@ -5,8 +5,8 @@ import { addedNics } from '../../../../src/core/spec/devices.ts';
 import { loginUid } from '../../../../src/core/spec/spec.ts';
 import { diagnosticsOf, oneHost, resolved } from './resolve-text.ts';
 
-const specOf = (...lines: string[]) => resolved(oneHost(...lines)).nodes[0].spec;
-const problems = (text: string) => diagnosticsOf(text).map(({ reason, at }) => `${reason} ${at.line}`);
+const specOf = (...lines) => resolved(oneHost(...lines)).nodes[0].spec;
+const problems = (text) => diagnosticsOf(text).map(({ reason, at }) => `${reason} ${at.line}`);
 
 test.each([
   ['dmz', {}],
@@ -49,12 +49,12 @@ test.each(['eth0', 'enp0s1'])('accepts %s, which an image may give to the manage
 });
 
 test('accepts 16 NICs and refuses 17', () => {
-  const nics = (count: number) => `vm_nics: [${Array.from({ length: count }, (_, index) => `n${index}`).join()}]`;
+  const nics = (count) => `vm_nics: [${Array.from({ length: count }, (_, index) => `n${index}`).join()}]`;
   expect(specOf(nics(16)).nics).toHaveLength(16);
   expect(problems(oneHost(nics(17)))).toEqual(['bad_nic 4']);
 });
 
-const twoHosts = (first: string, second: string) =>
+const twoHosts = (first, second) =>
   oneHost(`vm_nics: [{ network: a, ${first} }]`) +
   [
     '    10.10.10.11:',
@@ -104,8 +104,8 @@ test("an alias may be the node's own full name, but not that of another node", (
 });
 
 test('derived MAC addresses are unique, and follow their network when a NIC is inserted', () => {
-  const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
-  const macs = (address: string, networks: string[]) => {
+  const sha256 = (text) => createHash('sha256').update(text).digest('hex');
+  const macs = (address, networks) => {
     const spec = { address, nics: networks.map((network) => ({ network, addresses: [] })) };
     return addedNics({ spec }, { labId: 'lab', sha256 }).map(({ mac }) => mac);
   };

@@ -16,7 +16,7 @@ const manifest = `all:
 `;
 const nodesOf = ({ nodes }) => nodes.map(({ hostKey, spec, isStandIn }) => ({ hostKey, spec, isStandIn }));
 
-function withFile(file: string, text: string) {
+function withFile(file, text) {
   const [directory, owner] = file.split('/');
   const parsed = parseManifest(manifest, 'paddock.yml').value;
   return resolveManifest(withVarsFiles(parsed, [{ directory, owner, file, text }]).value).value;

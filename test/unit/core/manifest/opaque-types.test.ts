@@ -55,7 +55,7 @@ test.each(typed)('%s as hosts, a host, a key or a merged mapping is parsed or di
 });
 
 test('an alias of an address is a valid host key, and diagnostics point at the alias', () => {
-  const text = (address: string) =>
+  const text = (address) =>
     `x-a: &q ${address}\nall: { hosts: { 10.10.10.10: { nodename: a }, *q : { nodename: b } } }`;
   expect(resolved(text('10.10.10.11')).nodes.map(({ spec }) => spec.address)).toEqual(['10.10.10.10', '10.10.10.11']);
   expect(resolved(text('10.10.10.10')).notices).toMatchObject([

@@ -4,7 +4,6 @@ import { normalize } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { presetManifest, presetNames } from '../../../../src/core/manifest/presets.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
-import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
 import { resolved } from './resolve-text.ts';
 
@@ -19,9 +18,9 @@ const texts = [
   ...presetNames.map((name) => ({ name: `init ${name}`, text: presetManifest(name) })),
 ];
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 
-function hashes({ envelope, nodes }: ResolvedLab): readonly string[] {
+function hashes({ envelope, nodes }) {
   return nodes.map(({ spec }) => hashSpec({ envelope, node: { ...spec, control: false } }, sha256));
 }
 
@@ -51,7 +50,7 @@ test('the quickstart matches the demo lab', () => {
   expect(adminAddress).toBe('10.10.10.10');
 });
 
-function withoutPositions(desired: ResolvedLab): unknown {
+function withoutPositions(desired) {
   const steps = desired.steps?.map(({ action, ...step }) => ({
     ...step,
     at: null,

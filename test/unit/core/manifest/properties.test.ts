@@ -5,10 +5,10 @@ import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
 import { resolved } from './resolve-text.ts';
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 
 /** Hash by node name. */
-function hashesOf(text: string): ReadonlyMap<string, string> {
+function hashesOf(text) {
   const { envelope, nodes } = resolved(text);
   return new Map(
     nodes.map(({ spec }) => [spec.name, hashSpec({ envelope, node: { ...spec, control: false } }, sha256)]),
@@ -41,11 +41,11 @@ const hosts = fc
   })
   .map((list) => list.map((host) => ({ ...host, line: hostLine(host.octet, host.vars) })));
 
-function hostLine(octet: number, entries: readonly string[]): string {
+function hostLine(octet, entries) {
   return `    10.10.10.${octet}: { ${entries.join(', ')} }`;
 }
 
-function manifest(lines: readonly string[]): string {
+function manifest(lines) {
   return ['all:', '  hosts:', ...lines, ''].join('\n');
 }
 
@@ -66,7 +66,7 @@ test('host and variable order does not affect hashes', () => {
   );
 });
 
-function sorted(hashes: ReadonlyMap<string, string>): readonly (readonly [string, string])[] {
+function sorted(hashes) {
   return [...hashes].toSorted(([left], [right]) => (left < right ? -1 : 1));
 }
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { type ResolvedNode, withUserData } from '../../../../src/core/manifest/model.ts';
+import { withUserData } from '../../../../src/core/manifest/model.ts';
 import { oneHost, resolved } from './resolve-text.ts';
 
 const GiB = 2 ** 30;
 
-function only(text: string): ResolvedNode {
+function only(text) {
   const [node, ...others] = resolved(text).nodes;
   if (node === undefined || others.length > 0) throw new Error('expected exactly one node');
   return node;
@@ -104,7 +104,7 @@ all:
 `;
 
   test('deeper groups win, hosts override groups, and equal values do not conflict', () => {
-    const byName = new Map(resolved(layered).nodes.map((node) => [node.spec.name as string, node]));
+    const byName = new Map(resolved(layered).nodes.map((node) => [node.spec.name, node]));
     expect([...byName.keys()]).toEqual(['node-10', 'node-11', 'node-12']);
     expect(byName.get('node-10')?.spec).toMatchObject({ cpus: 3, memoryBytes: 2 * GiB, image: 'd12:stable' });
     expect(byName.get('node-11')?.spec).toMatchObject({ cpus: 5, disks: [{ path: '/own' }] });

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { diagnosticsOf, resolved } from './resolve-text.ts';
 
-const manifest = (value: string, peer = '', vars = '') => `all:
+const manifest = (value, peer = '', vars = '') => `all:
   vars: { ${vars} }
   hosts:
     10.10.10.10:
       vm_server_addresses: ${value}
     10.10.10.11: { ${peer} }
 `;
-const reasons = (text: string) => diagnosticsOf(text).map(({ reason }) => reason);
+const reasons = (text) => diagnosticsOf(text).map(({ reason }) => reason);
 
 test.each([
   ['203.0.113.11', ['203.0.113.11/32']],

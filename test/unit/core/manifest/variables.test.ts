@@ -5,7 +5,7 @@ import { valueSchemas } from '../../../../src/core/manifest/value-schemas.ts';
 import { documentedVariables, specVariables, writeValue } from '../../../../src/core/manifest/variables.ts';
 import { readText } from './resolve-text.ts';
 
-function resolve(vars: string) {
+function resolve(vars) {
   return readText(`all: { hosts: { 10.10.10.10: { ${vars} } } }`).value;
 }
 

@@ -7,7 +7,7 @@ import { storedStateSchema, toStored } from '../../../../src/core/state/stored-f
 import { modelDocument } from '../../../fakes/model-document.ts';
 
 const migrateState = (fields) => migrate(stateFormat, fields);
-const current: { readonly [key: string]: unknown } = { ...toStored(modelDocument(2)), version: 1 };
+const current = { ...toStored(modelDocument(2)), version: 1 };
 
 it('does not migrate state with a current, newer or missing schema', () => {
   for (const schema of [stateFormat.current, stateFormat.current + 1, 0, -1, 1.5, '1', null, undefined]) {

@@ -2,23 +2,22 @@ import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { formatCommand } from '../../../../src/ui/errors.ts';
-import { type Link, planInstall } from '../../../../src/core/network/bridge.ts';
+import { planInstall } from '../../../../src/core/network/bridge.ts';
 import { hostDeviceState, planHostDevice, planHostDeviceRemoval } from '../../../../src/core/network/host-link.ts';
 
 const subnet = '10.10.10.0/24';
 const owner = { uid: 1000, home: '/home/u/.paddock', mac: '02:00:00:00:00:01' };
-const tap: Link = {
+const tap = {
   ...{ name: 'pdh0a0a0a', kind: 'tun', mac: owner.mac, alias: `paddock:${owner.home}`, master: null },
   ...{ up: true, carrier: false, addresses: ['10.10.10.1/24'] },
 };
-const host = (...links: Link[]) => ({
+const host = (...links) => ({
   owner,
   links,
   routes: links.flatMap(({ name, addresses }) => addresses.map((destination) => ({ destination, device: name }))),
   canOpenTun: true,
 });
-const actions = (...links: Link[]) =>
-  planHostDevice(host(...links), subnet).value.map((argv) => argv.slice(1, 4).join(' '));
+const actions = (...links) => planHostDevice(host(...links), subnet).value.map((argv) => argv.slice(1, 4).join(' '));
 const creation = ['tuntap add pdh0a0a0a', 'link set pdh0a0a0a', 'address add 10.10.10.1/24'];
 
 test('a complete device needs no command', () => {

@@ -1,9 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { authorize } from '../../../../src/core/plan/authorize.ts';
-import type { Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
-import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
 import { planJson, planText } from '../../../../src/ui/plan.ts';
 import { isRelease } from '../../../setup/sampling.ts';
@@ -19,16 +16,14 @@ const edits = {
   disk: { disks: [dataDisk, { ...dataDisk, id: 'pg', path: '/pg' }] },
   share: { shares: [{ host: '/src', guest: '/src', readonly: true }] },
   image: { image: 'local-b' },
-} satisfies Record<string, Partial<NodeSpec>>;
-type Edit = keyof typeof edits;
+};
 
-const conditions = ['running', 'stopped', 'suspended', 'creating', 'destroying'] as const;
-type Condition = (typeof conditions)[number];
+const conditions = ['running', 'stopped', 'suspended', 'creating', 'destroying'];
 
-const specOf = (names: readonly Edit[]): Partial<NodeSpec> => Object.assign({}, ...names.map((name) => edits[name]));
-const labWith = (...names: Edit[]) => buildLab([buildNode('meta', 10, { spec: specOf(names) })]);
+const specOf = (names) => Object.assign({}, ...names.map((name) => edits[name]));
+const labWith = (...names) => buildLab([buildNode('meta', 10, { spec: specOf(names) })]);
 
-function inCondition(state: LabState, name: string, condition: Condition): LabState {
+function inCondition(state, name, condition) {
   if (condition === 'running') return state;
   if (condition === 'creating' || condition === 'destroying') return withRecord(state, name, { phase: condition });
   const vm = withOutputs(state.nodes[name].vm, { power: 'stopped' });
@@ -36,9 +31,9 @@ function inCondition(state: LabState, name: string, condition: Condition): LabSt
 }
 
 const view = { note: null, probed: null, commandOptions: { file: null, home: null }, color: false };
-const nextLines = (plan: Plan) => planText(plan, view).match(/(?<=^next: paddock ).*/gmu) ?? [];
+const nextLines = (plan) => planText(plan, view).match(/(?<=^next: paddock ).*/gmu) ?? [];
 
-test.each<[Condition, Edit[], string, string, string[]]>([
+test.each([
   ['running', [], 'unchanged', 'none', []],
   ['stopped', [], 'unchanged', 'start', ['up']],
   ['suspended', [], 'unchanged', 'start', ['up']],
@@ -65,7 +60,7 @@ test.each<[Condition, Edit[], string, string, string[]]>([
 });
 
 test('a reload has its own effects, and protection does not block it', () => {
-  const lab = (...names: Edit[]) => buildLab([buildNode('meta', 10, { protect: true, spec: specOf(names) })]);
+  const lab = (...names) => buildLab([buildNode('meta', 10, { protect: true, spec: specOf(names) })]);
   expect(planOf(lab('disk'), converged(lab())).nodes[0]).toMatchObject({
     outcome: 'unchanged',
     blockers: [],
@@ -78,19 +73,19 @@ const reasonOfAction = { reload: 'reload_required', resize: 'resize_required', r
 const needsOfAction = { reload: 'restart', resize: 'resize', recreate: 'recreate' };
 
 test('the reason, effects, obstacles and needs of a plan follow the action', () => {
-  const editNames = fc.subarray(Object.keys(edits) as Edit[], { maxLength: 3 });
-  const condition = fc.constantFrom<Condition>('running', 'stopped', 'suspended');
-  const actions = new Set<string>();
+  const editNames = fc.subarray(Object.keys(edits), { maxLength: 3 });
+  const condition = fc.constantFrom('running', 'stopped', 'suspended');
+  const actions = new Set();
   fc.assert(
     fc.property(editNames, editNames, condition, fc.boolean(), (before, after, power, protect) => {
-      const lab = (names: Edit[]) => buildLab([buildNode('meta', 10, { protect, spec: specOf(names) })]);
+      const lab = (names) => buildLab([buildNode('meta', 10, { protect, spec: specOf(names) })]);
       const plan = planOf(lab(after), inCondition(converged(lab(before)), 'meta', power));
       const { nodes, blocked } = planJson(plan, view);
       const [{ action, outcome, effects, actionEffects, obstacles, changes }] = nodes;
       actions.add(action);
       const erases = action === 'recreate';
       const reasons = blocked.map(({ reason }) => reason);
-      for (const command of ['up', 'reload', 'resize'] as const) {
+      for (const command of ['up', 'reload', 'resize']) {
         const granted = authorize({ command, plan });
         if (!granted.ok) reasons.push(...granted.failures.map(({ reason }) => reason));
       }
@@ -116,7 +111,7 @@ test('an update names its pending steps', () => {
   expect(planText(plan, view)).toContain('steps are pending: install\n');
 });
 
-test.each<Edit>(['nothing', 'cpus', 'disk', 'share', 'image'])(
+test.each(['nothing', 'cpus', 'disk', 'share', 'image'])(
   'with the edit %s, a plan warns before the commands that open a node, and no refusal suggests the reload',
   (edit) => {
     const plan = planOf(labWith(edit), converged(labWith('closed')));
@@ -126,11 +121,11 @@ test.each<Edit>(['nothing', 'cpus', 'disk', 'share', 'image'])(
 );
 
 const names = ['a', 'b', 'c'];
-const arbitraryEdits = fc.subarray<Edit>(['cpus', 'nic', 'closed', 'disk', 'share', 'image'], { maxLength: 2 });
+const arbitraryEdits = fc.subarray(['cpus', 'nic', 'closed', 'disk', 'share', 'image'], { maxLength: 2 });
 const arbitraryNode = fc.record({
-  before: fc.option(fc.subarray<Edit>(['closed']), { freq: 8 }),
+  before: fc.option(fc.subarray(['closed']), { freq: 8 }),
   after: fc.option(arbitraryEdits, { freq: 8 }),
-  condition: fc.constantFrom<Condition>('running', 'running', 'running', ...conditions),
+  condition: fc.constantFrom('running', 'running', 'running', ...conditions),
   protect: fc.constantFrom(false, false, false, true),
 });
 /** The index of the node that has each alias. */
@@ -143,7 +138,7 @@ const arbitraryEdit = fc
     admin: fc.nat(2),
   })
   .map(({ nodes, owners, admin }) => {
-    const nodesAt = (time: 'before' | 'after') =>
+    const nodesAt = (time) =>
       nodes.flatMap((node, index) => {
         const aliases = Object.keys(owners[time]).filter((alias) => owners[time][alias] === index);
         const spec = { ...specOf(node[time] ?? []), aliases };
@@ -180,7 +175,7 @@ test('the action, the next command and the grant agree', () => {
 
         const scope = args.filter((argument) => argument !== '--shares');
         const granted = authorize({
-          command: verb as PlannedCommand,
+          command: verb,
           plan: planOf(lab, state, { scope: scope.length === 0 ? null : scope }),
           shares: args.includes('--shares'),
         });

@@ -1,21 +1,19 @@
 import { describe, expect, test } from 'vitest';
-import { authorizeState, stateAuthorityTable, type StateCommand } from '../../../../src/core/plan/authorize-state.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
+import { authorizeState, stateAuthorityTable } from '../../../../src/core/plan/authorize-state.ts';
 import { converged, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const lab = buildLab([buildNode('meta', 10), buildNode('node-1', 11)]);
 const state = converged(lab);
-const plain = { scope: null, force: false, deletePersistent: false } as const;
+const plain = { scope: null, force: false, deletePersistent: false };
 
-type Life = NodeRecord['phase'];
-const onlyCommitted = (grant: string) => ({
+const onlyCommitted = (grant) => ({
   creating: '!not_created',
   committed: grant,
   destroying: '!destruction_unfinished',
   destroyed: '!not_created',
 });
 
-const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } = {
+const cells = {
   start: onlyCommitted('start'),
   stop: { creating: 'stop', committed: 'stop', destroying: 'stop', destroyed: 'nothing' },
   restart: onlyCommitted('restart'),
@@ -27,11 +25,11 @@ const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } 
 
 describe('state-based commands', () => {
   const rows = Object.entries(cells).flatMap(([command, lives]) =>
-    Object.entries(lives).map(([phase, cell]) => ({ command: command as StateCommand, phase: phase as Life, cell })),
+    Object.entries(lives).map(([phase, cell]) => ({ command: command, phase: phase, cell })),
   );
 
   test('the table covers every command and phase', () => {
-    const keysOf = (table: object) => Object.entries(table).map(([command, row]) => [command, Object.keys(row)]);
+    const keysOf = (table) => Object.entries(table).map(([command, row]) => [command, Object.keys(row)]);
     expect(keysOf(cells)).toEqual(keysOf(stateAuthorityTable));
   });
 

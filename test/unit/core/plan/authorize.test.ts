@@ -1,8 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { authorize } from '../../../../src/core/plan/authorize.ts';
-import type { Outcome, Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { converged, planOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const meta = buildNode('meta', 10);
@@ -12,8 +10,8 @@ const state = converged(lab);
 const gib = 2 ** 30;
 
 /** Builds a plan that gives node-1 the outcome. With `scope`, only node-1 is selected. */
-function planWith(outcome: Outcome, scope: readonly string[] | null): Plan {
-  const edits: { readonly [O in Outcome]: () => Plan } = {
+function planWith(outcome, scope) {
+  const edits = {
     create: () => planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }), { scope }),
     unchanged: () => planOf(lab, state, { scope }),
     resize: () => planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), state, { scope }),
@@ -76,13 +74,13 @@ describe('every cell of the authority table', () => {
     .flatMap(([row, outcomes]) => Object.entries(outcomes).map(([outcome, cell]) => ({ row, outcome, cell })));
 
   test.each(rows)('$row, $outcome: $cell', ({ row, outcome, cell }) => {
-    const [command, extent] = row.split(' ') as [PlannedCommand, 'whole' | 'nodes'];
+    const [command, extent] = row.split(' ');
     const plan = planWith(outcome, extent === 'whole' ? null : ['node-1']);
     const authorized = authorize({ command, plan });
     if (cell.startsWith('!')) {
       expect(authorized.ok).toBe(false);
       const refusal = authorized.ok ? undefined : authorized.failures.find(({ reason }) => reason === cell.slice(1));
-      expect(refusal).toMatchObject({ nodes: expect.arrayContaining(['node-1']) as unknown });
+      expect(refusal).toMatchObject({ nodes: expect.arrayContaining(['node-1']) });
       return;
     }
     const own = authorized.ok ? authorized.value.filter(({ node }) => node === 'node-1') : authorized;
@@ -155,11 +153,11 @@ describe('refusals', () => {
 });
 
 describe('incomplete instances', () => {
-  const commands = ['up', 'reload', 'resize', 'recreate'] as const;
+  const commands = ['up', 'reload', 'resize', 'recreate'];
   const changed = buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]);
 
   test.each(commands)('%s leaves an interrupted destruction to destroy', (command) => {
-    const half: LabState = withRecord(state, 'node-1', { phase: 'destroying' });
+    const half = withRecord(state, 'node-1', { phase: 'destroying' });
     for (const desired of [lab, changed, buildLab([meta])]) {
       const refused = authorize({ command, plan: planOf(desired, half, { scope: ['node-1'] }) });
       expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'destruction_unfinished', nodes: ['node-1'] }] });

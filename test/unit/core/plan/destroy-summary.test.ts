@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest';
-import type { Instant } from '../../../../src/core/base/primitives.ts';
 import { authorizeState } from '../../../../src/core/plan/authorize-state.ts';
-import { type Destruction, planDestruction } from '../../../../src/core/plan/destroy.ts';
+import { planDestruction } from '../../../../src/core/plan/destroy.ts';
 import { destructionHash } from '../../../../src/core/plan/hash.ts';
 import { destructionLines } from '../../../../src/core/plan/describe.ts';
-import type { RetainedDisk, LabState } from '../../../../src/core/state/model.ts';
 import { converged, dataDisk, sha256, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const disks = [dataDisk, { ...dataDisk, id: 'pg', path: '/pg', persistent: true }];
 const node = buildNode('node-1', 11, { spec: { disks } });
 const state = converged(buildLab([node]));
 const peers = converged(buildLab([buildNode('meta', 10), node, buildNode('node-2', 12)]));
-const retained: RetainedDisk = {
+const retained = {
   diskUuid: uuidOf('kept'),
   node: buildNode('old', 20).spec.name,
   disk: 'pg',
@@ -19,22 +17,20 @@ const retained: RetainedDisk = {
   fs: 'auto',
   virtualSizeBytes: 2 ** 30,
   file: `disks/${uuidOf('kept')}.qcow2`,
-  retainedAt: '2026-01-01T00:00:00.000Z' as Instant,
+  retainedAt: '2026-01-01T00:00:00.000Z',
 };
 
-type Asked = Partial<{ scope: readonly string[] | null; deletePersistent: boolean }>;
-
-function destruction(command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): Destruction {
+function destruction(command, from, asked = {}) {
   const plain = { scope: null, force: false, deletePersistent: false };
   const grants = authorizeState({ command, state: from, ...plain, ...asked });
   if (!grants.ok) throw new Error(JSON.stringify(grants.failures));
   return planDestruction(from, grants.value);
 }
 
-function lines(command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): readonly string[] {
+function lines(command, from, asked = {}) {
   const what = destruction(command, from, asked);
   const files = [...what.nodes.flatMap((ended) => ended.disks), ...what.retained].map(({ file }) => file);
-  return destructionLines(what, Object.fromEntries(files.map((file) => [file, '2026-02-03T04:05:06.789Z' as Instant])));
+  return destructionLines(what, Object.fromEntries(files.map((file) => [file, '2026-02-03T04:05:06.789Z'])));
 }
 
 const written = 'last written 2026-02-03 04:05 UTC';
@@ -87,7 +83,7 @@ test('lists persistent disks to delete, including those of destroyed nodes', () 
 });
 
 test('omits deleted resources and shows no time for a missing file', () => {
-  const rootDisk = { ...state.nodes['node-1'].rootDisk, state: 'destroyed' as const };
+  const rootDisk = { ...state.nodes['node-1'].rootDisk, state: 'destroyed' };
   const half = withRecord(state, 'node-1', { phase: 'destroying', rootDisk });
   expect(destructionLines(destruction('destroy', half), {})).toEqual([
     'node node-1 (10.10.10.11)',
@@ -98,8 +94,7 @@ test('omits deleted resources and shows no time for a missing file', () => {
   ]);
 });
 
-const hash = (command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): string =>
-  destructionHash(destruction(command, from, asked), sha256);
+const hash = (command, from, asked = {}) => destructionHash(destruction(command, from, asked), sha256);
 
 test('the destruction hash covers only the deleted resources and their owners', () => {
   const one = { scope: ['node-1'] };

@@ -1,10 +1,8 @@
 import { expect, test } from 'vitest';
 import { authorizeRetainedDisk } from '../../../../src/core/plan/authorize-disk.ts';
 import { whenDeletable } from '../../../../src/core/plan/disks.ts';
-import type { RetainedDisk, LabState } from '../../../../src/core/state/model.ts';
 
-const kept = (diskUuid: string, path: string, retainedAt: string, node = 'meta') =>
-  ({ diskUuid, node, disk: path.slice(1), path, retainedAt }) as RetainedDisk;
+const kept = (diskUuid, path, retainedAt, node = 'meta') => ({ diskUuid, node, disk: path.slice(1), path, retainedAt });
 
 const last = kept('b', '/data', '2026-01-02T00:00:00.000Z');
 const retained = [
@@ -13,7 +11,7 @@ const retained = [
   kept('c', '/log', '2026-01-01T00:00:00.000Z'),
   kept('d', '/data', '2026-01-03T00:00:00.000Z', 'other'),
 ];
-const state = { nodes: {}, retained } as unknown as LabState;
+const state = { nodes: {}, retained };
 
 test.each([
   ['b', '/data', 'now'],

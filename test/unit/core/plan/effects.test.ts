@@ -1,11 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
-import type { DiskSpec, NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { converged, dataDisk, buildResource, planOf, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const gib = 2 ** 30;
-const pg: DiskSpec = { ...dataDisk, id: 'pg', path: '/pg', persistent: true };
+const pg = { ...dataDisk, id: 'pg', path: '/pg', persistent: true };
 const both = { disks: [dataDisk, pg] };
 const before = buildLab([buildNode('node-1', 11, { spec: both })]);
 const running = converged(before);
@@ -13,24 +10,24 @@ const stopped = withVm(running, { power: 'stopped' });
 const noDisks = { replaces: [], removes: [], keeps: [], setsAside: [], attaches: [], makes: [] };
 const none = { starts: false, restarts: false, ...noDisks, introducedTo: null };
 
-function withVm(state: LabState, outputs: { readonly [name: string]: string | number }): LabState {
+function withVm(state, outputs) {
   return withRecord(state, 'node-1', { vm: { ...state.nodes['node-1'].vm, outputs } });
 }
 
-function kept({ id, path, fs, sizeBytes }: DiskSpec): LabState['retained'][number] {
+function kept({ id, path, fs, sizeBytes }) {
   return {
     diskUuid: uuidOf(`kept ${id}`),
-    node: 'node-1' as NodeName,
+    node: 'node-1',
     disk: id,
     path,
     fs,
     virtualSizeBytes: sizeBytes,
     file: 'disks/kept.qcow2',
-    retainedAt: '2026-01-02T03:04:05.678Z' as Instant,
+    retainedAt: '2026-01-02T03:04:05.678Z',
   };
 }
 
-function effectsOf(spec: Partial<NodeSpec>, state: LabState | null) {
+function effectsOf(spec, state) {
   return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.actionEffects;
 }
 
@@ -48,17 +45,17 @@ describe('effects', () => {
       buildNode('node-1', 11, { spec: { image: 'other' } }),
       buildNode('node-2', 12, { spec: { image: 'other' } }),
     ]);
-    const guest = { controlKey: null } as NodeRecord['guest'];
+    const guest = { controlKey: null };
     const state = converged(lab);
-    const held = { ...state.lab, controlKey: uuidOf('key') } as LabState['lab'];
+    const held = { ...state.lab, controlKey: uuidOf('key') };
     const ready = withRecord({ ...state, lab: held }, 'node-1', { guest });
-    const heard = (state: LabState, more = image) =>
+    const heard = (state, more = image) =>
       planOf(more, state).nodes.map(({ actionEffects }) => actionEffects.introducedTo);
     expect(heard(ready)).toEqual([null, 'node-1']);
     expect(heard(ready, lab)).toEqual([null, null]);
     expect(heard(withVm(ready, { power: 'stopped' }))).toEqual([null, null]);
     expect(heard(withRecord(ready, 'node-1', { guest: null }))).toEqual([null, null]);
-    const earlier = { controlKey: uuidOf('earlier key') } as NodeRecord['guest'];
+    const earlier = { controlKey: uuidOf('earlier key') };
     expect(heard(withRecord(ready, 'node-1', { guest: earlier }))).toEqual([null, null]);
     const more = buildLab([buildNode('node-1', 11), buildNode('node-2', 12), buildNode('node-3', 13)]);
     expect(heard(ready, more)).toEqual([null, null, 'node-1']);
@@ -89,7 +86,7 @@ describe('effects', () => {
   });
 
   test('recreate with a new path: retains the old disk and creates or reattaches another', () => {
-    const moved: DiskSpec = { ...pg, id: 'new', path: '/new' };
+    const moved = { ...pg, id: 'new', path: '/new' };
     const to = { image: 'local-b', disks: [dataDisk, moved] };
     const set = { ...none, restarts: true, replaces: ['root disk', 'disk /data'], setsAside: ['disk /pg'] };
     expect(effectsOf(to, running)).toEqual({ ...set, makes: ['disk /new'] });
@@ -130,7 +127,7 @@ describe('disk changes', () => {
       'recreate',
       { path: 'vm_disks[/data].size', from: '128GiB', to: '64GiB' },
     ],
-    [[{ ...dataDisk, fs: 'xfs' as const }, pg], 'recreate', { path: 'vm_disks[/data].fs', from: 'auto', to: 'xfs' }],
+    [[{ ...dataDisk, fs: 'xfs' }, pg], 'recreate', { path: 'vm_disks[/data].fs', from: 'auto', to: 'xfs' }],
     [
       [{ ...dataDisk, persistent: true }, pg],
       'unchanged',

@@ -3,8 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { lanedHash, laneDifference } from '../../../../src/core/plan/hash.ts';
 import { sha256 } from './model-lab.ts';
 
-const hashOf = (shared: unknown, named: { readonly [name: string]: unknown }): string =>
-  lanedHash({ shared, named: new Map(Object.entries(named)) }, sha256);
+const hashOf = (shared, named) => lanedHash({ shared, named: new Map(Object.entries(named)) }, sha256);
 
 describe('a hash with lanes', () => {
   const nodes = { meta: 1, 'node-1': 1, 'node-2': 1, 'node-3': 1 };

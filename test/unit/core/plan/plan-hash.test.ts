@@ -12,7 +12,7 @@ describe('the plan hash', () => {
   });
 
   test('ignores the file, host order, source positions and state version', () => {
-    const other = { kind: 'file', path: 'other.yml', sha256: sha256('with a comment') } as const;
+    const other = { kind: 'file', path: 'other.yml', sha256: sha256('with a comment') };
     const moved = { ...buildNode('node-1', 11), at: { file: 'other.yml', line: 99, column: 7 } };
     const turned = { ...lab, nodes: [moved, buildNode('meta', 10)] };
     expect(planOf(turned, { ...state, version: 99 }, { source: other }).planHash).toBe(hash);

@@ -7,7 +7,7 @@ const lab = buildLab([meta, node1]);
 const state = converged(lab);
 const gib = 2 ** 30;
 
-function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
+function outcomes(plan) {
   return Object.fromEntries(plan.nodes.map((node) => [node.name, node.outcome]));
 }
 
@@ -60,8 +60,8 @@ describe('the outcome of one edit against a running lab', () => {
       { envelope: { ...lab.envelope, subnet: '10.10.11.0/24' } },
       { path: 'subnet', from: '10.10.10.0/24', to: '10.10.11.0/24' },
     ],
-    [{ envelope: { ...lab.envelope, arch: 'arm64' as const } }, { path: 'vm_arch', from: 'native', to: 'arm64' }],
-    [{ runtime: { ...lab.runtime, accel: 'tcg' as const } }, { path: 'vm_accel', from: 'auto', to: 'tcg' }],
+    [{ envelope: { ...lab.envelope, arch: 'arm64' } }, { path: 'vm_arch', from: 'native', to: 'arm64' }],
+    [{ runtime: { ...lab.runtime, accel: 'tcg' } }, { path: 'vm_accel', from: 'auto', to: 'tcg' }],
   ])('detects envelope drift: %j', (change, drift) => {
     const plan = planOf(buildLab([meta, node1], change), state);
     expect(outcomes(plan)).toEqual({ meta: 'envelope-drift', 'node-1': 'envelope-drift' });

@@ -1,11 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
 import { authorize } from '../../../../src/core/plan/authorize.ts';
-import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
-import type { Plan } from '../../../../src/core/plan/model.ts';
-import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
+import { stepActions } from '../../../../src/core/plan/steps.ts';
 import { byTier } from '../../../setup/tiers.ts';
 import { arbitraryDocument, arbitraryLab } from './arbitrary-lab.ts';
 import { Interrupted, ModelHost } from './model-host.ts';
@@ -15,13 +11,13 @@ const labAndDocument = fc
   .tuple(arbitraryLab, arbitraryLab)
   .chain(([before, after]) => arbitraryDocument(before).map((state) => ({ after, state })));
 
-const commands = ['up', 'reload', 'resize', 'recreate'] as const;
+const commands = ['up', 'reload', 'resize', 'recreate'];
 /** Returns the step kinds of a grant for an existing node. The power state does not affect which kinds are allowed. */
-function stepsOf(grant: Authorized<Grant>, state: LabState): readonly string[] {
+function stepsOf(grant, state) {
   const record = state.nodes[String(grant.node)];
   if (record === undefined) return [];
   const vm = record.uuid < '8' ? 'running' : 'not_running';
-  return stepActions(grant as Authorized<StepGrant>, { record, vm, guest: 'not_asked' }).map(({ kind }) => kind);
+  return stepActions(grant, { record, vm, guest: 'not_asked' }).map(({ kind }) => kind);
 }
 
 const mildOutcomes = new Set(['unchanged', 'resize', 'recreate']);
@@ -32,7 +28,7 @@ describe('planning and authorization', () => {
   test('never grant anything for a node that is absent from the manifest', () => {
     fc.assert(
       fc.property(labAndDocument, fc.constantFrom(...commands), ({ after, state }, command) => {
-        const wantedNames = new Set<string>(after.nodes.map(({ spec }) => spec.name));
+        const wantedNames = new Set(after.nodes.map(({ spec }) => spec.name));
         const granted = authorize({ command, plan: planOf(after, state) });
         if (granted.ok) expect(granted.value.every(({ node }) => node !== null && wantedNames.has(node))).toBe(true);
       }),
@@ -107,10 +103,10 @@ describe('planning and authorization', () => {
 });
 
 /** No command is suggested if a manifest removes `persistent` from a retained disk. The manifest must be edited. */
-function fitting({ after, state }: { readonly after: ResolvedLab; readonly state: LabState }) {
+function fitting({ after, state }) {
   const nodes = after.nodes.map((node) => {
     const own = state.nodes[node.spec.name]?.spec.disks ?? [];
-    const isKept = (id: string): boolean => own.some((disk) => disk.id === id && disk.persistent);
+    const isKept = (id) => own.some((disk) => disk.id === id && disk.persistent);
     const disks = node.spec.disks.map((disk) => ({ ...disk, persistent: disk.persistent || isKept(disk.id) }));
     return { ...node, spec: { ...node.spec, disks } };
   });
@@ -120,10 +116,7 @@ function fitting({ after, state }: { readonly after: ResolvedLab; readonly state
 const fittingLabAndDocument = labAndDocument.map(fitting);
 
 /** One node has taken the address of another, and some nodes were created with a different login user. */
-function halfWay(
-  state: LabState,
-  { from, to, followers }: { readonly [choice in 'from' | 'to' | 'followers']: number },
-): LabState {
+function halfWay(state, { from, to, followers }) {
   const records = Object.values(state.nodes);
   const address = records[to % records.length]?.address ?? '';
   const nodes = records.map((record, index) => {
@@ -133,7 +126,7 @@ function halfWay(
     const moved = index === from % records.length ? { address, spec: { ...record.spec, address } } : {};
     return [record.name, { ...record, ...moved, labSettings }];
   });
-  return { ...state, nodes: Object.fromEntries(nodes) as LabState['nodes'] };
+  return { ...state, nodes: Object.fromEntries(nodes) };
 }
 
 function withoutAliases(labOrState) {
@@ -144,7 +137,7 @@ function withoutAliases(labOrState) {
  * Runs suggested commands until the plan is empty, as a user whose renames are intended. Removals run first because
  * they block other changes.
  */
-function follow(host: ModelHost, desired: ResolvedLab): Plan {
+function follow(host, desired) {
   for (let round = 0; round < 40; round += 1) {
     const plan = planOf(desired, host.state);
     const advised = plan.nodes.flatMap(({ next }) => (next === null ? [] : [next]));

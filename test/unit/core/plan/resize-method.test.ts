@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { hotplugLimits, type HotplugLimits, chooseResizeMode } from '../../../../src/core/plan/resize-mode.ts';
+import { hotplugLimits, chooseResizeMode } from '../../../../src/core/plan/resize-mode.ts';
 import { buildResource, recordOf, buildNode } from './model-lab.ts';
 
 const gib = 2 ** 30;
 const mib = 2 ** 20;
-const tcg: HotplugLimits = { bootMemoryBytes: 2 * gib, maxCpus: null, hotplugMemoryBytes: null };
+const tcg = { bootMemoryBytes: 2 * gib, maxCpus: null, hotplugMemoryBytes: null };
 const base = { cpus: 2, memoryBytes: 2 * gib };
 
 describe('choosing between a live resize and a restart', () => {
@@ -32,7 +32,7 @@ describe('choosing between a live resize and a restart', () => {
       'live',
     ],
     ['one live and one not', { cpus: 1, memoryBytes: 3 * gib }, tcg, 'restart'],
-  ] as const)('%s', (...[, change, facts, mode]) => {
+  ])('%s', (...[, change, facts, mode]) => {
     expect(chooseResizeMode(base, { ...base, ...change }, facts)).toBe(mode);
   });
 

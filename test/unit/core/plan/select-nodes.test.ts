@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { selectNodes } from '../../../../src/core/plan/desired.ts';
 
 const nodes = [
-  { name: 'meta' as NodeName, address: '10.10.10.10' },
-  { name: 'node-1' as NodeName, address: '10.10.10.11' },
+  { name: 'meta', address: '10.10.10.10' },
+  { name: 'node-1', address: '10.10.10.11' },
 ];
-const known = { nodes, skipped: ['node-9' as NodeName] };
+const known = { nodes, skipped: ['node-9'] };
 
 describe('names on a command line', () => {
   test('selects all nodes by default and sorts named nodes in lab order', () => {

@@ -1,31 +1,24 @@
 import { describe, expect, test } from 'vitest';
-import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
-import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
-import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
-import { mapResources, type Resource, type ResourceState } from '../../../../src/core/state/resources.ts';
+import { stepActions } from '../../../../src/core/plan/steps.ts';
+import { mapResources } from '../../../../src/core/state/resources.ts';
 import { dataDisk, buildResource, recordOf, buildNode } from './model-lab.ts';
 
 const kept = { ...dataDisk, id: 'pg', path: '/pg', persistent: true };
-const spec: NodeSpec = { ...buildNode('node-1', 11).spec, disks: [dataDisk, kept], control: false };
+const spec = { ...buildNode('node-1', 11).spec, disks: [dataDisk, kept], control: false };
 
-function actions(
-  grant: Omit<Grant, 'node'>,
-  record: NodeRecord,
-  vm: 'running' | 'not_running' | 'unknown' = 'not_running',
-) {
-  const authorized = { ...grant, node: spec.name } as Authorized<StepGrant>;
+function actions(grant, record, vm = 'not_running') {
+  const authorized = { ...grant, node: spec.name };
   return stepActions(authorized, { record, vm, guest: 'not_asked' }).map((action) =>
     'disk' in action ? `${action.kind} ${action.disk}` : action.kind,
   );
 }
 
-function withPart(record: NodeRecord, kind: Resource['kind'], change: Partial<Resource>): NodeRecord {
+function withPart(record, kind, change) {
   return mapResources(record, (each) => (each.kind === kind ? { ...each, ...change } : each));
 }
 
-const create = { kind: 'create' } as const;
-const destroy = { kind: 'destroy', force: false, deletePersistent: false } as const;
+const create = { kind: 'create' };
+const destroy = { kind: 'destroy', force: false, deletePersistent: false };
 const wholeCreation = [
   'write_node_record',
   'create_host_key',
@@ -53,7 +46,7 @@ describe('a creation', () => {
     ]);
   });
 
-  test.each(['pending', 'claimed', 'error', 'lost', 'running'] satisfies ResourceState[])(
+  test.each(['pending', 'claimed', 'error', 'lost', 'running'])(
     'resumes by skipping complete resources and running those that are %s',
     (state) => {
       const begun = withPart(withPart(pending, 'node_record', { state: 'complete' }), 'host_key', {
@@ -79,14 +72,14 @@ describe('an existing node', () => {
   const whole = recordOf(spec);
   const stopped = withPart(whole, 'vm', { outputs: { power: 'stopped' } });
 
-  test.each(['converge', 'start'] as const)('%s starts a stopped VM and finishes incomplete steps', (kind) => {
+  test.each(['converge', 'start'])('%s starts a stopped VM and finishes incomplete steps', (kind) => {
     expect(actions({ kind }, whole, 'running')).toEqual([]);
     expect(actions({ kind }, stopped, 'not_running')).toEqual(['start_vm', 'set_up_guest']);
     expect(actions({ kind }, withPart(whole, 'guest', { state: 'error' }), 'running')).toEqual(['set_up_guest']);
   });
 
   test('stop is skipped only if state and observation agree', () => {
-    const stop = { kind: 'stop', force: false } as const;
+    const stop = { kind: 'stop', force: false };
     expect(actions(stop, stopped, 'not_running')).toEqual([]);
     expect(actions(stop, stopped, 'running')).toEqual(['stop_vm']);
     expect(actions(stop, stopped, 'unknown')).toEqual(['stop_vm']);
@@ -107,7 +100,7 @@ describe('a destruction', () => {
     'remove_node_record',
   ];
 
-  test.each(['error', 'lost', 'running', 'complete', 'pending', 'claimed'] satisfies ResourceState[])(
+  test.each(['error', 'lost', 'running', 'complete', 'pending', 'claimed'])(
     'does not assume that a resource marked %s is deleted',
     (state) => {
       const record = withPart(withPart(whole, 'vm', { state }), 'root_disk', { state });
@@ -117,7 +110,7 @@ describe('a destruction', () => {
 
   test('skips deleted and retained resources', () => {
     const half = withPart(withPart(whole, 'vm', { state: 'destroyed' }), 'root_disk', { state: 'destroyed' });
-    const disks = half.disks.map((each) => (each.disk === 'pg' ? { ...each, state: 'retained' as const } : each));
+    const disks = half.disks.map((each) => (each.disk === 'pg' ? { ...each, state: 'retained' } : each));
     const left = ['remove_runtime', 'remove_data_disk data', 'remove_seed', 'remove_host_key', 'remove_node_record'];
     expect(actions(destroy, { ...half, disks })).toEqual(left);
   });
@@ -135,11 +128,14 @@ describe('a destruction', () => {
   });
 
   test('passes force to the stop step', () => {
-    const [stop] = stepActions({ ...destroy, force: true, node: spec.name } as Authorized<StepGrant>, {
-      record: whole,
-      vm: 'unknown',
-      guest: 'not_asked',
-    });
+    const [stop] = stepActions(
+      { ...destroy, force: true, node: spec.name },
+      {
+        record: whole,
+        vm: 'unknown',
+        guest: 'not_asked',
+      },
+    );
     expect(stop).toEqual({ kind: 'stop_vm', node: 'node-1', uuid: whole.uuid, force: true });
   });
 });

@@ -7,8 +7,8 @@ import { checkSteps } from '../../../../src/engine/provision/preflight.ts';
 import { resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
-const withOptions = (options: string) => withSteps([`name: a, playbook: p, ${options}`]);
-const stepOf = (options: string) => provisioningOf(withOptions(options)).steps[2];
+const withOptions = (options) => withSteps([`name: a, playbook: p, ${options}`]);
+const stepOf = (options) => provisioningOf(withOptions(options)).steps[2];
 
 test.each([
   ...['[-l, db]', '[-ldb]', '[-vvl, db]', '[--limit=db]', '--lim db', '[--]', `"it's"`, String.raw`'a\'`].map(

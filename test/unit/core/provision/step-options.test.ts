@@ -6,9 +6,9 @@ import { valueSchemas } from '../../../../src/core/manifest/value-schemas.ts';
 import { reasonsOf, resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
-const resolve = (text: string) => resolveManifest(valueOf(parseManifest(text, 'paddock.yml')));
-const stepOf = (step: string) => resolved(withSteps([`name: a, ${step}`], { dbNodes: 2 })).steps[0];
-const digestsOf = (text: string) => Object.fromEntries(provisioningOf(text).steps[2].digests);
+const resolve = (text) => resolveManifest(valueOf(parseManifest(text, 'paddock.yml')));
+const stepOf = (step) => resolved(withSteps([`name: a, ${step}`], { dbNodes: 2 })).steps[0];
+const digestsOf = (text) => Object.fromEntries(provisioningOf(text).steps[2].digests);
 
 test.each([
   ['copy: f, to: g, args: [x]', 'bad_step'],
@@ -98,7 +98,7 @@ test('the JSON Schema accepts the options', () => {
 });
 
 describe('vm_env', () => {
-  const inventory = (step: string, other = 'OTHER: 1') => `all:
+  const inventory = (step, other = 'OTHER: 1') => `all:
   vars:
     vm_env: { A: all, B: all, C: all }
     vm_provision: [{ name: a, ${step} }]

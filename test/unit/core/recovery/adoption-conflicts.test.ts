@@ -1,19 +1,9 @@
 import { expect, test } from 'vitest';
-import { adoptionConflicts, type FoundNode } from '../../../../src/core/recovery/adopt.ts';
+import { adoptionConflicts } from '../../../../src/core/recovery/adopt.ts';
 import { emptyState } from '../../../../src/core/state/model.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
-interface Facts {
-  readonly name: string;
-  readonly address?: string;
-  readonly port?: number;
-  readonly disk?: number;
-  readonly hasRun?: boolean;
-  readonly hasRoot?: boolean;
-  readonly folder?: string;
-}
-
-function found(facts: Facts): FoundNode {
+function found(facts) {
   const { name, address = '10.10.10.20', port = 2200, disk = 1, hasRun = true, hasRoot = true, folder } = facts;
   const file = {
     name,
@@ -24,14 +14,14 @@ function found(facts: Facts): FoundNode {
     disks: { data: testUuid(disk) },
   };
   const present = { kinds: new Set(hasRoot ? ['root_disk'] : []), disks: new Set() };
-  return { file, folder: folder ?? `nodes/${name}`, hasRun, vm: null, present } as unknown as FoundNode;
+  return { file, folder: folder ?? `nodes/${name}`, hasRun, vm: null, present };
 }
 
 const other = { name: 'b', address: '10.10.10.21', port: 2201, disk: 2 };
 const made = 'created 2026-01-02T03:04:05.000Z';
 const root = 'root disk present';
 
-test.each<[string, Facts, string[]]>([
+test.each([
   ['nothing', other, []],
   ['an address', { ...other, address: '10.10.10.20' }, ['address 10.10.10.20']],
   ['an ssh port', { ...other, port: 2200 }, ['ssh port 2200']],
@@ -57,7 +47,7 @@ test('a discovered node conflicts with a recorded node unless the recorded direc
   const meta = base.nodes['meta'];
   const late = found({ ...other, address: meta.spec.address });
   const own = { ...late, file: { ...late.file, deploymentId: base.lab.id } };
-  const conflicts = (folders: readonly string[]) => adoptionConflicts(base, [own], new Set(folders));
+  const conflicts = (folders) => adoptionConflicts(base, [own], new Set(folders));
   expect(conflicts([meta.folder])).toEqual([
     expect.stringContaining(`two nodes have the address ${meta.spec.address}`),
   ]);

@@ -1,20 +1,13 @@
 import { expect, test } from 'vitest';
-import {
-  evaluateEvidence,
-  type ImageLock,
-  type Observations,
-  type QmpEvidence,
-  type RecordedProcess,
-  type UuidSearch,
-} from '../../../../src/core/recovery/evidence.ts';
+import { evaluateEvidence } from '../../../../src/core/recovery/evidence.ts';
 
-const ours: RecordedProcess = { kind: 'here', pid: 7, seen: 'ours' };
-const gone: RecordedProcess = { kind: 'here', pid: 7, seen: 'absent' };
-const found: UuidSearch = { kind: 'found', pid: 9 };
-const nothing: UuidSearch = { kind: 'none' };
+const ours = { kind: 'here', pid: 7, seen: 'ours' };
+const gone = { kind: 'here', pid: 7, seen: 'absent' };
+const found = { kind: 'found', pid: 9 };
+const nothing = { kind: 'none' };
 
 /** Evidence for a recorded VM that left no trace. */
-const cold: Observations = {
+const cold = {
   qmp: 'no_listener',
   qmpDetail: 'detail',
   paused: false,
@@ -23,7 +16,7 @@ const cold: Observations = {
   imageLock: 'free',
 };
 
-test.each<[string, Partial<Observations>, object]>([
+test.each([
   ['the monitor and the process agree', { qmp: 'ours', recorded: ours }, { kind: 'running', pid: 7, process: 'ours' }],
   ['the VM is paused', { qmp: 'ours', paused: true, recorded: ours }, { kind: 'running', paused: true }],
   [
@@ -66,7 +59,7 @@ test.each<[string, Partial<Observations>, object]>([
   [
     'only the state refers to a process of another lab',
     { recorded: { kind: 'here', pid: 7, seen: 'other_home', home: '/other' } },
-    { kind: 'unknown', why: 'other_home', detail: expect.stringContaining('/other (pid 7)') as string },
+    { kind: 'unknown', why: 'other_home', detail: expect.stringContaining('/other (pid 7)') },
   ],
   [
     'the lab directory was moved',
@@ -150,16 +143,18 @@ test.each<[string, Partial<Observations>, object]>([
   expect(evaluateEvidence({ ...cold, ...change })).toMatchObject(evidence);
 });
 
-function everything(): readonly Observations[] {
-  const qmps: readonly QmpEvidence[] = ['ours', 'other_uuid', 'error_reply', 'silent', 'no_listener', 'not_asked'];
-  const seen = (['ours', 'absent', 'zombie', 'reused', 'unreadable'] as const).map(
-    (what): RecordedProcess => ({ kind: 'here', pid: 7, seen: what }),
-  );
-  const elsewhere = (['none', 'other_machine', 'other_boot', 'other_namespace', 'missing_facts'] as const).map(
-    (kind): RecordedProcess => ({ kind }),
-  );
-  const searches: readonly UuidSearch[] = [found, nothing, { kind: 'unreadable' }];
-  const locks: readonly ImageLock[] = ['free', 'held', 'unknown', 'not_asked'];
+function everything() {
+  const qmps = ['ours', 'other_uuid', 'error_reply', 'silent', 'no_listener', 'not_asked'];
+  const seen = ['ours', 'absent', 'zombie', 'reused', 'unreadable'].map((what) => ({
+    kind: 'here',
+    pid: 7,
+    seen: what,
+  }));
+  const elsewhere = ['none', 'other_machine', 'other_boot', 'other_namespace', 'missing_facts'].map((kind) => ({
+    kind,
+  }));
+  const searches = [found, nothing, { kind: 'unreadable' }];
+  const locks = ['free', 'held', 'unknown', 'not_asked'];
   return qmps.flatMap((qmp) =>
     [...seen, ...elsewhere].flatMap((recorded) =>
       searches.flatMap((search) => locks.map((imageLock) => ({ ...cold, qmp, recorded, search, imageLock }))),

@@ -1,25 +1,16 @@
 import { expect, test } from 'vitest';
 import { isOutdatedState } from '../../../../src/core/recovery/adopt.ts';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
-import {
-  emptyState,
-  maxEvents,
-  type Operation,
-  type RecordedEvent,
-  type LabState,
-} from '../../../../src/core/state/model.ts';
+import { emptyState, maxEvents } from '../../../../src/core/state/model.ts';
 
-const operation = (id: string, endedAt: string | null, ...states: readonly string[]): Operation =>
-  ({
-    id,
-    endedAt,
-    steps: states.map((state, index) => ({ id: `meta/${index}`, state })),
-  }) as unknown as Operation;
+const operation = (id, endedAt, ...states) => ({
+  id,
+  endedAt,
+  steps: states.map((state, index) => ({ id: `meta/${index}`, state })),
+});
 
-const closed = (id: string): RecordedEvent =>
-  ({ key: `${id}/operation.complete`, operationId: id as Uuid }) as unknown as RecordedEvent;
+const closed = (id) => ({ key: `${id}/operation.complete`, operationId: id });
 
-const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[]): LabState => ({
+const documentOf = (open, ...events) => ({
   ...emptyState('test'),
   operation: open,
   events,
@@ -28,7 +19,7 @@ const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[])
 const last = operation('b', 'then', 'complete', 'complete');
 const many = Array.from({ length: maxEvents }, () => closed('c'));
 
-test.each<[string, boolean, LabState, Operation | null]>([
+test.each([
   ['with no archived operations', false, documentOf(null), null],
   ['that knows of the end of the last operation', false, documentOf(null, closed('a'), closed('b')), last],
   ['that does not', true, documentOf(null, closed('a')), last],

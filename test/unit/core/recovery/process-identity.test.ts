@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
 import { locateProcess } from '../../../../src/core/recovery/evidence.ts';
-import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 
-const self: ProcessIdentity = {
+const self = {
   machineId: 'm1',
   bootId: 'b1',
   pidNamespace: 'pid:[1]',
@@ -12,7 +11,7 @@ const self: ProcessIdentity = {
   argvSha256: null,
 };
 
-test.each<[string, Partial<ProcessIdentity>, Partial<ProcessIdentity>, string]>([
+test.each([
   ['the same place', {}, {}, 'here'],
   ['another machine', { machineId: 'm2' }, {}, 'other_machine'],
   ['another machine, another boot', { machineId: 'm2', bootId: 'b2' }, {}, 'other_machine'],

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { teardownActions } from '../../../../src/core/plan/step-sequences.ts';
-import type { FoundNode } from '../../../../src/core/recovery/adopt.ts';
 import { rebuildNodeRecord } from '../../../../src/core/recovery/rebuild.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
@@ -31,7 +30,7 @@ test.each([
     vm: null,
     hasRun: false,
     publicKey: null,
-  } as unknown as FoundNode;
+  };
   const rebuilt = rebuildNodeRecord(found);
   expect(rebuilt.phase).toBe('creating');
   expect(teardownActions(rebuilt).flatMap(({ kind }) => (/data_disk/u.test(kind) ? [kind] : []))).toEqual([end]);

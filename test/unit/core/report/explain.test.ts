@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { failureTexts } from '../../../../src/core/errors/reasons.ts';
 import { explain, listTopics, meaningsOf, nearestTopic } from '../../../../src/core/report/explain.ts';
-import type { FailureText } from '../../../../src/core/errors/classes.ts';
 import { variableHelp, variables } from '../../../../src/core/manifest/variables.ts';
 import { explainText } from '../../../../src/ui/explain.ts';
 
@@ -15,7 +14,7 @@ describe('explain', () => {
     expect(explain('vm_mem')).toMatchObject({
       kind: 'variable',
       standard: '4096',
-      change: expect.stringMatching(/^resize/) as string,
+      change: expect.stringMatching(/^resize/),
     });
   });
 
@@ -66,9 +65,7 @@ describe('explain', () => {
   );
 
   it('shows the details of errors', () => {
-    const detailed = Object.entries<FailureText<never>>(failureTexts).filter(
-      ([, { details }]) => details !== undefined,
-    );
+    const detailed = Object.entries(failureTexts).filter(([, { details }]) => details !== undefined);
     expect(detailed.length).toBeGreaterThan(0);
     for (const [name, { details }] of detailed) {
       expect(explain(name)).toMatchObject({ details });
@@ -83,7 +80,7 @@ describe('explain', () => {
 
   it('states the condition for accepting an unknown VM status', () => {
     expect(explain('evidence_unknown')).toMatchObject({
-      says: expect.stringContaining('only if you are sure') as string,
+      says: expect.stringContaining('only if you are sure'),
       next: [['status', '<node>']],
     });
   });

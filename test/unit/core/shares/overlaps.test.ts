@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { shareOverlaps } from '../../../../src/core/shares/model.ts';
 
-const node = 'meta' as NodeName & string;
+const node = 'meta';
 
-function overlaps(...sources: readonly (readonly [string, 'ro' | 'rw'])[]): readonly string[] {
+function overlaps(...sources) {
   const shares = sources.map(([host, mode], index) => ({
     host,
     guest: `/g${index}`,
@@ -40,7 +39,7 @@ describe('shareOverlaps', () => {
       shareOverlaps(
         [
           { node, shares },
-          { node: 'node-1' as NodeName & string, shares },
+          { node: 'node-1', shares },
         ],
         [],
       ),
@@ -49,7 +48,7 @@ describe('shareOverlaps', () => {
 
   it('detects overlaps across nodes', () => {
     const one = { node, shares: [{ host: '/srv', guest: '/g', readonly: false }] };
-    const two = { node: 'node-1' as NodeName & string, shares: [{ host: '/srv/x', guest: '/g', readonly: true }] };
+    const two = { node: 'node-1', shares: [{ host: '/srv/x', guest: '/g', readonly: true }] };
     expect(shareOverlaps([one, two], [])).toEqual([
       { node: 'node-1', source: '/srv/x', other: 'the share /srv of meta', isOurs: false },
     ]);

@@ -7,19 +7,19 @@ import { decodeNodeFile, encodeNodeFile } from '../../../../src/core/state/seria
 import { modelCli } from '../../cli/model-cli.ts';
 import { readText } from '../manifest/resolve-text.ts';
 
-function manifestOf(shares: object[], vars = {}) {
+function manifestOf(shares, vars = {}) {
   const hosts = { '10.10.10.10': { nodename: 'meta', vm_shares: shares, ...vars } };
   return JSON.stringify({ all: { vars: { vm_image: 'local-mini', node_admin_username: 'me' }, hosts } });
 }
 
-const source = (host: string, fields = {}) => ({ host, guest: '/src', same_path: true, ...fields });
+const source = (host, fields = {}) => ({ host, guest: '/src', same_path: true, ...fields });
 
-function worktreeOf(commonDirectory: string) {
+function worktreeOf(commonDirectory) {
   const target = `${commonDirectory}/worktrees/app`;
   return { kind: 'worktree', written: target, target, commonDirectory };
 }
 
-function place(shares: object[], { vars = {}, git = null } = {}) {
+function place(shares, { vars = {}, git = null } = {}) {
   const inspect = ({ host }) => ({ realPath: host, git, gitExtensions: [], borrowed: [], blocked: [] });
   const { nodes, notices } = withSharePaths(readText(manifestOf(shares, vars)).value, inspect);
   return { paths: nodes[0].spec.shares.map(({ samePath }) => samePath), reasons: notices.map(({ reason }) => reason) };
@@ -102,7 +102,7 @@ test.each([
 function sharingLab() {
   const cli = modelCli();
   for (const path of ['/srv/app', '/srv/moved']) cli.host.files.set(path, 'folder');
-  const apply = async (command: string, fields = {}) => {
+  const apply = async (command, fields = {}) => {
     cli.manifests.set('paddock.yml', manifestOf([{ host: '/srv/app', guest: '/src', ...fields }]));
     expect(await cli.run(command)).toMatchObject({ exit: 0 });
     expect(await cli.run('plan --exit-code')).toMatchObject({ exit: 0 });

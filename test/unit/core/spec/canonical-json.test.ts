@@ -8,7 +8,7 @@ test('keys are sorted by code unit, at every depth', () => {
   );
 });
 
-const lossy: readonly (readonly [string, unknown])[] = [
+const lossy = [
   ['undefined', { a: undefined }],
   ['undefined in a list', [undefined]],
   ['a hole in a list', new Array(1)],
@@ -35,7 +35,7 @@ test('the error includes the location', () => {
 });
 
 /** JSON has no minus zero. */
-const json = fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as unknown);
+const json = fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)));
 
 test('the canonical form parses back to the original value', () => {
   fc.assert(

@@ -1,13 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
 import { diskSerial, macAddress, rootSerial, seedSerial } from '../../../../src/core/spec/devices.ts';
 import { sha256 } from '../../../contract/backends/qemu/sample-vm.ts';
 
-const labId = '11111111-2222-4333-8444-555555555555' as Uuid;
+const labId = '11111111-2222-4333-8444-555555555555';
 
 test('a MAC address is deterministic, locally administered and unicast', () => {
-  const place = { labId, address: '10.10.10.11', nic: 'private' } as const;
+  const place = { labId, address: '10.10.10.11', nic: 'private' };
   const mac = macAddress(place, sha256);
   expect(mac).toBe(macAddress(place, sha256));
   expect(mac).toMatch(/^52:54(:[0-9a-f]{2}){3}:0b$/);
@@ -18,9 +17,7 @@ test('no two NICs in a lab share a MAC address', () => {
     fc.property(fc.uuid(), (id) => {
       const octets = Array.from({ length: 254 }, (_, index) => index + 1);
       const macs = octets.flatMap((octet) =>
-        (['management', 'private'] as const).map((nic) =>
-          macAddress({ labId: id as Uuid, address: `10.10.10.${octet}`, nic }, sha256),
-        ),
+        ['management', 'private'].map((nic) => macAddress({ labId: id, address: `10.10.10.${octet}`, nic }, sha256)),
       );
       expect(new Set(macs).size).toBe(macs.length);
     }),
@@ -29,8 +26,8 @@ test('no two NICs in a lab share a MAC address', () => {
 });
 
 test('different labs have different MAC addresses', () => {
-  const other = '99999999-2222-4333-8444-555555555555' as Uuid;
-  const at = { address: '10.10.10.11', nic: 'private' } as const;
+  const other = '99999999-2222-4333-8444-555555555555';
+  const at = { address: '10.10.10.11', nic: 'private' };
   expect(macAddress({ ...at, labId }, sha256)).not.toBe(macAddress({ ...at, labId: other }, sha256));
 });
 

@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
-import { type Envelope, hashSpec, type NodeSpec } from '../../../../src/core/spec/spec.ts';
+import { hashSpec } from '../../../../src/core/spec/spec.ts';
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 
-const envelope: Envelope = { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: 'u24:stable' };
+const envelope = { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: 'u24:stable' };
 
-const plain: NodeSpec = {
-  name: 'meta' as NodeName,
+const plain = {
+  name: 'meta',
   address: '10.10.10.10',
   cpus: 2,
   memoryBytes: 4_294_967_296,
@@ -21,9 +20,9 @@ const plain: NodeSpec = {
   control: true,
 };
 
-const rich: NodeSpec = {
+const rich = {
   ...plain,
-  name: 'node-1' as NodeName,
+  name: 'node-1',
   address: '10.10.10.11',
   shares: [{ host: '/home/me/src', guest: '/src', readonly: true }],
   aliases: ['db', 'db.lab'],

@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest';
 import { hotplugLimits } from '../../../../src/backends/qemu/process/args.ts';
-import type { HotplugRequest } from '../../../../src/ports/backend.ts';
 
 const mib = 1024 * 1024;
 
-const request: HotplugRequest = {
+const request = {
   cpus: 2,
   memoryBytes: 1024 * mib,
   hostCpus: 8,
@@ -13,7 +12,7 @@ const request: HotplugRequest = {
   arch: 'amd64',
 };
 
-test.each<[string, Partial<HotplugRequest>, { maxCpus: number; hotplugMemoryBytes: number }]>([
+test.each([
   ['up to what the host has, in blocks of 512 MiB', {}, { maxCpus: 8, hotplugMemoryBytes: 15_360 * mib }],
   ['no partial block', { memoryBytes: 1100 * mib }, { maxCpus: 8, hotplugMemoryBytes: 14_848 * mib }],
   ['never fewer CPUs than asked for', { cpus: 12 }, { maxCpus: 12, hotplugMemoryBytes: 15_360 * mib }],

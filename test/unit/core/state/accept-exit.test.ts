@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest';
 import { acceptVmExit } from '../../../../src/core/state/operations.ts';
 import { updateNode } from '../../../../src/core/state/nodes.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { at, modelDocument } from '../../../fakes/model-document.ts';
 
-const started = (pid: number): LabState => {
+const started = (pid) => {
   const state = modelDocument();
   const [record] = Object.values(state.nodes);
   const vm = { ...record.vm, outputs: { power: 'running' } };
   return updateNode(record.name, (each) => ({ ...each, vm, process: fakeIdentity(pid) }))(state);
 };
 
-const accepted = (state: LabState, asked: LabState): LabState => {
+const accepted = (state, asked) => {
   const [record] = Object.values(asked.nodes);
   return acceptVmExit(state, { record, detail: 'it was started on another machine', at });
 };

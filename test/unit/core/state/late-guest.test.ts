@@ -1,16 +1,14 @@
 import { expect, test } from 'vitest';
-import type { DiskSpec } from '../../../../src/core/spec/spec.ts';
 import { shutdownTimeoutPolicy } from '../../../../src/core/state/disks.ts';
-import type { Operation } from '../../../../src/core/state/model.ts';
 import { converged, dataDisk, buildLab, buildNode } from '../plan/model-lab.ts';
 
-function recordWith(disk: Partial<DiskSpec>) {
+function recordWith(disk) {
   const node = buildNode('meta', 10, { spec: { disks: [{ ...dataDisk, ...disk }] } });
   const record = converged(buildLab([node])).nodes['meta'];
   return record;
 }
 
-const asked = (command: Operation['command'], ...options: NonNullable<Operation['asked']>['options']) => ({
+const asked = (command, ...options) => ({
   command,
   asked: { whole: false, options },
 });

@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest';
 import { nodeFileFormat } from '../../../../src/core/migrations/files.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { encodeNodeFile, decodeNodeFile } from '../../../../src/core/state/serialize.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
-function backwards(value: unknown): unknown {
+function backwards(value) {
   if (Array.isArray(value)) return value.map(backwards);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
@@ -18,7 +17,7 @@ test('a parsed node record serializes to the original bytes', () => {
   const { lab, nodes } = modelDocument();
   const [record] = Object.values(nodes);
   const text = encodeNodeFile(record, lab.id);
-  expect(encodeNodeFile(backwards(record) as NodeRecord, lab.id)).toBe(text);
+  expect(encodeNodeFile(backwards(record), lab.id)).toBe(text);
   expect(decodeNodeFile(text)).toMatchObject({
     format: nodeFileFormat.current,
     deploymentId: lab.id,

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { emptyState, maxEvents, type RecordedEvent, recordEvent } from '../../../../src/core/state/model.ts';
+import { emptyState, maxEvents, recordEvent } from '../../../../src/core/state/model.ts';
 import { at } from '../../../fakes/model-document.ts';
 
-function event(key: string): RecordedEvent {
+function event(key) {
   return { key, at, kind: 'note', node: null, operationId: null, text: key };
 }
 

@@ -1,33 +1,31 @@
 import { createHash } from 'node:crypto';
 import stringify from 'fast-json-stable-stringify';
 import { describe, expect, it } from 'vitest';
-import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
 import { stateFormat } from '../../../../src/core/migrations/state.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { decodeStateFile, encodeStateFile, stateJson } from '../../../../src/core/state/serialize.ts';
 import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { at, modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const sha256 = (text) => createHash('sha256').update(text).digest('hex');
 
-function read(text: string, version = 1) {
+function read(text, version = 1) {
   return decodeStateFile(text, { version, sha256 });
 }
 
 /** Wraps any content with a valid checksum, as a bug or a manual edit could. */
-function sealed(change: (fields: Record<string, unknown>) => string | undefined): string {
-  const fields = JSON.parse(JSON.stringify(toStored(state))) as Record<string, unknown>;
+function sealed(change) {
+  const fields = JSON.parse(JSON.stringify(toStored(state)));
   const json = change(fields) ?? JSON.stringify(fields);
   return `{"checksum":"${sha256(json)}",${json.slice(1)}\n`;
 }
 
-const state: LabState = {
+const state = {
   ...modelDocument(2),
   version: 1,
   retained: [
     {
       diskUuid: testUuid(5),
-      node: 'old' as NodeName & string,
+      node: 'old',
       disk: 'data',
       path: '/data',
       fs: 'xfs',
@@ -44,7 +42,7 @@ describe('a state file', () => {
   });
 
   it('has the same text regardless of field order', () => {
-    const reversed = Object.fromEntries(Object.entries(state).reverse()) as unknown as LabState;
+    const reversed = Object.fromEntries(Object.entries(state).reverse());
     expect(encodeStateFile(reversed, sha256)).toBe(encodeStateFile(state, sha256));
   });
 
@@ -96,7 +94,7 @@ describe('a state file', () => {
 });
 
 /** Sets the value at a dotted path. JSON omits an undefined value. */
-function withValue(path: string, value: unknown): string {
+function withValue(path, value) {
   return sealed((fields) => {
     const keys = path.split('.');
     keys.slice(0, -1).reduce((parent, key) => parent[key], fields)[keys.at(-1)] = value;
@@ -139,8 +137,8 @@ describe('a state file with a valid checksum', () => {
   });
 
   it('may be empty, with an operation that affects no node', () => {
-    const erase = { kind: 'erase_home', node: '' as NodeName & string, uuid: testUuid(1) } as const;
-    const last: LabState = {
+    const erase = { kind: 'erase_home', node: '', uuid: testUuid(1) };
+    const last = {
       ...state,
       nodes: {},
       retained: [],
@@ -153,7 +151,7 @@ describe('a state file with a valid checksum', () => {
   it('accepts only UTC timestamps with milliseconds', () => {
     const local = {
       ...state,
-      operation: { ...modelOperation([]), startedAt: '2026-01-01T00:00:00.000+02:00' as Instant & string },
+      operation: { ...modelOperation([]), startedAt: '2026-01-01T00:00:00.000+02:00' },
     };
     expect(() => encodeStateFile(local, sha256)).toThrow('state.operation.startedAt: is not a UTC time');
   });

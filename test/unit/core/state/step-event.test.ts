@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { bringUp, lab, oneNode, startedLab, stateRequest, valueOf } from '../../engine/lab.ts';
 
-const told = (it: ReturnType<typeof lab>) =>
+const told = (it) =>
   (it.store.history.at(-1)?.events ?? []).map(({ node, text }) => `${node ?? 'deployment'}: ${text}`);
 
 test('events describe the lifecycle of a node', async () => {

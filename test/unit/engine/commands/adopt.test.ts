@@ -1,7 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import type { Instant } from '../../../../src/core/base/primitives.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
@@ -16,7 +14,6 @@ import { modelPorts } from '../../../fakes/model-ports.ts';
 import {
   bringUp,
   lab,
-  type Lab,
   lastState,
   oneNode,
   reasonsOf,
@@ -60,9 +57,9 @@ test('a damaged disk is not reformatted after the record of its injected errors 
 });
 
 const forwardSources = {
-  'the VM and the history': (made: Lab) => withDocuments(made, []),
-  'the VM alone': (made: Lab) => withDocuments({ ...made, store: createMemoryStore() }, []),
-  'the history alone': (made: Lab) => {
+  'the VM and the history': (made) => withDocuments(made, []),
+  'the VM alone': (made) => withDocuments({ ...made, store: createMemoryStore() }, []),
+  'the history alone': (made) => {
     const fixture = withDocuments(made, []);
     const listForwards = () => Promise.resolve(fail(failure('usage_error', { problem: 'no reply' })));
     return { ...fixture, ports: { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, listForwards } } };
@@ -96,12 +93,12 @@ test('adoption restores disk protection that was lost with the latest commits', 
   const before = lastState(made)?.lab;
   const unapplied = made.store.history.findLast(({ lab: labRecord }) => labRecord?.applied['meta'] === undefined);
   const fixture = withDocuments(made, [unapplied]);
-  const rebuilt: LabState[] = [];
+  const rebuilt = [];
   const damage = failure('state_damaged', { file: '/h/state/0000000099.json', problem: 'is empty', lastGood: null });
   Object.assign(fixture.store, {
     read: () => Promise.resolve(fail(damage)),
     readLastGood: () => Promise.resolve(ok({ ...unapplied, fence: { ...unapplied.fence, owner: null } })),
-    rebuild: (next: LabState) => Promise.resolve(ok((rebuilt.push(next), next))),
+    rebuild: (next) => Promise.resolve(ok((rebuilt.push(next), next))),
   });
   valueOf(await adopt(fixture.ports, yes));
   expect(rebuilt[0]?.lab?.applied).toEqual(before?.applied);
@@ -115,7 +112,7 @@ test('adopt does nothing when it cannot prompt', async () => {
 });
 
 /** A one-node lab whose state was rolled back to before a recreate. */
-async function rolledBack(): Promise<Lab> {
+async function rolledBack() {
   const made = await startedLab(oneNode);
   const kept = [...made.store.history];
   valueOf(await destroy(made.ports, stateRequest()));
@@ -177,7 +174,7 @@ test('state from another lab with the same node names is rejected and can be rep
   const own = lastState(made)?.lab?.id ?? '';
   const id = '0d0d0d0d-0000-4000-8000-000000000000';
   const text = JSON.stringify(made.store.history).replaceAll(own, id);
-  const fixture = withDocuments(made, JSON.parse(text) as LabState[]);
+  const fixture = withDocuments(made, JSON.parse(text));
   const before = [...fixture.store.history];
   const refused = [
     await converge(fixture.ports, upRequest(twoNodes)),
@@ -215,7 +212,7 @@ test('rebuilt state dates from its oldest node, and a read-only reconstruction s
   const fixture = withDocuments(made, []);
   const later = {
     ...fixture.ports,
-    clock: { ...fixture.ports.clock, now: () => '2031-05-05T00:00:00.000Z' as Instant },
+    clock: { ...fixture.ports.clock, now: () => '2031-05-05T00:00:00.000Z' },
   };
   const unread = failure('state_newer_schema', { file: '/h/state/0000000099.json', writtenBy: '9.9.9' });
   const read = vi.spyOn(fixture.store, 'read').mockResolvedValue(fail(unread));
@@ -234,7 +231,7 @@ test('a VM without a node directory is reported and blocks other changes', async
   const fixture = withDocuments(made, []);
   const disk = JSON.stringify({ filename: fixture.ports.layout.absolute('nodes/meta-1/root.qcow2') });
   const argv = ['/usr/bin/qemu-system-x86_64', '-name', 'meta', '-uuid', uuid, '-blockdev', disk];
-  const seen = { kind: 'present' as const, identity: fixture.ports.processes.self(), argv };
+  const seen = { kind: 'present', identity: fixture.ports.processes.self(), argv };
   const ports = withProcesses(fixture.ports, { findByArguments: () => [seen] });
   expect(valueOf(await status(ports, { scope: null })).unregistered).toMatchObject([
     { folder: null, made: { name: 'meta', uuid }, pids: [seen.identity.pid] },
@@ -261,7 +258,7 @@ test('a node with unknown VM status is not adopted as stopped', async () => {
     qmp: 'no_listener',
     process: 'not_asked',
     detail,
-  } as const;
+  };
   const hypervisor = { ...fixture.ports.hypervisor, observe: () => Promise.resolve(unseen) };
   const { adopted, leftAlone } = valueOf(await adopt({ ...fixture.ports, hypervisor }, yes));
   expect([adopted, leftAlone]).toMatchObject([
@@ -303,7 +300,7 @@ test('an adopted retained disk keeps its requested spec and matches its original
   valueOf(await destroy(made.ports, stateRequest()));
   const fixture = withDocuments(made, []);
   valueOf(await adopt(fixture.ports, yes));
-  const kept = lastState(made)?.retained.map((each) => ({ ...each, retainedAt: expect.any(String) as string }));
+  const kept = lastState(made)?.retained.map((each) => ({ ...each, retainedAt: expect.any(String) }));
   expect(lastState(fixture)?.retained).toEqual(kept);
   valueOf(await converge(fixture.ports, upRequest(manifest)));
   expect(lastState(fixture)?.retained).toEqual([]);

@@ -9,7 +9,7 @@ import { copyInto, otherLab, sendFrozen } from '../copy.ts';
 import { lab, stateRequest, valueOf } from '../lab.ts';
 import { apply, withSteps } from '../provision/steps-lab.ts';
 
-const manifestWith = (last: string) => withSteps(['name: slow, run: one', `name: last, run: ${last}`]);
+const manifestWith = (last) => withSteps(['name: slow, run: one', `name: last, run: ${last}`]);
 const [manifest, edited] = [manifestWith('two'), manifestWith('three')];
 const unloadable = [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })];
 
@@ -20,7 +20,7 @@ const running = ({ host }) => [...host.vms].flatMap(([uuid, { state }]) => (stat
 const current = (it) => Object.values(stateOf(it).nodes).map(({ uuid }) => uuid);
 const templateFiles = ({ host }) => [...host.files.keys()].filter((file) => file.startsWith(modelTemplateRoot));
 
-function withFullDisk({ ports }, node: string) {
+function withFullDisk({ ports }, node) {
   const writeSeed = async (permit, ...args) =>
     permit.node === node
       ? fail(failure('disk_full', { path: '/x', mountPoint: '/' }))
@@ -181,7 +181,7 @@ test('no node is replaced unless the files of all are complete', async () => {
 test('--delete-persistent lists and deletes the retained disks of the recreated nodes', async () => {
   const it = await builtLab();
   valueOf(await destroy(it.ports, stateRequest({ scope: ['meta'] })));
-  const asked: string[] = [];
+  const asked = [];
   const approver = { ...it.ports.approver, confirm: async ({ lines }) => (asked.push(...lines), { kind: 'approved' }) };
   const changes = { deletePersistent: true, yes: false };
   valueOf(await cachedRecreate({ ...it.ports, approver }, manifest, { ...changes, scope: ['db-1'] }));

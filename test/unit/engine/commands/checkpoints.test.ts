@@ -24,7 +24,7 @@ async function afterFirstBuild() {
   return labWithCacheOf(source);
 }
 
-async function plan({ ports }, text: string) {
+async function plan({ ports }, text) {
   const provisioning = provisioningOf(text);
   const request = upRequest(text, { provisioning });
   const readSteps = async () => ok({ provisioning, playbooks: new Map() });
@@ -121,7 +121,7 @@ test('no checkpoint falls between the nodes of a serial step, or follows a playb
   expect([savedSteps(report), report.cache.notSaved]).toEqual([[0, 1], 'undeclared_inputs']);
 });
 
-const inBlock = (...steps: readonly string[]) => `serial: true, steps: [${steps.map((step) => `{ ${step} }`).join()}]`;
+const inBlock = (...steps) => `serial: true, steps: [${steps.map((step) => `{ ${step} }`).join()}]`;
 const blockSteps = ['name: slow1, run: a, hosts: db', 'name: slow2, run: b'];
 
 test('checkpoints precede and follow a serial block, also if its first node skips its first step', async () => {

@@ -10,24 +10,13 @@ import { start, stop, suspend } from '../../../../src/engine/commands/nodes/life
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { hostKeyEntries } from '../../../../src/engine/inspect/guests.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../copy.ts';
-import {
-  bringUp,
-  type Lab,
-  lab,
-  oneNode,
-  reasonsOf,
-  startedLab,
-  stateRequest,
-  twoNodes,
-  upRequest,
-  valueOf,
-} from '../lab.ts';
+import { bringUp, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
-const stateOf = ({ store }: Lab) => store.history.at(-1);
-const vmsOf = ({ host }: Lab) => [...host.vms.values()].sort((a, b) => a.config.name.localeCompare(b.config.name));
-const macsOf = (it: Lab) => vmsOf(it).map(({ config }) => [config.management.mac, config.nics[0].mac]);
-const frozenOf = ({ host }: Lab) => [...host.files.keys()].filter((file) => file.includes('/bases/frozen-'));
-const save = (it: Lab, name: string) => saveSnapshot(it.ports, { ...stateRequest(), name, diskOnly: false });
+const stateOf = ({ store }) => store.history.at(-1);
+const vmsOf = ({ host }) => [...host.vms.values()].sort((a, b) => a.config.name.localeCompare(b.config.name));
+const macsOf = (it) => vmsOf(it).map(({ config }) => [config.management.mac, config.nics[0].mac]);
+const frozenOf = ({ host }) => [...host.files.keys()].filter((file) => file.includes('/bases/frozen-'));
+const save = (it, name) => saveSnapshot(it.ports, { ...stateRequest(), name, diskOnly: false });
 const diskFull = [failure('disk_full', { path: '/x', mountPoint: '/' })];
 
 async function running(manifest = twoNodes) {
@@ -36,7 +25,7 @@ async function running(manifest = twoNodes) {
   return source;
 }
 
-async function cloned(source: Lab, changes = {}, pid = 7) {
+async function cloned(source, changes = {}, pid = 7) {
   const copy = otherLab(pid);
   const frozen = await sendFrozen(source, copy, changes);
   const created = valueOf(await copyInto(copy.ports, frozen));

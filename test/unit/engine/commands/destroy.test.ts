@@ -5,9 +5,9 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy, previewDestruction, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { bringUp, lab, type Lab, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
-const hashOf = async (fixture: Lab, command: 'destroy' | 'purge', changes = {}): Promise<string> =>
+const hashOf = async (fixture, command, changes = {}) =>
   valueOf(await previewDestruction(fixture.ports, { command, request: stateRequest(changes) })).planHash;
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
@@ -22,7 +22,7 @@ describe('a destroy plan', () => {
     expect(valueOf(await purge(fixture.ports, stateRequest({ expectPlan: whole }))).status).toBe('complete');
   });
 
-  test.each(['destroy', 'purge'] as const)(
+  test.each(['destroy', 'purge'])(
     '%s is refused with the difference if the plan changed after review',
     async (command) => {
       const fixture = await startedLab(twoNodes);

@@ -7,7 +7,7 @@ import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { lab, oneNode, reasonsOf, startedLab, stateRequest, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, startedLab, stateRequest, valueOf } from '../lab.ts';
 
 const { signal } = new AbortController();
 const request = (path, changes = {}) => ({ node: 'meta', path, file: '/tmp/d.qcow2', yes: true, signal, ...changes });

@@ -2,38 +2,37 @@ import { expect, test } from 'vitest';
 import { maxSnapshots } from '../../../../src/core/spec/disks.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { diskAuthorityTable } from '../../../../src/core/plan/authorize-disk.ts';
-import type { ImageInfo } from '../../../../src/core/image/facts.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { deleteDiskSnapshot, type DiskRequest, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { exportDisk, listDisks } from '../../../../src/engine/commands/disks/read.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { lab, type Lab, oneNode, reasonsOf, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 import { diskFullPoliciesOf } from '../commit-spy.ts';
 
 const old = 'paddock-reset-20251231T000000Z';
 const before = 'paddock-before-restore-20260101T000000Z';
 
-function request(changes: Partial<DiskRequest> = {}): DiskRequest {
+function request(changes = {}) {
   return { node: 'meta', path: '/data', snapshot: old, yes: true, signal: new AbortController().signal, ...changes };
 }
 
-function facts(fixture: Lab): ImageInfo {
+function facts(fixture) {
   const [, text = ''] = [...fixture.host.files].find(([name]) => name.includes('/disks/')) ?? [];
-  return JSON.parse(text) as ImageInfo;
+  return JSON.parse(text);
 }
 
-function putSnapshots(fixture: Lab, names: readonly string[]): void {
+function putSnapshots(fixture, names) {
   const [file = ''] = [...fixture.host.files].find(([name]) => name.includes('/disks/')) ?? [];
   const snapshots = names.map((name) => ({ name, takenAt: '2025-12-31T00:00:00.000Z' }));
   fixture.host.files.set(file, JSON.stringify({ ...facts(fixture), snapshots }));
 }
 
 /** A stopped node whose data disk was reformatted once. */
-async function stopped(names: readonly string[] = [old]): Promise<Lab> {
+async function stopped(names = [old]) {
   const fixture = await stoppedLab(oneNode);
   putSnapshots(fixture, names);
   fixture.host.effects.length = 0;
@@ -74,7 +73,7 @@ test('restore refuses a running VM and suggests the stop command', async () => {
   valueOf(await start(fixture.ports, stateRequest()));
   const effects = fixture.host.effects.length;
   expect(reasonsOf(await restoreDisk(fixture.ports, request()))).toEqual(['disk_in_use']);
-  fixture.host.silent.add(fixture.store.history.at(-1)?.nodes['meta']?.uuid ?? ('' as never));
+  fixture.host.silent.add(fixture.store.history.at(-1)?.nodes['meta']?.uuid ?? '');
   expect(reasonsOf(await restoreDisk(fixture.ports, request()))).toEqual(['evidence_unknown']);
   expect(fixture.host.effects).toHaveLength(effects);
 });
@@ -92,7 +91,7 @@ test.each([
 
 test('restore and delete require confirmation', async () => {
   const fixture = await stopped();
-  for (const answer of [{ kind: 'no_terminal' }, { kind: 'declined', typed: 'yes' }] as const) {
+  for (const answer of [{ kind: 'no_terminal' }, { kind: 'declined', typed: 'yes' }]) {
     const ports = modelPorts(fixture.host, { store: fixture.store, answer });
     for (const change of [restoreDisk, deleteDiskSnapshot]) {
       const refused = await change(ports, request({ yes: false }));
@@ -109,9 +108,7 @@ test('at the snapshot limit, restore is refused until a snapshot is deleted', as
   expect(reasonsOf(refused)).toEqual(['snapshot_limit']);
   // The oldest snapshot is the restore target, and only the user can choose among the others.
   const advice = refused.ok ? [] : refused.failures.map((each) => describeFailure(each));
-  expect(advice).toMatchObject([
-    { message: expect.stringContaining(`other than ${old}`) as string, next: [['disk', 'list']] },
-  ]);
+  expect(advice).toMatchObject([{ message: expect.stringContaining(`other than ${old}`), next: [['disk', 'list']] }]);
   expect(valueOf(await deleteDiskSnapshot(fixture.ports, request({ snapshot: 's0' }))).nodes[0]?.action).toBe(
     'snapshot_deleted',
   );
@@ -186,7 +183,7 @@ test('attached and retained disks are listed with their snapshots', async () => 
 
 test('export reads an unused disk or any snapshot, and never overwrites a file', async () => {
   const fixture = await stopped();
-  const asked = { node: 'meta', path: '/data', format: 'qcow2', signal: new AbortController().signal } as const;
+  const asked = { node: 'meta', path: '/data', format: 'qcow2', signal: new AbortController().signal };
   const commits = fixture.store.history.length;
   const waits = fixture.ports.seen.filter(({ kind }) => kind === 'waiting').length;
   valueOf(await exportDisk(fixture.ports, { ...asked, snapshot: null, to: '/home/u/now' }));
@@ -210,7 +207,7 @@ test('export reads a disk detached by a recreate while the node is running', asy
   const without = oneNode.replace(/vm_disks: \[.*?\]/u, 'vm_disks: []');
   valueOf(await converge(fixture.ports, upRequest(without, { command: 'recreate', scope: ['meta'] })));
   const { signal } = new AbortController();
-  const asked = { node: 'meta', path: '/data', snapshot: null, format: 'qcow2', to: '/home/u/aside', signal } as const;
+  const asked = { node: 'meta', path: '/data', snapshot: null, format: 'qcow2', to: '/home/u/aside', signal };
   expect(valueOf(await exportDisk(fixture.ports, asked)).path).toBe('/data');
 });
 
@@ -234,24 +231,21 @@ test.each([
   ['refused', 'unknown_snapshot', { snapshot: 'none' }, { kind: 'approved' }],
   ['declined at the prompt', 'declined', { yes: false }, { kind: 'declined', typed: 'no' }],
   ['refused', 'unknown_disk', { path: '/none', yes: false }, { kind: 'approved' }],
-] as const)(
-  'a disk change that is %s (%s) still recovers an interrupted operation',
-  async (_how, reason, changes, answer) => {
-    for (const change of [restoreDisk, deleteDiskSnapshot]) {
-      const fixture = await stopped();
-      const trigger = createCrashTrigger(6);
-      await Promise.race([start(withCrashPoints(fixture.ports, trigger), stateRequest()), trigger.death]);
-      const open = fixture.store.history.at(-1);
-      expect([open?.operation?.command, open?.fence.owner === null]).toEqual(['start', false]);
-      const effects = fixture.host.effects.length;
-      const ports = modelPorts(fixture.host, { store: fixture.store, pid: 2, answer });
-      expect(reasonsOf(await change(ports, request(changes)))).toEqual([reason]);
-      const left = fixture.store.history.at(-1);
-      expect([left?.operation, left?.fence.owner]).toEqual([null, null]);
-      expect(fixture.host.effects).toHaveLength(effects);
-    }
-  },
-);
+])('a disk change that is %s (%s) still recovers an interrupted operation', async (_how, reason, changes, answer) => {
+  for (const change of [restoreDisk, deleteDiskSnapshot]) {
+    const fixture = await stopped();
+    const trigger = createCrashTrigger(6);
+    await Promise.race([start(withCrashPoints(fixture.ports, trigger), stateRequest()), trigger.death]);
+    const open = fixture.store.history.at(-1);
+    expect([open?.operation?.command, open?.fence.owner === null]).toEqual(['start', false]);
+    const effects = fixture.host.effects.length;
+    const ports = modelPorts(fixture.host, { store: fixture.store, pid: 2, answer });
+    expect(reasonsOf(await change(ports, request(changes)))).toEqual([reason]);
+    const left = fixture.store.history.at(-1);
+    expect([left?.operation, left?.fence.owner]).toEqual([null, null]);
+    expect(fixture.host.effects).toHaveLength(effects);
+  }
+});
 
 test('export refuses a target in the lab directory, where it would block purge', async () => {
   const fixture = await stopped();
@@ -259,9 +253,9 @@ test('export refuses a target in the lab directory, where it would block purge',
   for (const [snapshot, to] of [
     [null, `${home}/copy.qcow2`],
     [old, `${home}/disks/copy.qcow2`],
-  ] as const) {
+  ]) {
     const { signal } = new AbortController();
-    const asked = { node: 'meta', path: '/data', snapshot, format: 'qcow2', to, signal } as const;
+    const asked = { node: 'meta', path: '/data', snapshot, format: 'qcow2', to, signal };
     expect(await exportDisk(fixture.ports, asked)).toMatchObject({
       failures: [{ reason: 'path_in_home', path: to, home }],
     });

@@ -1,16 +1,15 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { doctor } from '../../../../src/engine/commands/doctor.ts';
-import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { doctorJson, doctorText } from '../../../../src/ui/listings.ts';
 import { modelPackages } from '../../../fakes/model-packages.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { lab, startedLab, twoNodes } from '../lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
 
-const drawn = { commandOptions: { file: null, home: null }, color: false } as const;
+const drawn = { commandOptions: { file: null, home: null }, color: false };
 
-function look(lacks: readonly string[] = [], change: (ports: EnginePorts) => Partial<EnginePorts> = () => ({})) {
+function look(lacks = [], change = () => ({})) {
   const { ports } = lab();
   return doctor({ ...ports, ...change(ports), packages: modelPackages(lacks) });
 }
@@ -54,7 +53,7 @@ test('optional requirements are reported as limits and mandatory ones as missing
 
 test('a missing ssh is reported once, and an ssh outside PATH is also reported', async () => {
   const gone = fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
-  const without = (ports: EnginePorts) => ({ guest: { ...ports.guest, requireTools: () => gone } });
+  const without = (ports) => ({ guest: { ...ports.guest, requireTools: () => gone } });
   for (const lacks of [['ssh'], []]) {
     const report = await look(lacks, without);
     expect(report.findings.flatMap(({ failures }) => failures)).toEqual(gone.failures);

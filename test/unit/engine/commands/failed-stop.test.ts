@@ -3,17 +3,17 @@ import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** Ports of a host on which no VM can be stopped. */
-function stuck({ ports }: Lab): Lab['ports'] {
+function stuck({ ports }) {
   const refused = failure('stop_unconfirmed', { node: 'meta', detail: 'its monitor does not answer', remedy: 'force' });
   return { ...ports, hypervisor: { ...ports.hypervisor, stop: () => Promise.resolve(fail(refused)) } };
 }
 
 test.each([
-  ['stop', (fixture: Lab) => stop(stuck(fixture), stateRequest())],
-  ['recreate', (fixture: Lab) => converge(stuck(fixture), upRequest(oneNode, { command: 'recreate' }))],
+  ['stop', (fixture) => stop(stuck(fixture), stateRequest())],
+  ['recreate', (fixture) => converge(stuck(fixture), upRequest(oneNode, { command: 'recreate' }))],
 ])(
   'up repairs a VM that is still running after a failed %s, without launching a second VM',
   async (_command, failing) => {

@@ -1,20 +1,25 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { type RecordedEvent, recordEvent, type LabState } from '../../../../src/core/state/model.ts';
+import { recordEvent } from '../../../../src/core/state/model.ts';
 import { followEvents } from '../../../../src/engine/commands/state/history.ts';
-import type { StateStore } from '../../../../src/ports/state.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 import { lab } from '../lab.ts';
 
-const event = (key: string, node: string | null): RecordedEvent =>
-  ({ key, kind: 'test', operationId: null, at: '2026-01-02T03:04:05.000Z', node, text: key }) as RecordedEvent;
+const event = (key, node) => ({
+  key,
+  kind: 'test',
+  operationId: null,
+  at: '2026-01-02T03:04:05.000Z',
+  node,
+  text: key,
+});
 
 /** Follows events while successive polls return these documents. Null means unreadable state. */
-async function follow(probes: readonly (LabState | null)[], nodes: readonly string[] | null = null) {
+async function follow(probes, nodes = null) {
   const stop = new AbortController();
   let look = 0;
   const { ports } = lab();
-  const store: StateStore = {
+  const store = {
     ...ports.store,
     read: () => {
       const state = probes[look] ?? null;
@@ -25,7 +30,7 @@ async function follow(probes: readonly (LabState | null)[], nodes: readonly stri
     },
   };
   const clock = { ...ports.clock, sleep: () => Promise.resolve() };
-  const found: string[] = [];
+  const found = [];
   const seen = probes[0]?.events ?? [];
   for await (const events of followEvents({ store, clock }, { nodes, seen, signal: stop.signal })) {
     found.push(events.map(({ key }) => key).join(' '));

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { history, operationDetails } from '../../../../src/engine/commands/state/history.ts';
-import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { historyText, operationHistoryText } from '../../../../src/ui/history.ts';
 import { bringUp, lab, oneNode, reasonsOf, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';

@@ -1,15 +1,10 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { setUpHost, type HostSetupRequest } from '../../../../src/engine/commands/host-setup.ts';
-import type { Answer } from '../../../../src/ports/host.ts';
-import { type ModelPackages, modelPackages } from '../../../fakes/model-packages.ts';
+import { setUpHost } from '../../../../src/engine/commands/host-setup.ts';
+import { modelPackages } from '../../../fakes/model-packages.ts';
 import { lab, reasonsOf, valueOf } from '../lab.ts';
 
-interface Asked extends Partial<HostSetupRequest> {
-  readonly answer?: Answer;
-}
-
-function setUp(packages: ModelPackages, { answer = { kind: 'no_terminal' }, ...changes }: Asked = {}) {
+function setUp(packages, { answer = { kind: 'no_terminal' }, ...changes } = {}) {
   const { ports } = lab();
   const approver = { confirm: () => Promise.resolve(answer) };
   const request = { all: false, dryRun: false, yes: false, signal: new AbortController().signal };

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('stop shuts down every VM, and start boots the same VMs again', async () => {
   const fixture = await startedLab(twoNodes);

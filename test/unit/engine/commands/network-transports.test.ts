@@ -7,12 +7,12 @@ import { cloneLab } from '../../../../src/engine/commands/copies/clone.ts';
 import { capture } from '../../../../src/engine/commands/network/capture.ts';
 import { createHostNetwork } from '../../../../src/host/network/devices.ts';
 import { otherLab } from '../copy.ts';
-import { type Lab, lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest } from '../lab.ts';
 
 const onBridge = oneNode.replace('vars: {', 'vars: { vm_network: bridge,');
 
 /** The model host has no bridge, so the lab is moved to one in its state. */
-async function bridgedLab(): Promise<Lab> {
+async function bridgedLab() {
   const it = await startedLab(oneNode);
   const state = it.store.history.at(-1);
   const runtime = { ...state.lab.runtime, network: 'bridge' };
@@ -21,7 +21,7 @@ async function bridgedLab(): Promise<Lab> {
   return it;
 }
 
-async function multicastLab(): Promise<Lab> {
+async function multicastLab() {
   const it = await startedLab(oneNode);
   for (const { config } of it.host.vms.values()) config.nics[0].transport = 'multicast';
   it.host.effects.length = 0;
@@ -53,7 +53,7 @@ test.each([
   expect(store.history).toHaveLength(versions);
 });
 
-function onMacos({ ports }: Lab) {
+function onMacos({ ports }) {
   return { ...ports, hostNetwork: createHostNetwork({ platform: 'darwin', home: ports.layout.home, programs: null }) };
 }
 

@@ -26,7 +26,7 @@ async function shutdownsOf({ ports }, changes = {}) {
   return stop.mock.calls.filter(([, , options]) => !options.skipsShutdown).map(([{ node }]) => node);
 }
 
-function interruptAt({ hypervisor }, method: string): AbortSignal {
+function interruptAt({ hypervisor }, method) {
   const controller = new AbortController();
   const original = hypervisor[method];
   hypervisor[method] = (...args) => {

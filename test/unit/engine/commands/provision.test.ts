@@ -1,13 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { type NodeOutput, provision, type ProvisionRequest } from '../../../../src/engine/commands/guests/exec.ts';
-import type { Guest, GuestProvisionRequest } from '../../../../src/ports/guest.ts';
-import { bringUp, type Lab, lab, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { provision } from '../../../../src/engine/commands/guests/exec.ts';
+import { bringUp, lab, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
-let testLab: Lab;
-let asked: GuestProvisionRequest[];
-let shown: NodeOutput[];
+let testLab;
+let asked;
+let shown;
 
 beforeEach(async () => {
   testLab = lab();
@@ -17,7 +16,7 @@ beforeEach(async () => {
 });
 
 /** Guests whose scripts print the node name to both streams and end with the given results. */
-function guests(ends: { readonly [node: string]: Result<number> }): Guest {
+function guests(ends) {
   return {
     ...testLab.ports.guest,
     provision: async (target, options) => {
@@ -29,8 +28,8 @@ function guests(ends: { readonly [node: string]: Result<number> }): Guest {
   };
 }
 
-function run(ends: { readonly [node: string]: Result<number> }, changes: Partial<ProvisionRequest> = {}) {
-  const request: ProvisionRequest = {
+function run(ends, changes = {}) {
+  const request = {
     scope: null,
     script: new TextEncoder().encode('true\n'),
     timeoutSeconds: 60,

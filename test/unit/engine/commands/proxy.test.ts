@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { localGuestAccess } from '../../../../src/engine/commands/guests/access.ts';
 import { serveProxy } from '../../../../src/engine/commands/network/proxy.ts';
-import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter } from '../../cli/model-cli.ts';
 import { oneNode, reasonsOf } from '../lab.ts';
 
 const running = () => cliAfter(oneNode, 'up', 'snapshot save s');
 
 /** `interrupt` runs during the first connection, and `later` after a minute. A second connection ends the proxy. */
-async function serve(cli: ModelCli, interrupt: () => unknown, later?: string) {
+async function serve(cli, interrupt, later) {
   const stop = new AbortController();
   const seen = { connections: 0, elapsedMs: 0 };
   const clock = {

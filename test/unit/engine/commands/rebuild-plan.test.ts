@@ -13,16 +13,16 @@ const steps = ['name: slow, run: one', 'name: last, run: two', 'name: only, host
 const withDisk = withSteps(steps, { vars: 'vm_cache: true' });
 const plain = withDisk.replace(', persistent: true', '');
 const manualOnly = withSteps(['name: seed, run: one, manual: true']).replace(', persistent: true', '');
-const same = (text: string) => text;
-const editStep = (text: string) => text.replace('run: two', 'run: edited');
+const same = (text) => text;
+const editStep = (text) => text.replace('run: two', 'run: edited');
 
-async function built(text: string) {
+async function built(text) {
   const it = lab();
   valueOf(await cachedUp(withTimes(it.ports), text));
   return it;
 }
 
-function planRequest({ ports, store }, text: string, scope = null) {
+function planRequest({ ports, store }, text, scope = null) {
   const provisioning = provisioningOf(text);
   const request = upRequest(text, { provisioning, scope });
   const state = store.history.at(-1) ?? null;
@@ -84,7 +84,7 @@ test('an input that cannot be read does not fail the plan of a lab that exists',
 
 test('vm_cache alone predicts a rebuild only if one is in question', async () => {
   const it = await built(plain);
-  const predicts = (text: string, option?: boolean) => {
+  const predicts = (text, option) => {
     const { plan, state, desired } = planRequest(it, text);
     return predictsRebuild(plan, { option, desired, state });
   };

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { bringUp, type Lab, lab, lastState, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, lastState, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
-const nodes = (addresses: readonly [string, string], more = ''): string => `
+const nodes = (addresses, more = '') => `
 all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: []${more} }
   hosts:
@@ -16,14 +16,14 @@ const before = nodes(['10.10.10.11', '10.10.10.12']);
 const swapped = nodes(['10.10.10.12', '10.10.10.11']);
 const otherUser = nodes(['10.20.20.11', '10.20.20.12'], ', node_admin_username: admin');
 
-function recreate(fixture: Lab, text: string) {
+function recreate(fixture, text) {
   return converge(fixture.ports, upRequest(text, { command: 'recreate' }));
 }
 
-const addressesOf = (fixture: Lab) =>
+const addressesOf = (fixture) =>
   Object.values(lastState(fixture).nodes).map(({ name, address }) => `${name} ${address}`);
 
-function failNext(fixture: Lab, effect: string): void {
+function failNext(fixture, effect) {
   fixture.host.failing.set(effect, [failure('disk_full', { path: '/home', mountPoint: '/' })]);
 }
 
@@ -63,7 +63,7 @@ describe('nodes that exchange addresses', () => {
     const fixture = await startedLab(before);
     failNext(fixture, 'launch node-2');
     const { hypervisor } = fixture.ports;
-    const launch: typeof hypervisor.launch = async (running, spec, canKill) => {
+    const launch = async (running, spec, canKill) => {
       if (spec.name === 'node-1') await setTimeout(50);
       return hypervisor.launch(running, spec, canKill);
     };
@@ -115,7 +115,7 @@ describe('recreating the whole lab', () => {
 });
 
 describe('up --rollback', () => {
-  const up = (fixture: Lab) => converge(fixture.ports, upRequest(before, { rollback: true }));
+  const up = (fixture) => converge(fixture.ports, upRequest(before, { rollback: true }));
 
   test('removes only the resources of the node that failed to start', async () => {
     const fixture = lab();

@@ -1,14 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { type Lab, lastState, startedLab, upRequest, valueOf } from '../lab.ts';
+import { lastState, startedLab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
-const node1 = (words: string): string => `
+const node1 = (words) => `
 all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
   hosts:
@@ -21,20 +18,20 @@ const before = node1(
 const after = node1(
   'vm_disk: 768MiB, vm_disks: [{ path: /data, size: 1GiB, persistent: true }, { path: /log, size: 1GiB }]',
 );
-const dying = [{ reason: 'qemu_exited', node: 'node-1', command: 'qemu', stderr: 'no', exitStatus: 1 }] as never;
+const dying = [{ reason: 'qemu_exited', node: 'node-1', command: 'qemu', stderr: 'no', exitStatus: 1 }];
 
-function recreate(fixture: Lab, text: string, changes: Partial<PlannedRequest> = {}) {
+function recreate(fixture, text, changes = {}) {
   return converge(fixture.ports, upRequest(text, { command: 'recreate', scope: ['node-1'], ...changes }));
 }
 
-const nodeOf = (fixture: Lab) => lastState(fixture).nodes['node-1'];
+const nodeOf = (fixture) => lastState(fixture).nodes['node-1'];
 
-async function runningLab(text = before): Promise<Lab & { readonly old: NodeRecord }> {
+async function runningLab(text = before) {
   const fixture = await startedLab(text);
   return { ...fixture, old: nodeOf(fixture) };
 }
 
-function diskUuid(record: NodeRecord, disk: string): unknown {
+function diskUuid(record, disk) {
   return record.disks.find((resource) => resource.disk === disk)?.diskUuid;
 }
 
@@ -62,7 +59,7 @@ describe('recreating one node', () => {
     const fixture = await runningLab();
     fixture.host.effects.length = 0;
     valueOf(await recreate(fixture, after));
-    const at = (pattern: RegExp): number => positionOf(fixture.host.effects, pattern);
+    const at = (pattern) => positionOf(fixture.host.effects, pattern);
     expect(at(/write .*seed/u)).toBeLessThan(at(/^stop node-1/u));
     expect(at(/^stop node-1/u)).toBeLessThan(at(/^launch node-1/u));
     expect(at(/^ready node-1/u)).toBeLessThan(at(/^remove .*root/u));
@@ -149,8 +146,8 @@ describe('a recreate whose new guest is not ready', () => {
 describe('without --yes', () => {
   test('the prompt lists deleted and retained disks with their sizes and modification times', async () => {
     const fixture = await runningLab();
-    const lines: string[] = [];
-    const confirm: Lab['ports']['approver']['confirm'] = (question) => {
+    const lines = [];
+    const confirm = (question) => {
       lines.push(...question.lines, question.expected);
       return Promise.resolve({ kind: 'approved' });
     };
@@ -171,7 +168,7 @@ describe('without --yes', () => {
   });
 });
 
-function failOnce(fixture: Lab, pattern: RegExp): void {
+function failOnce(fixture, pattern) {
   const get = fixture.host.failing.get.bind(fixture.host.failing);
   let failed = false;
   fixture.host.failing.get = (effect) => {
@@ -181,7 +178,7 @@ function failOnce(fixture: Lab, pattern: RegExp): void {
   };
 }
 
-function orphanedFiles(fixture: Lab): readonly string[] {
+function orphanedFiles(fixture) {
   const known = Object.values(lastState(fixture).nodes).flatMap((record) => [
     record.folder,
     ...allResources(record).flatMap((resource) => resource.file ?? []),

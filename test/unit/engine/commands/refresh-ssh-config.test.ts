@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/guests/access.ts';
-import { bringUp, type Lab, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { refreshSshConfig } from '../../../../src/engine/commands/guests/access.ts';
+import { bringUp, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
-let testLab: Lab;
-let fragment: string | null;
-let excluded: string[];
-let followed: string[];
+let testLab;
+let fragment;
+let excluded;
+let followed;
 
 beforeEach(() => {
   testLab = lab();
@@ -16,7 +16,7 @@ beforeEach(() => {
   followed = [];
 });
 
-function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPorts {
+function ports(changes = {}) {
   return {
     layout: testLab.ports.layout,
     store: testLab.ports.store,
@@ -41,7 +41,7 @@ function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPor
   };
 }
 
-const hostsOf = (text: string | null) => [...(text ?? '').matchAll(/^Host (.*)$/gm)].map((match) => match[1]);
+const hostsOf = (text) => [...(text ?? '').matchAll(/^Host (.*)$/gm)].map((match) => match[1]);
 
 describe('refreshSshConfig', () => {
   it('lists the existing nodes without aliases and addresses', async () => {

@@ -1,36 +1,33 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import type { OperationReport } from '../../../../src/core/report/reports.ts';
-import { ok, type Result } from '../../../../src/core/errors/result.ts';
-import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
+import { ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
 const mib = 2 ** 20;
 const base = oneNode.replace('256MiB', '512MiB');
 const larger = sized('vm_cpu: 3, vm_mem: 1GiB, vm_disk: 2GiB');
 
-function sized(sizes: string, text = base): string {
+function sized(sizes, text = base) {
   return text.replace('vm_cpu: 1, vm_mem: 512MiB, vm_disk: 1GiB', sizes);
 }
 
-let fixture: Lab;
+let fixture;
 beforeEach(async () => {
   fixture = await startedLab(base);
 });
 
-function resize(text: string | null, changes: Partial<PlannedRequest> = {}): Promise<Result<OperationReport>> {
+function resize(text, changes = {}) {
   return converge(fixture.ports, upRequest(text, { command: 'resize', ...changes }));
 }
 
 const record = (name = 'meta') => fixture.store.history.at(-1)?.nodes[name];
 
-function applied(): NodeSpec | undefined {
+function applied() {
   return fixture.store.history.at(-1)?.lab?.applied['meta']?.spec;
 }
 
@@ -83,7 +80,7 @@ describe('a running node', () => {
     [2, 'plug_cpus'],
     [3, 'stop_vm'],
   ])('whose kernel allows two CPUs gets %i by %s', async (cpus, kind) => {
-    const awaitReady: typeof fixture.ports.guest.awaitReady = async (...args) => {
+    const awaitReady = async (...args) => {
       const ready = valueOf(await fixture.ports.guest.awaitReady(...args));
       return ok({ ...ready, info: { ...ready.info, possibleCpus: 2 } });
     };
@@ -98,7 +95,7 @@ describe('a running node', () => {
     [true, 'set_memory'],
     [false, 'stop_vm'],
   ])('whose guest reports a memory driver as %s gets more memory by %s', async (hasMemoryDriver, kind) => {
-    const awaitReady: typeof fixture.ports.guest.awaitReady = async (...args) => {
+    const awaitReady = async (...args) => {
       const ready = valueOf(await fixture.ports.guest.awaitReady(...args));
       return ok({ ...ready, info: { ...ready.info, hasMemoryDriver } });
     };
@@ -157,7 +154,7 @@ describe('growing a data disk of a running node', () => {
     fixture.host.growthBlocker.set('data', 'unmounted');
     const report = valueOf(await resize(grown));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ action: 'resized' }] });
-    const text = expect.stringMatching(/^vm_disks\[\/data\]\.size: .*no whole-disk file system is mounted/u) as string;
+    const text = expect.stringMatching(/^vm_disks\[\/data\]\.size: .*no whole-disk file system is mounted/u);
     expect([warningTexts(report.nodes[0]?.warnings), await progress(), applied()?.disks[0]?.sizeBytes]).toEqual([
       [text],
       null,
@@ -201,7 +198,7 @@ describe('growing a data disk of a running node', () => {
 });
 
 describe('a partial resize', () => {
-  const refused = { reason: 'vm_refused', node: 'meta', command: 'device_add', detail: 'no more' } as const;
+  const refused = { reason: 'vm_refused', node: 'meta', command: 'device_add', detail: 'no more' };
 
   test('records the requested and observed sizes until the guest uses its third CPU', async () => {
     fixture.host.guestLimits.cpus = 2;
@@ -226,7 +223,7 @@ describe('a partial resize', () => {
   });
 
   test('suggests retrying or killing an unresponsive QEMU', async () => {
-    const unreachable = { reason: 'vm_unreachable', node: 'meta', detail: 'greeting: nothing came' } as const;
+    const unreachable = { reason: 'vm_unreachable', node: 'meta', detail: 'greeting: nothing came' };
     fixture.host.failing.set('plug meta 2', [unreachable]);
     const [failed] = valueOf(await resize(larger)).failures;
     expect(describeFailure(failed.failure)).toMatchObject({
@@ -295,7 +292,7 @@ test('a stopped node stays stopped after a resize and expands its disk at the ne
 test('a failure on one node does not prevent resizing another', async () => {
   const two = twoNodes.replace('256MiB', '512MiB');
   valueOf(await converge(fixture.ports, upRequest(two)));
-  const failing = { reason: 'vm_outcome_unknown', node: 'node-1', command: 'device_add', detail: 'gone' } as const;
+  const failing = { reason: 'vm_outcome_unknown', node: 'node-1', command: 'device_add', detail: 'gone' };
   fixture.host.failing.set('plug node-1 2', [failing]);
   const report = valueOf(await resize(sized('vm_cpu: 2, vm_mem: 512MiB, vm_disk: 1GiB', two)));
   expect(report.status).toBe('partial');
@@ -312,11 +309,11 @@ test('a VM without CPU hotplug restarts, as its plan announces', async () => {
     ...arm.ports,
     images: {
       ...arm.ports.images,
-      resolve: () => Promise.resolve({ ok: true, value: { ...image, arch: 'arm64' } } as const),
+      resolve: () => Promise.resolve({ ok: true, value: { ...image, arch: 'arm64' } }),
     },
     hypervisor: {
       ...arm.ports.hypervisor,
-      features: () => Promise.resolve({ ok: true, value: { ...features, firmwares: [uefi] } } as const),
+      features: () => Promise.resolve({ ok: true, value: { ...features, firmwares: [uefi] } }),
     },
   };
   valueOf(await converge(ports, upRequest(base)));
@@ -339,7 +336,7 @@ test('a missing BIOS blocks a resize by restart but not a live resize', async ()
 });
 
 describe('the memory of a running guest', () => {
-  const memoryOfVm = (): number | undefined => [...fixture.host.vms.values()][0]?.memoryBytes;
+  const memoryOfVm = () => [...fixture.host.vms.values()][0]?.memoryBytes;
 
   test('shrinking memory below the needs of a running guest is refused before any change', async () => {
     valueOf(await resize(larger));
@@ -373,7 +370,7 @@ describe('the memory of a running guest', () => {
   test('memory is not reduced if the guest is unreachable', async () => {
     valueOf(await resize(larger));
     const before = fixture.store.history.at(-1);
-    const late = { reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' } as const;
+    const late = { reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' };
     fixture.host.failing.set('script report meta', [late]).set('ready meta', [late]);
     expect(reasonsOf(await resize(sized('vm_cpu: 3, vm_mem: 512MiB, vm_disk: 2GiB')))).toEqual(['guest_not_ready']);
     expect(fixture.store.history.at(-1)).toEqual(before);
@@ -381,12 +378,12 @@ describe('the memory of a running guest', () => {
 
   test('resize waits for a rebooting guest, both before and after changing the VM', async () => {
     valueOf(await resize(larger));
-    const booting = { reason: 'guest_not_ready', node: 'meta', waitedMs: null, lastError: 'connection reset' } as const;
+    const booting = { reason: 'guest_not_ready', node: 'meta', waitedMs: null, lastError: 'connection reset' };
     const scripts = ['report', 'online-cpus', 'online-memory'].map((name) => `script ${name} meta`);
     for (const script of scripts) fixture.host.failing.set(script, [booting]);
     fixture.host.effects.length = 0;
     valueOf(await resize(sized('vm_cpu: 4, vm_mem: 512MiB, vm_disk: 2GiB')));
-    const waited = (script: string) => fixture.host.effects[positionOf(fixture.host.effects, script) + 1];
+    const waited = (script) => fixture.host.effects[positionOf(fixture.host.effects, script) + 1];
     expect(scripts.map(waited)).toEqual(scripts.map(() => 'ready meta'));
     expect(memoryOfVm()).toBe(512 * mib);
   });

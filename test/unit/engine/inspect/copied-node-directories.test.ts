@@ -9,19 +9,19 @@ import { status } from '../../../../src/engine/commands/state/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { modelCli } from '../../cli/model-cli.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
 
 /** The directory of meta, relative to the lab directory. */
-function directoryOf(fixture: Lab): string {
+function directoryOf(fixture) {
   const file = [...fixture.host.files.keys()].find((name) => /\/nodes\/meta-[^/]*\/node\.json$/u.test(name)) ?? '';
   return file.slice(`${fixture.ports.layout.home}/`.length, -'/node.json'.length);
 }
 
 /** Copies or moves every file of a directory. */
-function copyDirectory(fixture: Lab, [from, to]: readonly [string, string], how: 'copy' | 'rename' = 'copy'): void {
+function copyDirectory(fixture, [from, to], how = 'copy') {
   for (const [name, content] of [...fixture.host.files]) {
     const inside = fixture.ports.layout.absolute(`${from}/`);
     if (!name.startsWith(inside)) continue;
@@ -31,13 +31,13 @@ function copyDirectory(fixture: Lab, [from, to]: readonly [string, string], how:
   fixture.host.effects.length = 0;
 }
 
-function withoutState({ host }: Lab): Lab {
+function withoutState({ host }) {
   const store = createMemoryStore();
   return { host, store, ports: modelPorts(host, { store, firstIdentifier: 500 }) };
 }
 
 /** The error from an attempt to destroy all nodes. */
-async function refusal(fixture: Lab): Promise<ReturnType<typeof describeFailure>> {
+async function refusal(fixture) {
   const refused = await destroy(fixture.ports, stateRequest());
   const [failed] = refused.ok ? [] : refused.failures;
   return describeFailure(failed);
@@ -55,9 +55,7 @@ test('a copied node directory is reported, is never adopted, and the only advice
   expect(next).toEqual([['status']]);
   const report = valueOf(await adopt(fixture.ports, yes));
   expect(report.adopted).toEqual([]);
-  expect(report.leftAlone).toMatchObject([
-    { path: 'nodes/y', problem: expect.stringContaining('Move the copy') as string },
-  ]);
+  expect(report.leftAlone).toMatchObject([{ path: 'nodes/y', problem: expect.stringContaining('Move the copy') }]);
   expect(valueOf(await status(fixture.ports, { scope: null })).unregistered).toMatchObject([
     { folder: 'nodes/y', misplaced: { kind: 'copy', of: folder } },
   ]);
@@ -99,7 +97,7 @@ test('two misnamed directories of one node are both reported, and neither is ado
   copyDirectory(made, [folder, 'nodes/y'], 'rename');
   const report = valueOf(await adopt(withoutState(made).ports, yes));
   expect(report.adopted).toEqual([]);
-  const problem = expect.stringContaining(`Rename it to ${folder}`) as string;
+  const problem = expect.stringContaining(`Rename it to ${folder}`);
   expect(report.leftAlone).toEqual(
     expect.arrayContaining([
       { path: 'nodes/x', problem },
@@ -120,7 +118,7 @@ test('without state, a renamed node directory is adopted only after its name is 
   expect(report.adopted).toEqual([]);
   expect(report.leftAlone).toContainEqual({
     path: 'nodes/zz',
-    problem: expect.stringContaining(`Rename it to ${folder}`) as string,
+    problem: expect.stringContaining(`Rename it to ${folder}`),
   });
   copyDirectory(fixture, ['nodes/zz', folder], 'rename');
   expect(valueOf(await adopt(fixture.ports, yes)).adopted).toMatchObject([{ name: 'meta', folder }]);
@@ -147,14 +145,14 @@ test.each([
   { how: 'copy', scope: ['meta'], force: false },
   { how: 'copy', scope: ['meta'], force: true },
   { how: 'rename', scope: ['meta'], force: true },
-] as const)('a known node whose directory has a $how can be stopped ($scope, force $force)', async (each) => {
+])('a known node whose directory has a $how can be stopped ($scope, force $force)', async (each) => {
   const fixture = await startedLab(oneNode);
   copyDirectory(fixture, [directoryOf(fixture), 'nodes/y'], each.how);
   const stop = {
     command: 'stop',
     request: stateRequest({ scope: each.scope, force: each.force }),
     confirm: null,
-  } as const;
+  };
   const stopped = valueOf(await runLifecycleCommand(fixture.ports, stop));
   expect(stopped.status).toBe('complete');
   expect(stopped.steps).toMatchObject([{ node: 'meta', kind: 'stop_vm', state: 'complete' }]);

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
-import { type Evidence, describeDiscrepancy } from '../../../../src/core/recovery/evidence.ts';
-import type { NodeRecord } from '../../../../src/core/state/model.ts';
+import { describeDiscrepancy } from '../../../../src/core/recovery/evidence.ts';
 import { beginResize } from '../../../../src/core/state/resize.ts';
 import { oneNode, startedLab, valueOf } from '../lab.ts';
 
-const gone: Evidence = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' };
+const gone = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' };
 
-async function recorded(): Promise<NodeRecord> {
+async function recorded() {
   const fixture = await startedLab(oneNode);
   const record = valueOf(await fixture.store.read())?.nodes['meta'];
   return record;
@@ -19,7 +18,7 @@ test('the advice for a VM that exited during a resize is not to run up', async (
     exit: { kind: 'by_guest', output: null },
     lacksDisks: false,
     shutdownRequested: false,
-  } as const;
+  };
   // The shutdown may have come from a stop that could not be recorded.
   expect(describeDiscrepancy(record, gone, seen)).toMatch(
     /^stopped by its guest, with no recorded stop request\. To start it again, run up in this lab$/u,
@@ -36,9 +35,9 @@ test('the advice for a VM that exited during a resize is not to run up', async (
 test.each([
   ['committed', 'start'],
   ['creating', 'up'],
-] as const)('a VM that never ran, on a node that is %s, is resumed by %s', async (phase, command) => {
+])('a VM that never ran, on a node that is %s, is resumed by %s', async (phase, command) => {
   const record = await recorded();
-  const paused: Evidence = { kind: 'running', paused: true, qmp: 'ours', process: 'ours', pid: 1 };
+  const paused = { kind: 'running', paused: true, qmp: 'ours', process: 'ours', pid: 1 };
   const live = { status: 'prelaunch', stall: null };
   const seen = { live, exit: null, lacksDisks: false, shutdownRequested: false };
   expect(describeDiscrepancy({ ...record, phase }, paused, seen)).toContain(`. To continue, run ${command}`);

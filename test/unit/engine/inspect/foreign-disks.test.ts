@@ -1,33 +1,31 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import type { Instant } from '../../../../src/core/base/primitives.ts';
-import type { ImageInfo } from '../../../../src/core/image/facts.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { exportDisk, listDisks } from '../../../../src/engine/commands/disks/read.ts';
 import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { type Lab, oneNode, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { oneNode, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20251231T000000Z';
 
 /** Images that reference external files, each with its expected message. */
-const altered: readonly (readonly [Partial<ImageInfo>, string])[] = [
+const altered = [
   [{ backingFile: '/etc/shadow' }, 'has /etc/shadow as its backing file instead of none'],
   [{ externalDataFile: '/dev/sda' }, 'keeps its data in /dev/sda'],
   [{ format: 'raw' }, 'is raw instead of qcow2'],
 ];
 
 /** Changes the image metadata of the disk with a matching path and returns that path. */
-function alter(fixture: Lab, part: string, facts: Partial<ImageInfo>): string {
+function alter(fixture, part, facts) {
   const [file = '', text = ''] = [...fixture.host.files].find(([name]) => name.includes(part)) ?? [];
-  fixture.host.files.set(file, JSON.stringify({ ...(JSON.parse(text) as ImageInfo), ...facts }));
+  fixture.host.files.set(file, JSON.stringify({ ...JSON.parse(text), ...facts }));
   fixture.host.effects.length = 0;
   return file;
 }
 
 test.each(altered)('a data disk with %o is not attached, and the other node starts', async (facts, problem) => {
-  for (const command of ['start', 'up'] as const) {
+  for (const command of ['start', 'up']) {
     const fixture = await stoppedLab(twoNodes);
     const file = alter(fixture, '/disks/', facts);
     const report = valueOf(
@@ -42,7 +40,7 @@ test.each(altered)('a data disk with %o is not attached, and the other node star
   }
 });
 
-test.each([...altered, [{ backingFile: null }, 'has no image as its backing file'] as const])(
+test.each([...altered, [{ backingFile: null }, 'has no image as its backing file']])(
   'a root disk with %o is not started',
   async (facts, problem) => {
     const fixture = await stoppedLab(twoNodes);
@@ -84,7 +82,7 @@ test('a data disk that is marked corrupt is not attached', async () => {
 
 test.each(altered)('export, restore and delete refuse a data disk with %o', async (facts, problem) => {
   const fixture = await stoppedLab(oneNode);
-  const snapshots = [{ name: snapshot, takenAt: '2025-12-31T00:00:00.000Z' as Instant }];
+  const snapshots = [{ name: snapshot, takenAt: '2025-12-31T00:00:00.000Z' }];
   const file = alter(fixture, '/disks/', { ...facts, snapshots });
   const { signal } = new AbortController();
   const request = { node: 'meta', path: '/data', snapshot, yes: true, signal };
@@ -113,7 +111,7 @@ test('a corrupt disk can still be exported', async () => {
     format: 'qcow2',
     to: '/tmp/copy.qcow2',
     signal,
-  } as const;
+  };
   expect((await exportDisk(fixture.ports, request)).ok).toBe(true);
 });
 
@@ -121,7 +119,7 @@ test.each(altered)('resize refuses a root or data disk with %o', async (facts, p
   for (const [part, reason] of [
     ['/disks/', 'data_disk_broken'],
     ['/root.qcow2', 'image_chain_broken'],
-  ] as const) {
+  ]) {
     const fixture = await startedLab(oneNode);
     alter(fixture, part, facts);
     const larger = upRequest(oneNode.replaceAll('1GiB', '2GiB'), { command: 'resize' });

@@ -2,16 +2,15 @@ import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import type { Guest, ScriptRequest } from '../../../../src/ports/guest.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 const signal = new AbortController().signal;
 
 /** Queries two running guests, with the given clock offset for meta and behavior for node-1. */
-async function ask(clockAheadSeconds: number, changes: Partial<Guest> = {}) {
+async function ask(clockAheadSeconds, changes = {}) {
   const fixture = await startedLab(twoNodes);
-  const scripts: ScriptRequest[] = [];
+  const scripts = [];
   const { guest } = fixture.ports;
   const ports = {
     ...fixture.ports,
@@ -26,7 +25,7 @@ async function ask(clockAheadSeconds: number, changes: Partial<Guest> = {}) {
         return Promise.resolve(ok({ exitStatus: 0, stdout: '', stderr: '' }));
       },
       ...changes,
-    } satisfies Guest,
+    },
   };
   const versions = fixture.store.history.length;
   const report = valueOf(await status(ports, { scope: null, check: { signal } }));
@@ -54,7 +53,7 @@ test('the original offset is reported if the guest clock cannot be set', async (
 test('an unreachable guest is reported with a reason, and a stopped guest is skipped', async () => {
   const late = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'connection refused' }));
   const { guests, fixture } = await ask(0, { check: async () => late, awaitReady: async () => late });
-  expect(guests[0]).toMatchObject({ answers: false, problem: expect.stringContaining('connection refused') as string });
+  expect(guests[0]).toMatchObject({ answers: false, problem: expect.stringContaining('connection refused') });
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
   const report = valueOf(await status(fixture.ports, { scope: null, check: { signal } }));
   expect(report.nodes.map(({ guest }) => guest?.answers ?? null)).toEqual([true, null]);
@@ -64,7 +63,7 @@ test('an unreachable guest is reported with a reason, and a stopped guest is ski
 
 test('guest configuration lost since setup is reported but not repaired', async () => {
   const { fixture, ports } = await ask(0);
-  const check: Guest['check'] = async (target) => {
+  const check = async (target) => {
     const seen = await fixture.ports.guest.check(target);
     const marker = seen.ok && seen.value.marker !== null ? { ...seen.value.marker, files: 'before' } : null;
     return seen.ok ? ok({ ...seen.value, mounts: {}, marker, files: 'now' }) : seen;
@@ -91,7 +90,7 @@ test.each([
     return ok({ ...ready, scriptResult: ok({ ...result, stdout: `${lines}\n${result.stdout}` }) });
   };
   await bringUp({ ...fixture, ports: { ...ports, guest: { ...ports.guest, awaitReady } } }, twoNodes);
-  const check: Guest['check'] = async (target) => {
+  const check = async (target) => {
     const seen = await fixture.ports.guest.check(target);
     return seen.ok ? ok({ ...seen.value, mounts: {} }) : seen;
   };

@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest';
-import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const detail = 'a VM with its UUID runs from another lab directory, /home/u/original (pid 7)';
 
 /** A lab whose VM is observed with the given evidence. */
-function labObservedAs(fixture: Lab, change: (seen: Evidence) => Evidence): Lab['ports'] {
+function labObservedAs(fixture, change) {
   const { hypervisor } = fixture.ports;
-  const observe: typeof hypervisor.observe = async (target) => change(await hypervisor.observe(target));
+  const observe = async (target) => change(await hypervisor.observe(target));
   return { ...fixture.ports, hypervisor: { ...hypervisor, observe } };
 }
 
@@ -46,8 +45,6 @@ test('a lab directory that was moved while its VM runs is reported as moved', as
   const [node] = valueOf(await status(ports, { scope: null })).nodes;
   expect(node).toMatchObject({
     observed: 'running',
-    reason: expect.stringContaining(
-      'the lab directory was moved from /home/u/before while the VM was running',
-    ) as string,
+    reason: expect.stringContaining('the lab directory was moved from /home/u/before while the VM was running'),
   });
 });

@@ -7,7 +7,7 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { listLabVms } from '../../../../src/engine/inspect/orphans.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
 
 async function labWithoutState() {
@@ -33,7 +33,7 @@ test('an orphaned node with a damaged node.json is identified by its directory n
 
 test('an orphaned VM can be stopped, and only the operation is recorded', async () => {
   const fixture = await labWithoutState();
-  const filed: string[] = [];
+  const filed = [];
   const archive = fixture.store.archive.bind(fixture.store);
   fixture.store.archive = (operation, options) => {
     filed.push(`${operation.command} ${operation.status} after ${fixture.host.effects.length} effects`);
@@ -55,8 +55,7 @@ test('the error and status show the node, its directory and its process', async 
   const argv = ['qemu-system-x86_64', '-name', 'meta', '-uuid', uuid, '-blockdev', disk];
   const processes = {
     ...fixture.ports.processes,
-    findByArguments: (words: readonly string[]) =>
-      words.join(' ') === '-uuid' ? [{ kind: 'present' as const, identity, argv }] : [],
+    findByArguments: (words) => (words.join(' ') === '-uuid' ? [{ kind: 'present', identity, argv }] : []),
   };
   const ports = withProcesses(fixture.ports, processes);
   const refused = await converge(ports, upRequest(oneNode));
@@ -78,23 +77,23 @@ test.each([
   ['/home/"u', '/home/"u/nodes/meta-1/root.qcow2', ['meta']],
 ])('for the lab directory %s, a VM on %s is detected as %j', (home, filename, names) => {
   const { ports } = lab();
-  const layout = { ...ports.layout, home, absolute: (relative: string) => `${home === '/' ? '' : home}/${relative}` };
+  const layout = { ...ports.layout, home, absolute: (relative) => `${home === '/' ? '' : home}/${relative}` };
   const disk = JSON.stringify({ driver: 'qcow2', file: { driver: 'file', filename } });
   const argv = ['qemu-system-x86_64', '-name', 'meta', '-uuid', 'a-uuid', '-blockdev', disk];
-  const seen = { kind: 'present' as const, identity: ports.processes.self(), argv };
+  const seen = { kind: 'present', identity: ports.processes.self(), argv };
   const found = listLabVms(withProcesses({ ...ports, layout }, { findByArguments: () => [seen] }));
   expect(found.map(({ name }) => name)).toEqual(names);
 });
 
 /** A process table that lists the only VM of the lab under this name. */
-function withVmSeen(fixture: Pick<Lab, 'host' | 'ports'>, name = 'meta'): Lab['ports'] {
+function withVmSeen(fixture, name = 'meta') {
   const [vm] = fixture.host.vms;
   const [uuid, { identity }] = vm;
   const disk = JSON.stringify({
     filename: fixture.ports.layout.absolute(`nodes/${name}-${uuid.slice(0, 8)}/root.qcow2`),
   });
   const argv = ['qemu-system-x86_64', '-name', name, '-uuid', uuid, '-blockdev', disk];
-  const seen = { kind: 'present' as const, identity, argv };
+  const seen = { kind: 'present', identity, argv };
   return withProcesses(fixture.ports, { findByArguments: () => [seen] });
 }
 
@@ -135,7 +134,7 @@ test('stopping all known nodes reports an orphaned VM that is still running', as
     }));
   const ports = withProcesses(fixture.ports, { findByArguments: () => seen });
   fixture.ports.seen.length = 0;
-  expect(valueOf(await stop(ports, stateRequest()))).toMatchObject({ operationId: expect.any(String) as string });
+  expect(valueOf(await stop(ports, stateRequest()))).toMatchObject({ operationId: expect.any(String) });
   expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toMatchObject([
     {
       node: 'ghost',

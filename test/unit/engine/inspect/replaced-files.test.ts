@@ -4,29 +4,28 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import type { VmTarget } from '../../../../src/ports/backend.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const smaller = oneNode.replace('vm_disk: 1GiB', 'vm_disk: 768MiB');
 
 /** A running node, before and after the file of this disk is deleted or replaced. */
-async function withDeleted(kind: 'root_disk' | 'data_disk'): Promise<Lab & { readonly file: string }> {
+async function withDeleted(kind) {
   const fixture = await startedLab(oneNode);
   const resource = allDisks(fixture.store.history.at(-1).nodes['meta']).find((each) => each.kind === kind);
   const file = fixture.ports.layout.absolute(resource?.file ?? '');
-  const replacedDisks = ({ uuid }: VmTarget) => (fixture.host.vms.has(uuid) ? [file] : []);
+  const replacedDisks = ({ uuid }) => (fixture.host.vms.has(uuid) ? [file] : []);
   return { ...fixture, ports: { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, replacedDisks } }, file };
 }
 
-const warningsOf = async ({ ports }: Lab): Promise<readonly string[]> =>
+const warningsOf = async ({ ports }) =>
   valueOf(await status(ports, { scope: null })).nodes[0]?.warnings.map(warningText) ?? [];
 
 describe('a disk whose file was deleted, moved or replaced while its VM runs', () => {
   test.each([
     ['root_disk', 'its root disk'],
     ['data_disk', 'its disk /data'],
-  ] as const)('is reported by status and up, and the VM is not stopped without consent (%s)', async (kind, called) => {
+  ])('is reported by status and up, and the VM is not stopped without consent (%s)', async (kind, called) => {
     const fixture = await withDeleted(kind);
     const words = [
       expect.stringContaining(
@@ -89,7 +88,7 @@ describe('a share', () => {
     await bringUp(fixture, sharing);
     for (const file of fixture.host.files.keys()) if (/\.fs\d$/u.test(file)) fixture.host.files.delete(file);
     expect(await warningsOf(fixture)).toEqual([expect.stringContaining('its server on the host has exited')]);
-    const processes = { ...fixture.ports.processes, checkLiveness: () => 'alive' as const };
+    const processes = { ...fixture.ports.processes, checkLiveness: () => 'alive' };
     expect(await warningsOf({ ...fixture, ports: { ...fixture.ports, processes } })).toEqual([]);
   });
 });

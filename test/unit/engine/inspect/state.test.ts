@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { readStateOrLastValid } from '../../../../src/engine/inspect/orphans.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
@@ -11,7 +10,7 @@ const damage = failure('state_damaged', {
   lastGood: null,
 });
 
-function read(newest: Failure, lastGood: LabState | null) {
+function read(newest, lastGood) {
   const store = createMemoryStore();
   store.read = () => Promise.resolve(fail(newest));
   store.readLastGood = () => Promise.resolve(ok(lastGood));

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import type { Result } from '../../../../src/core/errors/result.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
@@ -8,27 +7,27 @@ import { exportDisk } from '../../../../src/engine/commands/disks/read.ts';
 import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { type Lab, oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
+import { oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 
 const nonPersistent = oneNode.replace(', persistent: true', '');
 const { signal } = new AbortController();
 
 /** Truncates the first file with a matching path and returns that path. */
-function cut(fixture: Lab, part: string): string {
+function cut(fixture, part) {
   const [file = '', facts = ''] = [...fixture.host.files].find(([name]) => name.includes(part)) ?? [];
   fixture.host.files.set(file, facts.replace('{', '{"cutOff":true,'));
   return file;
 }
 
-function repair(fixture: Lab, file: string): void {
+function repair(fixture, file) {
   fixture.host.files.set(file, (fixture.host.files.get(file) ?? '').replace('"cutOff":true,', ''));
 }
 
-async function warningsOf(fixture: Lab): Promise<readonly string[]> {
+async function warningsOf(fixture) {
   return valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings.map(warningText) ?? [];
 }
 
-function suggestedCommands(refused: Result<unknown>): readonly (readonly string[])[] {
+function suggestedCommands(refused) {
   return refused.ok ? [] : refused.failures.flatMap((each) => describeFailure(each).next);
 }
 
@@ -38,7 +37,7 @@ test.each([
   ['a persistent disk', oneNode, '/disks/', '/data', null, [exporting]],
   ['a non-persistent disk', nonPersistent, '/disks/', '/data', 'recreate', [exporting]],
   ['a root disk', oneNode, '/root.qcow2', null, 'recreate', [['recreate', 'meta']]],
-] as const)('truncating %s blocks start until the file is repaired', async (...words) => {
+])('truncating %s blocks start until the file is repaired', async (...words) => {
   const [, text, part, path, remedy, next] = words;
   const fixture = await stoppedLab(text);
   const file = cut(fixture, part);

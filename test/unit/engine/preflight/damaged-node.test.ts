@@ -1,48 +1,45 @@
 import { expect, test } from 'vitest';
-import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import { type Lab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const stopped = () => stoppedLab(twoNodes);
 
 /** An image cache in which every image is corrupt. */
-function withDamagedImages(fixture: Lab): Lab['ports'] {
-  const verify: Lab['ports']['images']['verify'] = ({ alias, file }) =>
+function withDamagedImages(fixture) {
+  const verify = ({ alias, file }) =>
     Promise.resolve(fail(failure('image_damaged', { alias, file, problem: 'is gone', recipe: 'mini' })));
   return { ...fixture.ports, images: { ...fixture.ports.images, verify } };
 }
 
-function suggestedCommands(refused: Result<unknown>): readonly (readonly string[])[] {
+function suggestedCommands(refused) {
   return refused.ok ? [] : refused.failures.flatMap((each) => describeFailure(each).next);
 }
 
-test.each(['start', 'up'] as const)(
-  '%s refuses nodes whose base image is damaged, before anything starts',
-  async (command) => {
-    const fixture = await stopped();
-    const ports = withDamagedImages(fixture);
-    const refused = await (command === 'start' ? start(ports, stateRequest()) : converge(ports, upRequest(twoNodes)));
-    const problem = 'is backed by /home/u/.cache/paddock/images/sha256-mini.qcow2, which is gone';
-    expect(refused).toMatchObject({
-      failures: ['meta', 'node-1'].map((node) => ({ reason: 'image_chain_broken', node, problem })),
-    });
-    expect(suggestedCommands(refused)).toEqual([
-      ['image', 'build', 'mini', '--force'],
-      ['image', 'build', 'mini', '--force'],
-    ]);
-    expect(fixture.host.effects).toEqual([]);
-  },
-);
+test.each(['start', 'up'])('%s refuses nodes whose base image is damaged, before anything starts', async (command) => {
+  const fixture = await stopped();
+  const ports = withDamagedImages(fixture);
+  const refused = await (command === 'start' ? start(ports, stateRequest()) : converge(ports, upRequest(twoNodes)));
+  const problem = 'is backed by /home/u/.cache/paddock/images/sha256-mini.qcow2, which is gone';
+  expect(refused).toMatchObject({
+    failures: ['meta', 'node-1'].map((node) => ({ reason: 'image_chain_broken', node, problem })),
+  });
+  expect(suggestedCommands(refused)).toEqual([
+    ['image', 'build', 'mini', '--force'],
+    ['image', 'build', 'mini', '--force'],
+  ]);
+  expect(fixture.host.effects).toEqual([]);
+});
 
 test('a node needs a recreate if its rebuilt image has a different digest', async () => {
   const fixture = await stopped();
   const ports = withDamagedImages(fixture);
-  const resolve: Lab['ports']['images']['resolve'] = async (selector, arch) => {
+  const resolve = async (selector, arch) => {
     const found = await fixture.ports.images.resolve(selector, arch);
     return found.ok ? ok({ ...found.value, digest: `sha256:${'9'.repeat(64)}` }) : found;
   };
@@ -54,7 +51,7 @@ test('a base image is found by digest in a moved cache', async () => {
   const fixture = await stopped();
   const { images, home, layout } = withDamagedImages(fixture);
   const moved = '/moved/images/sha256-mini.qcow2';
-  const sources = new Set<string>();
+  const sources = new Set();
   const ports = {
     ...fixture.ports,
     layout: { ...layout, cache: '/moved' },
@@ -95,7 +92,7 @@ test('recreate is not enough if a persistent disk is also missing', async () => 
 test.each([
   ['/root.qcow2', 'its root disk', 'recreate'],
   ['/disks/', 'its disk /data', 'destroy'],
-] as const)('status reports that %s is missing, and its advice repairs the node', async (part, what, remedy) => {
+])('status reports that %s is missing, and its advice repairs the node', async (part, what, remedy) => {
   const fixture = await stopped();
   const warnings = async () =>
     warningTexts(valueOf(await status(fixture.ports, { scope: ['meta'] })).nodes[0]?.warnings);

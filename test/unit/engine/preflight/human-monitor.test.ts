@@ -3,15 +3,15 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
-import { bringUp, lab, type Lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
-const manifest = (ports: string) => `all:
+const manifest = (ports) => `all:
   vars: { vm_image: local-mini, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: meta, vm_ports: [${ports}] }
 `;
 
-function withoutHumanMonitor({ ports }: Lab): Lab['ports'] {
+function withoutHumanMonitor({ ports }) {
   const features = () => Promise.resolve(ok({ ...modelFeatures, humanMonitor: false }));
   return { ...ports, hypervisor: { ...ports.hypervisor, features } };
 }

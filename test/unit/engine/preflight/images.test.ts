@@ -7,11 +7,11 @@ import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, oneNode, reasonsOf, twoNodes, upRequest, valueOf } from '../lab.ts';
 
-const withImage = (image: string) => twoNodes.replace('local-mini', image);
+const withImage = (image) => twoNodes.replace('local-mini', image);
 const recreate = (changes = {}) => upRequest(withImage('u24'), { command: 'recreate', ...changes });
 
 /** A lab that records each fetch with the number of effects before it. */
-async function watchedLab(manifest?: string) {
+async function watchedLab(manifest) {
   const fixture = lab();
   if (manifest !== undefined) await bringUp(fixture, manifest);
   fixture.host.effects.length = 0;

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
-function withoutSsh(fixture: Lab): Lab['ports'] {
+function withoutSsh(fixture) {
   const tools = () => fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
   const check = () => Promise.resolve(tools());
   return { ...fixture.ports, guest: { ...fixture.ports.guest, requireTools: tools, check } };

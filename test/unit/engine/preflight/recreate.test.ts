@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { type Lab, lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
-const withDisks = (disks: string, more = ''): string => `
+const withDisks = (disks, more = '') => `
 all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB${more} }
   hosts:
@@ -16,11 +15,11 @@ const kept = '{ path: /a/data, size: 2GiB, fs: ext4, persistent: true }';
 
 const runningLab = () => startedLab(withDisks(kept));
 
-function recreate(ports: EnginePorts, text: string) {
+function recreate(ports, text) {
   return converge(ports, upRequest(text, { command: 'recreate' }));
 }
 
-function expectUntouched(fixture: Lab): void {
+function expectUntouched(fixture) {
   expect(fixture.host.effects).toEqual([]);
   expect([...fixture.host.vms.values()].map(({ state }) => state)).toEqual(['running']);
   expect(fixture.store.history.at(-1)).toMatchObject({ operation: null, replacements: {}, fence: { owner: null } });
@@ -82,7 +81,7 @@ describe('recreate preflight', () => {
 
   test('all diagnostics are returned and nothing changes', async () => {
     const fixture = await runningLab();
-    const broken: EnginePorts = {
+    const broken = {
       ...fixture.ports,
       hypervisor: {
         ...fixture.ports.hypervisor,
@@ -145,7 +144,7 @@ describe('recreate preflight', () => {
     await stop(fixture.ports, stateRequest());
     expect(reasonsOf(await start(ports, stateRequest()))).toEqual(['bios_missing']);
     const found = valueOf(await fixture.ports.images.resolve('local-mini', 'amd64'));
-    const uefi = { ...fixture.ports.images, resolve: () => Promise.resolve(ok({ ...found, boot: 'uefi' as const })) };
+    const uefi = { ...fixture.ports.images, resolve: () => Promise.resolve(ok({ ...found, boot: 'uefi' })) };
     const other = lab();
     const created = await converge({ ...other.ports, hypervisor, images: uefi }, upRequest(withDisks(kept)));
     expect(reasonsOf(created)).toEqual(['tool_missing']);
@@ -155,7 +154,7 @@ describe('recreate preflight', () => {
     const fixture = await runningLab();
     const features = await fixture.ports.hypervisor.features('amd64');
     const image = await fixture.ports.images.resolve('local-mini', 'amd64');
-    const broken: EnginePorts = {
+    const broken = {
       ...fixture.ports,
       hypervisor: {
         ...fixture.ports.hypervisor,

@@ -4,7 +4,7 @@ import { lab } from '../lab.ts';
 import { apply, provision, withSteps } from './steps-lab.ts';
 
 /** Runs steps on db-1. The host sleeps for an hour in the step `sleep`, and `rewind` sets the guest back by a day. */
-async function run(names: readonly string[], { aheadSeconds = 0, exitStatus = 0 } = {}) {
+async function run(names, { aheadSeconds = 0, exitStatus = 0 } = {}) {
   const { ports } = lab();
   await apply(ports, withSteps([]));
   const guest = { aheadSeconds, nowMs: Date.parse(ports.clock.now()) };

@@ -20,7 +20,7 @@ function labWithCloudInit(isRunning) {
   return { ...it, ports: { ...it.ports, guest: { ...it.ports.guest, check } } };
 }
 
-const forMinutes = (minutes: number) => labWithCloudInit(({ ports }) => ports.clock.monotonicMs() < minutes * minuteMs);
+const forMinutes = (minutes) => labWithCloudInit(({ ports }) => ports.clock.monotonicMs() < minutes * minuteMs);
 const waits = ({ ports }) => ports.seen.filter(({ what }) => what === 'cloud-init');
 const expired = [{ node: 'db-1', failure: { reason: 'cloud_init_unfinished' } }];
 

@@ -5,7 +5,7 @@ import { cachedUp, labWithTemplate } from '../cached-lab.ts';
 import { lab, resolved, valueOf } from '../lab.ts';
 import { apply, planOf, statuses, withSteps } from './steps-lab.ts';
 
-const manifest = (names: string, vars = '') =>
+const manifest = (names, vars = '') =>
   withSteps(['name: a, run: one, rerun: changed'], { vars: `vm_packages: [${names}]\n    ${vars}`, dbNodes: 0 });
 
 const plannedSteps = (it, text) => planOf(it, text).nodes[0].steps;

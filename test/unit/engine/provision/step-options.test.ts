@@ -6,7 +6,7 @@ import { apply, planOf, provision, statuses, withSteps } from './steps-lab.ts';
 const failed = { kind: 'exit', status: 3 };
 
 describe('a serial step', () => {
-  const manifest = (step: string) => withSteps([`name: a, serial: true, ${step}`, 'name: b, run: y'], { dbNodes: 2 });
+  const manifest = (step) => withSteps([`name: a, serial: true, ${step}`, 'name: b, run: y'], { dbNodes: 2 });
 
   test('has one attempt at a time, in manifest order, also if the nodes are named in another', async () => {
     const it = lab();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { copyOf, modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { copyOf, modelCli } from '../../cli/model-cli.ts';
 
-const lab = (a: number, b: number): string => `all:
+const lab = (a, b) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
   hosts:
     10.10.10.${a}: { nodename: a }
@@ -17,7 +17,7 @@ test('an interrupted address swap never leaves two VMs at one address', async ()
   before.manifests.set('old.yml', lab(11, 12));
   before.manifests.set('paddock.yml', lab(12, 11));
   expect((await before.run('up -f old.yml')).exit).toBe(0);
-  const died: (string | undefined)[] = [];
+  const died = [];
   for (let point = first; point <= last; point += 1) {
     const killed = await copyOf(before);
     died.push((await killed.killedAt('recreate --yes', point))?.split(' ', 2).join(' '));
@@ -31,7 +31,7 @@ test('an interrupted address swap never leaves two VMs at one address', async ()
   expect(died.filter((where) => where === 'before hypervisor.cont')).toHaveLength(2);
 });
 
-function runningAt(cli: ModelCli): readonly string[] {
+function runningAt(cli) {
   const nodes = Object.values(cli.state()?.nodes ?? {});
   return nodes.filter(({ uuid }) => cli.host.vms.get(uuid)?.state === 'running').map(({ address }) => address);
 }

@@ -1,20 +1,19 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import type { Hypervisor } from '../../../../src/ports/backend.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
-import { type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** A host on which every stored port is in use, as if its QEMU had been launched. */
-function withTakenPorts(fixture: Lab): Lab['ports'] {
+function withTakenPorts(fixture) {
   return {
     ...fixture.ports,
-    resources: { ...fixture.ports.resources, checkPort: () => Promise.resolve('taken' as const) },
+    resources: { ...fixture.ports.resources, checkPort: () => Promise.resolve('taken') },
   };
 }
 
-async function paused(): Promise<Lab> {
+async function paused() {
   const fixture = await startedLab(oneNode);
   for (const vm of fixture.host.vms.values()) vm.state = 'paused';
   return fixture;
@@ -36,7 +35,7 @@ test('start fails on a QEMU that could not be stopped and explains how to kill i
   const fixture = await startedLab(oneNode);
   const unheard = failure('vm_unreachable', { node: 'meta', detail: 'connect: EAGAIN' });
   const unproven = failure('stop_unconfirmed', { node: 'meta', detail: 'it is silent', remedy: 'force' });
-  const hypervisor: Hypervisor = {
+  const hypervisor = {
     ...fixture.ports.hypervisor,
     observe: async (target) => {
       const seen = await fixture.ports.hypervisor.observe(target);
@@ -74,7 +73,7 @@ test.each([
   fixture.host.failing.set('stop meta', [late]);
   expect(valueOf(await stop(fixture.ports, stateRequest())).failures).toMatchObject([{ failure: late }]);
   let left = probes;
-  const observe: Hypervisor['observe'] = (target) => {
+  const observe = (target) => {
     // The command inspects the VM once before the step does.
     if (left-- === 0) fixture.host.vms.clear();
     return fixture.ports.hypervisor.observe(target);
@@ -94,7 +93,7 @@ test('a guest paused by a full host disk during shutdown resumes, exits and star
   fixture.host.failing.set('stop meta', [unwritten]);
   expect(valueOf(await stop(fixture.ports, stateRequest())).failures).toMatchObject([{ failure: unwritten }]);
   if (vm !== undefined) vm.state = 'paused';
-  const cont: Hypervisor['cont'] = async (running, target) => {
+  const cont = async (running, target) => {
     const told = await fixture.ports.hypervisor.cont(running, target);
     if (fixture.host.vms.values().next().value === vm) fixture.host.vms.clear();
     return told;

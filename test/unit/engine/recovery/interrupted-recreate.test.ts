@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter } from '../../cli/model-cli.ts';
 
-const manifest = (words = '', others = ''): string => `
+const manifest = (words = '', others = '') => `
 all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
   hosts:
     10.10.10.10: { nodename: meta, vm_disks: [{ path: /data, size: 1GiB, persistent: true }]${words} }
 ${others}`;
 
-let cli: ModelCli;
-let old: string;
+let cli;
+let old;
 
 /** Creates a stopped node whose recreate was killed while the replacement VM was still paused. */
-async function killedRecreate(words = ''): Promise<void> {
+async function killedRecreate(words = '') {
   cli = await cliAfter(manifest(), 'up', 'stop');
   old = cli.state()?.nodes['meta']?.uuid ?? '';
   cli.manifests.set('paddock.yml', manifest(words));
@@ -21,7 +21,7 @@ async function killedRecreate(words = ''): Promise<void> {
   expect(vms()).toEqual([[expect.not.stringMatching(old), 'paused']]);
 }
 
-function vms(): readonly (readonly [string, string])[] {
+function vms() {
   return [...cli.host.vms].map(([uuid, { state }]) => [uuid, state]);
 }
 
@@ -38,7 +38,7 @@ describe('a replacement VM left by a killed recreate', () => {
     // Only `up` removes the resources of the replacement.
     const takenBack = expect.stringMatching(
       /^recreate \(operation .*\) was rolled back: .* meta keeps its original instance$/u,
-    ) as string;
+    );
     const told = line === 'up' ? { warnings: [], repairs: [takenBack] } : { warnings: [finishes], repairs: [] };
     expect(answer.nodes).toMatchObject([{ name: 'meta', ...told }]);
     expect(await cli.run('recreate meta --yes')).toMatchObject({ exit: 0 });
@@ -107,7 +107,7 @@ test('plan and status list pending deletions for a recreate killed after the new
   });
   const warning = 'recreate is incomplete: the superseded instance still exists, and paddock up meta deletes it';
   expect((await cli.run('status')).answer.nodes).toMatchObject([{ warnings: [warning] }]);
-  const repairs = [expect.stringMatching(/^recreate .* was finished: the superseded instance was removed$/u) as string];
+  const repairs = [expect.stringMatching(/^recreate .* was finished: the superseded instance was removed$/u)];
   expect((await cli.run('up')).answer.nodes).toMatchObject([{ warnings: [], repairs }]);
   expect((await cli.run('plan')).answer.nodes).toMatchObject([{ settled: true, effects: { removes: [] } }]);
 });

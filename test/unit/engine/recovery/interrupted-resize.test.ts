@@ -1,24 +1,19 @@
 import { expect, test } from 'vitest';
-import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter } from '../../cli/model-cli.ts';
 import { plainNodes } from '../lab.ts';
 
-const manifest = (cpus: number) => plainNodes(1).replace('vm_cpu: 1', `vm_cpu: ${cpus}`);
+const manifest = (cpus) => plainNodes(1).replace('vm_cpu: 1', `vm_cpu: ${cpus}`);
 
-async function labOf(): Promise<ModelCli> {
+async function labOf() {
   const cli = await cliAfter(manifest(1), 'up');
   cli.manifests.set('paddock.yml', manifest(2));
   return cli;
 }
 
-interface Size {
-  readonly asked: unknown;
-  readonly seen: unknown;
-}
-
 /** Returns the sizes of the pending resize that status shows, or null. */
-async function openSizes(cli: ModelCli): Promise<readonly Size[] | null> {
+async function openSizes(cli) {
   const { answer } = await cli.run('status');
-  const [meta] = answer.nodes as unknown as readonly { readonly resize: { readonly sizes: readonly Size[] } | null }[];
+  const [meta] = answer.nodes;
   return meta?.resize?.sizes ?? null;
 }
 

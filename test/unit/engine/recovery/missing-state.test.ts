@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { unknownVmFailure } from '../../../../src/core/recovery/evidence.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { oneNode, twoNodes } from '../lab.ts';
-import { cliAfter, modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, modelCli } from '../../cli/model-cli.ts';
 
 const lockedDisk = {
   kind: 'unknown',
@@ -14,12 +13,12 @@ const lockedDisk = {
   process: 'not_asked',
   detail: 'no process, but the root disk is locked',
   trace: 'disk_in_use',
-} as const;
+};
 
 const stoppedLab = () => cliAfter(oneNode, 'up', 'stop');
 
 /** Returns the same host without its state. */
-async function withoutState(): Promise<ModelCli> {
+async function withoutState() {
   const { host } = await stoppedLab();
   const store = createMemoryStore();
   const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500 }) });
@@ -61,7 +60,7 @@ test.each([
   const cli = await cliAfter(twoNodes, 'up', 'stop');
   const state = cli.state();
   const lab = state?.lab ?? null;
-  const without = <T>({ 'node-1': _, ...others }: Readonly<Record<string, T>>): Readonly<Record<string, T>> => others;
+  const without = ({ 'node-1': _, ...others }) => others;
   const lost = { ...state, nodes: without(state.nodes), version: state.version + 1 };
   await cli.store.commit(state, { ...lost, lab: { ...lab, applied: without(lab.applied) } });
   const { exit, answer } = await cli.run(line);
@@ -88,7 +87,7 @@ test('without state, status suggests how to adopt the nodes', async () => {
     note: 'the state does not list meta; recover --adopt adds meta back to the state',
   });
   expect((await cli.run('disk list')).answer).toMatchObject({
-    note: expect.stringContaining('recover --adopt adds meta back to the state') as string,
+    note: expect.stringContaining('recover --adopt adds meta back to the state'),
   });
   expect(await cli.run('recover --adopt --yes')).toMatchObject({ exit: 0 });
   expect((await cli.run('status')).answer).toMatchObject({ note: null });
@@ -136,16 +135,15 @@ test.each([0, 1])(
 );
 
 /** Creates two nodes without state. The process of the second is not visible from here. */
-async function withUnobservableNode(): Promise<ModelCli> {
+async function withUnobservableNode() {
   const made = await cliAfter(twoNodes, 'up', 'stop');
   const store = createMemoryStore();
   const model = modelPorts(made.host, { store, firstIdentifier: 500 });
   const { hypervisor } = model;
-  const observe: typeof hypervisor.observe = (target) =>
-    target.name === 'node-1' ? Promise.resolve(lockedDisk) : hypervisor.observe(target);
-  const stop: typeof hypervisor.stop = (action, target) =>
+  const observe = (target) => (target.name === 'node-1' ? Promise.resolve(lockedDisk) : hypervisor.observe(target));
+  const stop = (action, target) =>
     target.name === 'node-1'
-      ? Promise.resolve(fail(unknownVmFailure(target.name as NodeName, lockedDisk)))
+      ? Promise.resolve(fail(unknownVmFailure(target.name, lockedDisk)))
       : hypervisor.stop(action, target);
   const ports = { ...model, hypervisor: { ...hypervisor, observe, stop } };
   const cli = modelCli({ host: made.host, store, ports });
@@ -182,7 +180,7 @@ test.each(['plan', 'hosts', 'ssh-config'])('%s behaves normally if no lab ever e
 });
 
 /** Simulates state written by a newer version of Paddock. */
-async function withNewerState(): Promise<ModelCli> {
+async function withNewerState() {
   const cli = await stoppedLab();
   const unread = failure('state_newer_schema', { file: '/h/state/0000000099.json', writtenBy: '9.9.9' });
   cli.store.read = cli.store.readLastGood = async () => fail(unread);

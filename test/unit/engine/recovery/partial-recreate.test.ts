@@ -1,16 +1,16 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { cliAfter, copyOf, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, copyOf } from '../../cli/model-cli.ts';
 
-const lab = (user: string, more = ''): string => `all:
+const lab = (user, more = '') => `all:
   vars: { node_admin_username: ${user}, vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: a }
     10.10.10.11: { nodename: b }
     10.10.10.12: { nodename: c }
 ${more}`;
-const diskFull = [{ reason: 'disk_full', path: '/home', mountPoint: '/' }] as const;
+const diskFull = [{ reason: 'disk_full', path: '/home', mountPoint: '/' }];
 
-let before: ModelCli;
+let before;
 
 beforeAll(async () => {
   before = await cliAfter(lab('dba'), 'up');
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 
 /** Only the other nodes have been recreated with the new login user. */
-async function leftBehind(...names: readonly string[]): Promise<ModelCli> {
+async function leftBehind(...names) {
   const cli = await copyOf(before);
   for (const name of names) cli.host.failing.set(`launch ${name}`, diskFull);
   const next = [`paddock recreate ${names.join(' ')}`];
@@ -26,7 +26,7 @@ async function leftBehind(...names: readonly string[]): Promise<ModelCli> {
   return cli;
 }
 
-const instancesOf = (cli: ModelCli) =>
+const instancesOf = (cli) =>
   Object.fromEntries(Object.values(cli.state()?.nodes ?? {}).map(({ name, uuid }) => [name, uuid]));
 
 describe('a partially completed recreate of the whole lab', () => {

@@ -1,37 +1,22 @@
 import { expect, test } from 'vitest';
-import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
-import type { Uuid } from '../../../../src/core/base/primitives.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { recover } from '../../../../src/engine/commands/state/recover.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { modelPorts, type ModelPorts } from '../../../fakes/model-ports.ts';
+import { modelPorts } from '../../../fakes/model-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
-import {
-  bringUp,
-  lab,
-  type Lab,
-  oneNode,
-  reasonsOf,
-  startedLab,
-  stateRequest,
-  stoppedLab,
-  upRequest,
-  valueOf,
-} from '../lab.ts';
-
-type Run = (ports: ModelPorts) => Promise<unknown>;
+import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 
 /** Runs a command as process 2 and kills it when it first reaches `where`. */
-async function killedAt(fixture: Lab, run: Run, where: string): Promise<ModelPorts> {
+async function killedAt(fixture, run, where) {
   const ports = modelPorts(fixture.host, { store: fixture.store, pid: 2 });
   const trigger = createCrashTrigger(null);
-  const death = new Promise<void>((resolve) => {
-    const reach = (point: string): Promise<void> => {
+  const death = new Promise((resolve) => {
+    const reach = (point) => {
       if (!`${point} `.startsWith(`${where} `)) return trigger.reach(point);
       resolve();
-      return new Promise<void>(() => undefined);
+      return new Promise(() => undefined);
     };
     void run(withCrashPoints(ports, { reach }));
   });
@@ -39,23 +24,20 @@ async function killedAt(fixture: Lab, run: Run, where: string): Promise<ModelPor
   return modelPorts(fixture.host, { store: fixture.store, pid: 3 });
 }
 
-function request(changes: Partial<Parameters<typeof recover>[1]> = {}): Parameters<typeof recover>[1] {
+function request(changes = {}) {
   return { dryRun: false, accept: null, yes: false, signal: new AbortController().signal, ...changes };
 }
 
-function withObservation(
-  ports: ModelPorts,
-  evidence: (asked: number) => Evidence,
-): { readonly ports: ModelPorts; asked: () => number } {
+function withObservation(ports, evidence) {
   let asked = 0;
   const hypervisor = { ...ports.hypervisor, observe: () => Promise.resolve(evidence((asked += 1))) };
   return { ports: { ...ports, hypervisor }, asked: () => asked };
 }
 
-const up: Run = (ports) => converge(ports, upRequest(oneNode));
-const verdictsOf = (report: Awaited<ReturnType<typeof recover>>) =>
+const up = (ports) => converge(ports, upRequest(oneNode));
+const verdictsOf = (report) =>
   valueOf(report).operations.flatMap(({ steps }) => steps.map((step) => `${step.kind} ${step.verdict}`));
-const unknown = (why: 'probe_unavailable' | 'identity_unverifiable'): Evidence => ({
+const unknown = (why) => ({
   ...{ kind: 'unknown', why, qmp: 'silent', process: 'unreadable', detail: 'as told' },
 });
 
@@ -83,7 +65,7 @@ test('up rolls back an invalid file from an uncommitted creation in a separate s
   const fixture = lab();
   const ports = await killedAt(fixture, up, 'after hypervisor.createOverlay');
   const [file = ''] = [...fixture.host.files.keys()].filter((name) => name.endsWith('root.qcow2'));
-  const whole = JSON.parse(fixture.host.files.get(file) ?? '{}') as object;
+  const whole = JSON.parse(fixture.host.files.get(file) ?? '{}');
   fixture.host.files.set(file, JSON.stringify({ ...whole, virtualSizeBytes: 7 }));
   expect(verdictsOf(await recover(ports, request()))).toEqual(['create_root_disk rollback_due']);
   const done = valueOf(await converge(ports, upRequest(oneNode)));
@@ -108,7 +90,7 @@ test('a dry run gives the same verdicts without writing, and reports a live owne
   const ports = await killedAt(fixture, up, 'after hypervisor.launch');
   const before = fixture.store.history.length;
   expect(verdictsOf(await recover(ports, request({ dryRun: true })))).toEqual(['start_vm adopt']);
-  const living = { ...ports, processes: { ...ports.processes, checkLiveness: () => 'alive' as const } };
+  const living = { ...ports, processes: { ...ports.processes, checkLiveness: () => 'alive' } };
   expect(verdictsOf(await recover(living, request({ dryRun: true })))).toEqual(['start_vm resolved']);
   expect(fixture.store.history).toHaveLength(before);
 });
@@ -117,7 +99,7 @@ test('a claimed step is marked lost without a probe', async () => {
   const fixture = await startedLab(oneNode);
   const ports = await killedAt(fixture, (each) => stop(each, stateRequest()), 'before hypervisor.stop');
   const newest = fixture.store.history.at(-1);
-  const steps = newest?.operation?.steps.map((step) => ({ ...step, state: 'claimed' as const })) ?? [];
+  const steps = newest?.operation?.steps.map((step) => ({ ...step, state: 'claimed' })) ?? [];
   valueOf(await fixture.store.commit(newest, { ...newest, operation: { ...newest.operation, steps } }));
   const watched = withObservation(ports, () => unknown('probe_unavailable'));
   expect(verdictsOf(await recover(watched.ports, request()))).toEqual(['stop_vm lost']);
@@ -167,7 +149,7 @@ test('a step that needs manual review stays open until the user accepts it', asy
 test('taking over from an owner of unknown liveness requires confirmation', async () => {
   const fixture = lab();
   const dead = await killedAt(fixture, up, 'after hypervisor.launch');
-  const ports = { ...dead, processes: { ...dead.processes, checkLiveness: () => 'unverifiable' as const } };
+  const ports = { ...dead, processes: { ...dead.processes, checkLiveness: () => 'unverifiable' } };
   expect(reasonsOf(await recover(ports, request()))).toEqual(['owner_unverifiable']);
   expect(valueOf(await recover(ports, request({ accept: { nodes: null } }))).operations).toHaveLength(1);
 });
@@ -175,7 +157,7 @@ test('taking over from an owner of unknown liveness requires confirmation', asyn
 test('evidence is gathered again if the state changes during the probe', async () => {
   const fixture = lab();
   const dead = await killedAt(fixture, up, 'after hypervisor.launch');
-  const [uuid] = fixture.host.vms.keys() as IterableIterator<Uuid>;
+  const [uuid] = fixture.host.vms.keys();
   // Another writer changes the node during the first probe.
   const watched = withObservation(dead, (asked) => {
     const newest = fixture.store.history.at(-1);
@@ -194,7 +176,7 @@ test('evidence is gathered again if the state changes during the probe', async (
 test('state that changes during every probe is left for the next recovery', async () => {
   const fixture = lab();
   const dead = await killedAt(fixture, up, 'after hypervisor.launch');
-  const asked = (): number => fixture.store.history.at(-1)?.nodes['meta']?.sshPort ?? 0;
+  const asked = () => fixture.store.history.at(-1)?.nodes['meta']?.sshPort ?? 0;
   const watched = withObservation(dead, (count) => {
     const newest = fixture.store.history.at(-1);
     const record = newest?.nodes['meta'];
@@ -215,7 +197,7 @@ test('recovery has no effects other than state commits', async () => {
   const fixture = lab();
   const dead = await killedAt(fixture, up, 'after hypervisor.launch');
   fixture.host.effects.length = 0;
-  const done: string[] = [];
+  const done = [];
   const watched = withCrashPoints(dead, { reach: (point) => Promise.resolve(void done.push(point)) });
   await recover(watched, request());
   expect(fixture.host.effects).toEqual([]);

@@ -1,13 +1,12 @@
 import { expect, test } from 'vitest';
-import type { LabState } from '../../../../src/core/state/model.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, oneNode } from '../lab.ts';
-import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { modelCli } from '../../cli/model-cli.ts';
 import { isRelease } from '../../../setup/sampling.ts';
 
 /** Creates one node with data on a persistent disk and runs the commands. */
-async function labAfter(lines: readonly string[]): Promise<ModelCli> {
+async function labAfter(lines) {
   const cli = modelCli(lab());
   cli.manifests.set('paddock.yml', oneNode);
   for (const line of lines) expect(await cli.run(line), line).toMatchObject({ exit: 0 });
@@ -15,18 +14,17 @@ async function labAfter(lines: readonly string[]): Promise<ModelCli> {
 }
 
 /** Returns the same host without this state version or any later version. */
-function rollBackState({ host, store: before }: ModelCli, history: readonly LabState[]): ModelCli {
+function rollBackState({ host, store: before }, history) {
   const store = createMemoryStore({ history, archived: before.archived, inputs: before.inputs });
   const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500, pid: 3 }) });
   cli.manifests.set('paddock.yml', oneNode);
   return cli;
 }
 
-const disksOf = ({ host }: ModelCli): readonly string[] =>
-  [...host.files.keys()].filter((file) => file.includes('/disks/'));
+const disksOf = ({ host }) => [...host.files.keys()].filter((file) => file.includes('/disks/'));
 
 /** Runs a command. If it is refused, runs the suggested commands and retries. */
-async function runWithSuggestions(cli: ModelCli, line: string): Promise<string> {
+async function runWithSuggestions(cli, line) {
   for (let tries = 0; tries < 6; tries += 1) {
     const { exit, answer, stderr } = await cli.run(line);
     if (exit === 0) return 'done';
@@ -54,10 +52,7 @@ test.each([
 });
 
 /** Kills a recreate just after its new VM starts, then rolls the state back to before that VM. */
-async function cutWithin(
-  kept: number,
-  { isSilent }: { readonly isSilent: boolean },
-): Promise<{ readonly cli: ModelCli; readonly whole: ModelCli }> {
+async function cutWithin(kept, { isSilent }) {
   const whole = await labAfter(['up']);
   const before = whole.store.history.length;
   expect(await whole.killedAt('recreate --yes', 'after hypervisor.cont')).not.toBeNull();
@@ -120,7 +115,7 @@ test('recovering rolled-back state restores the settings applied since', async (
     ]);
   }
   expect((await cli.run('status')).answer).toMatchObject({
-    note: expect.stringMatching(/^the state is an outdated copy; .*recover --adopt adds meta/u) as string,
+    note: expect.stringMatching(/^the state is an outdated copy; .*recover --adopt adds meta/u),
   });
   expect((await cli.run('recover --adopt --yes')).exit).toBe(0);
   expect((await cli.run('purge --yes')).answer.reason).toBe('node_protected');
@@ -176,6 +171,6 @@ test('state from another lab is not treated as a rollback', async () => {
   for (const line of ['plan', 'up'])
     expect((await cli.run(line)).answer, line).toMatchObject({
       reason: 'unregistered_nodes',
-      message: expect.stringContaining(theirs.state()?.lab?.id ?? '-') as string,
+      message: expect.stringContaining(theirs.state()?.lab?.id ?? '-'),
     });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { cliAfter, copyOf, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter, copyOf } from '../../cli/model-cli.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 import { plainNodes } from '../lab.ts';
 
@@ -7,24 +7,17 @@ const manifest = (words = '') => plainNodes(2).replace('vm_disks: []', `$&${word
 
 const labOf = () => cliAfter(manifest(), 'up');
 
-interface Step {
-  readonly kind: string;
-  readonly verdict: string;
-  readonly next: string | null;
-}
-
-async function recovered(cli: ModelCli): Promise<readonly Step[]> {
+async function recovered(cli) {
   const { answer } = await cli.run('recover');
-  const { operations } = answer as { readonly operations: readonly { readonly steps: readonly Step[] }[] };
+  const { operations } = answer;
   return operations.flatMap(({ steps }) => steps);
 }
 
-const nodeOf = (cli: ModelCli, name: string) => cli.state()?.nodes[name];
-const pids = (cli: ModelCli): ReadonlyMap<string, number> =>
-  new Map([...cli.host.vms].map(([uuid, { identity }]) => [uuid, identity.pid]));
+const nodeOf = (cli, name) => cli.state()?.nodes[name];
+const pids = (cli) => new Map([...cli.host.vms].map(([uuid, { identity }]) => [uuid, identity.pid]));
 
 /** Runs the suggestions from `recover` and expects an empty plan, unless the whole lab must be recreated. */
-async function follow(cli: ModelCli, steps: readonly Step[]): Promise<void> {
+async function follow(cli, steps) {
   for (const next of new Set(steps.flatMap((step) => step.next ?? []))) {
     const line = next.startsWith('paddock recreate') ? `${next} --yes` : next;
     expect(await cli.run(line), line).toMatchObject({ exit: 0 });
@@ -96,7 +89,7 @@ releaseTest('the suggested commands finish a recreate killed at any point', asyn
     await follow(cli, await recovered(cli));
     const planned = await cli.run('plan --exit-code');
     // Unclaimed steps have no verdict and therefore no suggestion. The plan lists the remaining work.
-    const left = (planned.answer.nodes ?? []) as readonly { readonly next: string | null }[];
+    const left = planned.answer.nodes ?? [];
     for (const { next } of left) {
       if (next !== null)
         expect(await cli.run(`${next} --yes`.replace(/^(paddock up .*) --yes$/u, '$1')), where).toMatchObject({
@@ -110,7 +103,7 @@ releaseTest('the suggested commands finish a recreate killed at any point', asyn
 describe('suggestions for an unreachable node finish its interrupted operation', () => {
   const doors = ['exec node-1 true', 'cp node-1:/etc/hostname /tmp/x'];
 
-  async function advised(cli: ModelCli): Promise<readonly string[]> {
+  async function advised(cli) {
     const nexts = await Promise.all(doors.map(async (line) => (await cli.run(line)).answer));
     for (const answer of nexts) expect(answer).toMatchObject({ reason: 'vm_not_running' });
     return [...new Set(nexts.flatMap(({ next }) => next ?? []))];
@@ -145,7 +138,7 @@ describe('suggestions for an unreachable node finish its interrupted operation',
 describe('suggestions repeat the options stored with the operation', () => {
   const disk = manifest().replace('vm_disks: []', 'vm_disks: [{ path: /keep, size: 1GiB, persistent: true }]');
 
-  async function killedWith(line: string, where: string, was = ''): Promise<ModelCli> {
+  async function killedWith(line, where, was = '') {
     const cli = await cliAfter(disk, 'up');
     if (was !== '') expect(await cli.run(was)).toMatchObject({ exit: 0 });
     expect(await cli.killedAt(line, where), line).not.toBeNull();
@@ -163,7 +156,7 @@ describe('suggestions repeat the options stored with the operation', () => {
     const home = cli.state()?.operation?.id ?? '';
     const steps = await recovered(cli);
     expect(new Set(steps.flatMap(({ next }) => next ?? []))).toEqual(new Set([`paddock ${advised}`]));
-    const shown = (await cli.run(`history show ${home}`)).answer as { readonly again: string };
+    const shown = (await cli.run(`history show ${home}`)).answer;
     const [verb = ''] = line.split(' ');
     const again = verb === 'reload' ? 'reload --no-wait node-1' : advised;
     expect(shown.again.replace(/ -f \S+/u, '')).toBe(`paddock ${again}`);
@@ -184,10 +177,10 @@ test('recreate keeps its original scope', async () => {
   for (const [line, again] of [
     ['recreate --yes', 'paddock recreate'],
     ['recreate --yes node-1', 'paddock recreate node-1'],
-  ] as const) {
+  ]) {
     const { answer } = await cli.run(line);
-    const { operationId } = answer as { readonly operationId: string };
-    const shown = (await cli.run(`history show ${operationId}`)).answer as { readonly again: string };
+    const { operationId } = answer;
+    const shown = (await cli.run(`history show ${operationId}`)).answer;
     expect(shown.again.replace(/ -f \S+/u, '')).toBe(again);
   }
 });

@@ -4,14 +4,14 @@ import { operationDetails } from '../../../../src/engine/commands/state/history.
 import { status as labStatus } from '../../../../src/engine/commands/state/status.ts';
 import { operationHistoryText } from '../../../../src/ui/history.ts';
 import { plainNodes, valueOf } from '../lab.ts';
-import { cliAfter, type ModelCli } from '../../cli/model-cli.ts';
+import { cliAfter } from '../../cli/model-cli.ts';
 
 const manifest = plainNodes(2);
 
 const labOf = () => cliAfter(manifest, 'up');
 
-async function pastStop(cli: ModelCli): Promise<unknown> {
-  const { operations } = (await cli.run('history')).answer as { readonly operations?: readonly { command: string }[] };
+async function pastStop(cli) {
+  const { operations } = (await cli.run('history')).answer;
   return operations?.find(({ command }) => command === 'stop');
 }
 

@@ -14,7 +14,7 @@ test('a canceled wait for the guest stays pending and is not an error', async ()
       ...guest,
       awaitReady: () => {
         stop.abort();
-        return Promise.resolve({ ok: false, failures: [failure('interrupted', { command: 'waiting' })] } as const);
+        return Promise.resolve({ ok: false, failures: [failure('interrupted', { command: 'waiting' })] });
       },
     },
   };

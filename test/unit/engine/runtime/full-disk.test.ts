@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
-import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { orDiskFull } from '../../../../src/engine/steps/disk-full.ts';
-import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { lab, oneNode, startedLab, stateRequest, stoppedLab, upRequest } from '../lab.ts';
 import { diskFullPoliciesOf, interceptCommits } from '../commit-spy.ts';
 
@@ -12,13 +11,13 @@ const qemuImg = failure('command_failed', {
   command: { name: 'qemu-img', argv: [], exitStatus: 1, signal: null, timedOut: false, stderr: 'No space left' },
 });
 
-function withFreeSpace(freeBytes: number): Pick<EnginePorts, 'resources'> & EnginePorts {
+function withFreeSpace(freeBytes) {
   const { ports } = lab();
   const diskSpace = () => Promise.resolve(ok({ freeBytes, mountPoint: '/mnt' }));
   return { ...ports, resources: { ...ports.resources, diskSpace } };
 }
 
-it.each<[number, Failure]>([
+it.each([
   [4096, failure('disk_full', { path: '/mnt/x.qcow2', mountPoint: '/mnt' })],
   [2 ** 30, qemuImg],
 ])('with %i bytes free, a failed image creation reports its cause', async (freeBytes, expected) => {
@@ -55,7 +54,7 @@ it('a restart whose stop fails on a full disk is recorded and does not block lat
   const roomy = interceptCommits(fixture, (whenFull) =>
     disk.full && whenFull !== 'delete_old_versions' ? full : null,
   );
-  const stopVm: EnginePorts['hypervisor']['stop'] = () => {
+  const stopVm = () => {
     disk.full = true;
     return Promise.resolve(
       fail(failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, shutdownRequested: false })),

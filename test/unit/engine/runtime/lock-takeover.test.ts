@@ -1,32 +1,29 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import type { Instant } from '../../../../src/core/base/primitives.ts';
-import type { FenceOwner, LabState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
-import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { shouldRetryUnderLock } from '../../../../src/engine/runtime/mutation.ts';
 import { createFakeProcesses, fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
-import { lab, type Lab, oneNode, reasonsOf, upRequest } from '../lab.ts';
+import { lab, oneNode, reasonsOf, upRequest } from '../lab.ts';
 
-const other: FenceOwner = {
+const other = {
   identity: fakeIdentity(77),
   token: 'other',
   command: 'up',
-  since: '2026-01-02T00:00:00.000Z' as Instant & string,
+  since: '2026-01-02T00:00:00.000Z',
 };
 
 /** Transfers the lock to another command, regardless of the current owner. */
-async function takeOver({ store }: Lab): Promise<void> {
+async function takeOver({ store }) {
   const newest = store.history.at(-1);
   if (newest !== undefined) await store.commit(newest, acquireFence(newest, other));
 }
 
 /** Ports that lose the lock just before the first call of this effect, which then fails as it would in the driver. */
-function takenOverAt(fixture: Lab, method: 'launch' | 'cont'): EnginePorts {
+function takenOverAt(fixture, method) {
   const { hypervisor } = fixture.ports;
-  const refuse = async (running: Parameters<typeof hypervisor.launch>[0]) => {
+  const refuse = async (running) => {
     await takeOver(fixture);
     const owned = await running.stillOwned();
     return owned.ok ? fail(failure('interrupted', { command: 'it' })) : owned;
@@ -34,7 +31,7 @@ function takenOverAt(fixture: Lab, method: 'launch' | 'cont'): EnginePorts {
   return { ...fixture.ports, hypervisor: { ...hypervisor, [method]: refuse } };
 }
 
-test.each(['launch', 'cont'] as const)(
+test.each(['launch', 'cont'])(
   'a command that loses the lock before %s skips the effect, saves no history and reports one error',
   async (method) => {
     const fixture = lab();
@@ -50,7 +47,7 @@ test('a VM launched after a takeover is killed unless the new owner has adopted 
   for (const found of [false, true]) {
     const fixture = lab();
     const { hypervisor } = fixture.ports;
-    const launch: typeof hypervisor.launch = async (...call) => {
+    const launch = async (...call) => {
       const launched = await hypervisor.launch(...call);
       await takeOver(fixture);
       const newest = fixture.store.history.at(-1);
@@ -64,7 +61,7 @@ test('a VM launched after a takeover is killed unless the new owner has adopted 
   }
 });
 
-function knowing(state: LabState, process: FenceOwner['identity']): LabState {
+function knowing(state, process) {
   const meta = state.nodes['meta'];
   return meta === undefined ? state : { ...state, nodes: { ...state.nodes, meta: { ...meta, process } } };
 }
@@ -75,7 +72,7 @@ test('a refusal waits for a live lock owner to finish, unless the request itself
   expect(await shouldRetryUnderLock({ processes, store }, null, conflict)).toBe(false);
   const free = { ...state, fence: { ...state.fence, owner: null } };
   expect(await shouldRetryUnderLock({ processes, store }, free, conflict)).toBe(false);
-  const usage = fail(...conflict.failures, failure('unknown_node', { name: 'x', known: [] } as never));
+  const usage = fail(...conflict.failures, failure('unknown_node', { name: 'x', known: [] }));
   expect(await shouldRetryUnderLock({ processes, store }, state, usage)).toBe(false);
 });
 
@@ -93,6 +90,6 @@ async function refused() {
   const { store } = lab();
   const committed = await store.commit(null, { ...modelDocument(), fence: { epoch: 3, owner: other } });
   if (!committed.ok) throw new Error('the commit failed');
-  const conflict = fail(failure('destruction_unfinished', { nodes: ['meta' as never] }));
+  const conflict = fail(failure('destruction_unfinished', { nodes: ['meta'] }));
   return { processes, store, state: committed.value, conflict };
 }

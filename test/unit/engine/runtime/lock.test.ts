@@ -1,17 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import type { Event } from '../../../../src/core/events.ts';
-import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
-import type { LabDirectory } from '../../../../src/ports/state.ts';
-import { type LockPorts, acquireLock } from '../../../../src/engine/runtime/lock.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { acquireLock } from '../../../../src/engine/runtime/lock.ts';
 import { createFakeIdentifiers } from '../../../fakes/fake-identifiers.ts';
 import { createFakeProcesses } from '../../../fakes/fake-processes.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
-import { createMemoryStore, type MemoryStore } from '../../../fakes/memory-store.ts';
+import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { createMemoryLockQueue } from '../../../fakes/memory-lock-queue.ts';
 
 let seed = 0;
 
-function homeWithLogs(cut: Result<void>): LabDirectory {
+function homeWithLogs(cut) {
   return {
     listNodeDirectories: () => Promise.resolve(ok([])),
     diskFiles: () => Promise.resolve(ok([])),
@@ -26,16 +24,13 @@ function homeWithLogs(cut: Result<void>): LabDirectory {
   };
 }
 
-function command(
-  pid: number,
-  shared: { store: MemoryStore; room?: ReturnType<typeof createMemoryLockQueue>; home?: LabDirectory },
-) {
-  const events: Event[] = [];
+function command(pid, shared) {
+  const events = [];
   const clock = createManualClock();
   const processes = createFakeProcesses(pid);
   const lockQueue = shared.room ?? createMemoryLockQueue();
   const abort = new AbortController();
-  const ports: LockPorts = {
+  const ports = {
     version: 'test',
     store: shared.store,
     home: shared.home ?? homeWithLogs(ok(undefined)),

@@ -7,10 +7,10 @@ import { startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 test('logs are trimmed in the directories of existing nodes', async () => {
   const fixture = await startedLab(twoNodes);
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-1'] })));
-  const asked: (readonly string[])[] = [];
+  const asked = [];
   const home = {
     ...fixture.ports.home,
-    truncateLogs: (folders: readonly string[]) => {
+    truncateLogs: (folders) => {
       asked.push(folders);
       return Promise.resolve(ok(undefined));
     },

@@ -23,9 +23,9 @@ test.each([
 });
 
 test('actions start together after all slow work, which stays within the limit', async () => {
-  const log: string[] = [];
+  const log = [];
   let busy = 0;
-  const work = async (name: string) => {
+  const work = async (name) => {
     busy += 1;
     expect(busy).toBeLessThanOrEqual(2);
     await nextTurn();

@@ -6,13 +6,13 @@ import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
-import { type Lab, lab, plainNodes, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, plainNodes, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
 const snapshot = (changes = {}) => ({ ...stateRequest(), name: 'base', diskOnly: false, ...changes });
 
 /** Returns the largest number of guests that were booting at the same time. */
-async function widestWave(cpus: number, options = {}) {
+async function widestWave(cpus, options = {}) {
   const { ports, store } = lab();
   const sized = { ...ports, resources: { ...ports.resources, cpus: () => cpus } };
   expect(valueOf(await converge(sized, upRequest(plainNodes(20), options))).status).toBe('complete');
@@ -39,7 +39,7 @@ releaseTest('200 nodes go through up, a snapshot and destroy', async () => {
   expect(host.vms.size).toBe(0);
 });
 
-async function savedLab(count: number) {
+async function savedLab(count) {
   const fixture = await startedLab(plainNodes(count));
   valueOf(await saveSnapshot(fixture.ports, snapshot()));
   fixture.host.effects.length = 0;
@@ -47,8 +47,8 @@ async function savedLab(count: number) {
 }
 
 /** The order of these kinds of effect, with each run of one kind as `KIND COUNT`. */
-function sequence({ host }: Lab, kinds: readonly string[]) {
-  const runs: [string, number][] = [];
+function sequence({ host }, kinds) {
+  const runs = [];
   for (const kind of host.effects.map((effect) => effect.split(' ')[0]).filter((each) => kinds.includes(each))) {
     if (runs.at(-1)?.[0] !== kind) runs.push([kind, 0]);
     runs.at(-1)[1] += 1;
@@ -109,7 +109,7 @@ describe('six nodes, two at a time', () => {
   });
 });
 
-const dueNodes = ({ store }: Lab) =>
+const dueNodes = ({ store }) =>
   Object.values(store.history.at(-1).nodes)
     .filter(isReseedDue)
     .map(({ name }) => name);

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
-import type { NodeName } from '../../../../src/core/base/primitives.ts';
-import { emptyState, type LabState } from '../../../../src/core/state/model.ts';
+import { emptyState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
 import { createStateSession } from '../../../../src/engine/runtime/state-session.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
@@ -10,7 +9,7 @@ import { createMemoryStore } from '../../../fakes/memory-store.ts';
 
 const clock = createManualClock();
 
-function owner(token: string) {
+function owner(token) {
   return { identity: fakeIdentity(1), token, command: 'up', since: clock.now() };
 }
 
@@ -39,25 +38,22 @@ async function openSession() {
 }
 
 /** An identifiable change that adds an event with this key. */
-function note(key: string) {
-  return (state: LabState): LabState => ({
+function note(key) {
+  return (state) => ({
     ...state,
-    events: [
-      ...state.events,
-      { key, at: clock.now(), kind: 'note', node: 'n' as NodeName, operationId: null, text: key },
-    ],
+    events: [...state.events, { key, at: clock.now(), kind: 'note', node: 'n', operationId: null, text: key }],
   });
 }
 
-function keys(state: LabState | undefined): readonly string[] {
+function keys(state) {
   return state?.events.map((event) => event.key) ?? [];
 }
 
 describe('StateSession', () => {
   it('batches changes requested during a commit, in order', async () => {
     const { store, session } = await openSession();
-    let open = (): void => undefined;
-    const gate = new Promise<void>((resolve) => {
+    let open = () => undefined;
+    const gate = new Promise((resolve) => {
       open = resolve;
     });
     store.beforeCommit = () => gate;

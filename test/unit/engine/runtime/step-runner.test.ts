@@ -1,22 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import type { Event } from '../../../../src/core/events.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import type { ActionKind, ActionOf, Authorized } from '../../../../src/core/plan/actions.ts';
-import type { LabState } from '../../../../src/core/state/model.ts';
-import type { FailedCommand } from '../../../../src/core/state/step-status.ts';
-import type { OperationStep } from '../../../../src/core/state/permits.ts';
-import { allResources, type Resource } from '../../../../src/core/state/resources.ts';
+import { allResources } from '../../../../src/core/state/resources.ts';
 import { createStateSession } from '../../../../src/engine/runtime/state-session.ts';
 import { runStep } from '../../../../src/engine/runtime/step-runner.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 
-async function open(first: LabState = modelDocument()) {
+async function open(first = modelDocument()) {
   const store = createMemoryStore();
   const committed = await store.commit(null, first);
   if (!committed.ok) throw new Error('no first document');
-  const events: Event[] = [];
+  const events = [];
   const session = createStateSession({
     store,
     clock: createManualClock(),
@@ -28,21 +23,21 @@ async function open(first: LabState = modelDocument()) {
   return { store, session, events };
 }
 
-function stepOf<K extends ActionKind>(state: LabState, kind: K): OperationStep<Authorized<ActionOf<K>>> {
+function stepOf(state, kind) {
   const record = state.operation?.steps.find((each) => each.action.kind === kind);
-  return { id: record.id, action: record.action as Authorized<ActionOf<K>> };
+  return { id: record.id, action: record.action };
 }
 
-function stateOf(state: LabState | undefined, kind: ActionKind): string | undefined {
+function stateOf(state, kind) {
   return state?.operation?.steps.find((each) => each.action.kind === kind)?.state;
 }
 
-function partOf(state: LabState | undefined, kind: Resource['kind']): Resource | undefined {
+function partOf(state, kind) {
   const meta = state?.nodes['meta'];
   return meta && allResources(meta).find((each) => each.kind === kind);
 }
 
-const qemuImg: FailedCommand = {
+const qemuImg = {
   name: 'qemu-img',
   argv: ['qemu-img', 'create'],
   exitStatus: 1,
@@ -54,7 +49,7 @@ const qemuImg: FailedCommand = {
 describe('withRunning', () => {
   it('commits the barrier, runs the effect, then commits the result', async () => {
     const { store, session, events } = await open();
-    const seen: unknown[] = [];
+    const seen = [];
     const result = await runStep(session, stepOf(session.state, 'create_root_disk'), (running) => {
       seen.push(
         running.kind,
@@ -129,7 +124,7 @@ describe('withRunning', () => {
 
   it('commits intermediate results before the effect continues', async () => {
     const { store, session } = await open();
-    const whileRunning: unknown[] = [];
+    const whileRunning = [];
     await runStep(session, stepOf(session.state, 'start_vm'), async (_, record) => {
       const recorded = await record({
         outputs: { power: 'launched' },
@@ -149,7 +144,7 @@ describe('withRunning', () => {
   it('includes other changes in the commit that completes the step', async () => {
     const { store, session } = await open();
     await runStep(session, stepOf(session.state, 'start_vm'), () =>
-      Promise.resolve(ok({ change: (state: LabState) => ({ ...state, lab: null }) })),
+      Promise.resolve(ok({ change: (state) => ({ ...state, lab: null }) })),
     );
     expect(store.history.map((each) => [each.lab === null, stateOf(each, 'start_vm')])).toEqual([
       [false, 'pending'],

@@ -4,12 +4,12 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { lab, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from '../provision/steps-lab.ts';
 
-const manifest = (step: string, vars = '') =>
+const manifest = (step, vars = '') =>
   withSteps([step], { vars }).replace('nodename: meta,', 'nodename: meta, vm_shares: [{ host: /srv, guest: /src }],');
 const build = manifest('name: build, run: make');
 
 /** While `guest.canMount` is false, the guests list no share among their mounts. */
-function sharingLab(canMount: boolean) {
+function sharingLab(canMount) {
   const fixture = lab();
   fixture.host.files.set('/srv', 'folder');
   const guest = { canMount };

@@ -9,11 +9,11 @@ import { copyInto, otherLab, sendFrozen } from '../copy.ts';
 import { lab, resolved, stateRequest, valueOf } from '../lab.ts';
 import { apply, withSteps } from '../provision/steps-lab.ts';
 
-const manifest = (time?: string) => withSteps([], { vars: time === undefined ? '' : `vm_boot_timeout: ${time}` });
+const manifest = (time) => withSteps([], { vars: time === undefined ? '' : `vm_boot_timeout: ${time}` });
 
 /** Runs a command, and returns the limits in minutes for the login and the setup of db-1. */
 async function limitsOf({ ports }, command) {
-  let limits: number[] = [];
+  let limits = [];
   const awaitReady = (target, wait, work) => {
     if (target.name === 'db-1') limits = [wait.timeoutMs / 60_000, work.timeoutMs / 60_000];
     return ports.guest.awaitReady(target, wait, work);

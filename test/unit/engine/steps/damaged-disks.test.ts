@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
-import type { ImageInfo } from '../../../../src/core/image/facts.ts';
 import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
-import { type Lab, oneNode, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
+import { oneNode, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20260101T000000Z';
 const back =
@@ -15,13 +14,13 @@ const back =
 
 /** The warning for a disk with two backup snapshots, regardless of how the last reformat ended. */
 const later = `${snapshot}-2`;
-const both = (end: string, last: string): string =>
+const both = (end, last) =>
   `disks: /data: its file system was damaged and ${end}. The snapshots from before each reformat are ` +
   `${snapshot}, ${last} (oldest first). To restore one, run ` +
   'paddock stop meta, then paddock disk restore meta /data SNAPSHOT';
 
 /** A lab whose guest will find its data disk damaged. */
-async function damagedLab(): Promise<Lab> {
+async function damagedLab() {
   const fixture = await stoppedLab(oneNode);
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
@@ -29,18 +28,18 @@ async function damagedLab(): Promise<Lab> {
   return fixture;
 }
 
-function image(fixture: Lab): { readonly file: string; readonly facts: ImageInfo } {
+function image(fixture) {
   const [file = '', text = ''] = [...fixture.host.files].find(([name]) => name.includes('/disks/')) ?? [];
-  return { file, facts: JSON.parse(text) as ImageInfo };
+  return { file, facts: JSON.parse(text) };
 }
 
-function putSnapshots(fixture: Lab, names: readonly string[]): void {
+function putSnapshots(fixture, names) {
   const { file, facts } = image(fixture);
   const snapshots = names.map((name) => ({ name, takenAt: '2026-01-01T00:00:00.000Z' }));
   fixture.host.files.set(file, JSON.stringify({ ...facts, snapshots }));
 }
 
-const reset = async ({ ports }: Lab) => valueOf(await converge(ports, upRequest(oneNode, { resetCorruptDisks: true })));
+const reset = async ({ ports }) => valueOf(await converge(ports, upRequest(oneNode, { resetCorruptDisks: true })));
 
 const warnings = (report) => report.nodes.flatMap((node) => warningTexts(node.warnings));
 
@@ -84,7 +83,7 @@ test('the restore advice names the snapshot from before the first reformat, even
 
 test('restore clears the guest diagnostics about the previous disk contents', async () => {
   const fixture = await damagedLab();
-  const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1 } as const;
+  const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1 };
   fixture.host.failing.set('script reset-disk meta', [late]);
   expect(warnings(await reset(fixture))).toContain('disks: /data: it is damaged');
   valueOf(await stop(fixture.ports, stateRequest()));
@@ -110,7 +109,7 @@ test('if the snapshot fails, the disk is unchanged and the guest is still usable
 
 test('repeated reformats that write nothing leave no snapshots', async () => {
   const fixture = await damagedLab();
-  const refusal = { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'no room' } as const;
+  const refusal = { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'no room' };
   for (let attempt = 0; attempt < 2; attempt++) {
     fixture.host.failing.set('script reset-disk meta', [refusal]);
     expect(warnings(await reset(fixture))).toEqual([
@@ -146,7 +145,7 @@ test.each([
   ['after a recreate', ['recreate']],
   ['a new node with the same name', ['destroy', 'up']],
   ['after two replacements', ['recreate', 'destroy', 'up']],
-] as const)('a restored disk is never reformatted, even after its snapshot is deleted: %s', async (_what, then) => {
+])('a restored disk is never reformatted, even after its snapshot is deleted: %s', async (_what, then) => {
   const fixture = await stoppedLab(oneNode);
   putSnapshots(fixture, [snapshot]);
   const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
@@ -170,7 +169,7 @@ test.each([
 });
 
 const lost = [
-  { reason: 'guest_script_cut_off', node: 'meta', script: 'reset-disk', detail: 'gone', connectionLost: true } as const,
+  { reason: 'guest_script_cut_off', node: 'meta', script: 'reset-disk', detail: 'gone', connectionLost: true },
 ];
 
 test('a reformat with an unknown outcome keeps its snapshot and reports it', async () => {
@@ -207,11 +206,11 @@ test('a reformat that was interrupted once is retried', async () => {
   expect(warnings(await reset(fixture))).toEqual([both('was reformatted', later)]);
 });
 
-test.each([[[]], [['recreate']], [['destroy', 'up']]] as const)(
+test.each([[[]], [['recreate']], [['destroy', 'up']]])(
   'a failed reformat that may have written is not retried, and its reason is stored: after %j',
   async (then) => {
     const fixture = await damagedLab();
-    const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1000 } as const;
+    const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1000 };
     fixture.host.failing.set('script reset-disk meta', [late]);
     const told = [
       'disks: /data: it is damaged',

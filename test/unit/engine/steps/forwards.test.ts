@@ -1,21 +1,20 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { activeForwards } from '../../../../src/core/state/queries.ts';
-import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
-let testLab: Lab;
-const withPorts = (...ports: readonly string[]) =>
+let testLab;
+const withPorts = (...ports) =>
   oneNode.replace('nodename: meta', `nodename: meta\n      vm_ports: ${JSON.stringify(ports)}`);
 
 beforeEach(() => {
   testLab = lab();
 });
 
-async function live(name = 'meta'): Promise<readonly string[]> {
+async function live(name = 'meta') {
   const record = valueOf(await testLab.store.read())?.nodes[name];
   return record === undefined ? [] : activeForwards(record);
 }
@@ -25,10 +24,9 @@ async function applied() {
 }
 
 /** A host on which these ports are taken. */
-function taken(...ports: readonly number[]): EnginePorts {
+function taken(...ports) {
   const { resources } = testLab.ports;
-  const checkPort = (_address: string, port: number) =>
-    Promise.resolve(ports.includes(port) ? ('taken' as const) : null);
+  const checkPort = (_address, port) => Promise.resolve(ports.includes(port) ? 'taken' : null);
   return { ...testLab.ports, resources: { ...resources, checkPort: checkPort } };
 }
 
@@ -87,7 +85,7 @@ describe('port forwards', () => {
   });
 
   it('can move between VMs in one command', async () => {
-    const two = (first: string, second: string) =>
+    const two = (first, second) =>
       twoNodes
         .replace('nodename: meta', `nodename: meta\n      vm_ports: ${first}`)
         .replace('nodename: node-1,', `nodename: node-1, vm_ports: ${second},`);

@@ -1,40 +1,28 @@
 import { expect, test } from 'vitest';
-import type { Instant, Uuid } from '../../../../src/core/base/primitives.ts';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
-import {
-  bringUp,
-  lab,
-  type Lab,
-  reasonsOf,
-  startedLab,
-  stateRequest,
-  stoppedLab,
-  twoNodes,
-  upRequest,
-  valueOf,
-} from '../lab.ts';
+import { bringUp, lab, reasonsOf, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
-const controlledBy = (address: string) => threeNodes.replace('vars: {', `vars: { admin_ip: ${address},`);
+const controlledBy = (address) => threeNodes.replace('vars: {', `vars: { admin_ip: ${address},`);
 
-function documentOf(fixture: Lab) {
+function documentOf(fixture) {
   const state = fixture.store.history.at(-1);
   const labRecord = state?.lab ?? null;
   return { state, lab: labRecord };
 }
 
-function uuidOf(fixture: Lab, name: string): Uuid {
+function uuidOf(fixture, name) {
   const record = documentOf(fixture).state.nodes[name];
   return record.uuid;
 }
 
 /** The values that the guest last received for a setup stage. */
-function received(fixture: Lab, name: string, about: 'names' | 'control'): readonly string[] {
+function received(fixture, name, about) {
   const lines = fixture.host.guests.get(uuidOf(fixture, name)) ?? [];
   return lines.flatMap((line) => (line.startsWith(`# ${about} `) ? [line.slice(about.length + 3)] : []));
 }
@@ -117,7 +105,7 @@ test('an unreachable peer reports a pending key revocation until the revocation 
 test.each([
   { reason: 'guest_script_cut_off', node: 'node-1', script: 'set-up', detail: 'reset', connectionLost: true },
   { reason: 'guest_not_ready', node: 'node-1', waitedMs: null, lastError: 'reset' },
-] as const)('setup resumes after the guest reboots: $reason', async (lost) => {
+])('setup resumes after the guest reboots: $reason', async (lost) => {
   const fixture = lab();
   fixture.host.failing.set('script set-up node-1', [lost]);
   const report = await bringUp(fixture, twoNodes);
@@ -141,9 +129,9 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
     script: 'set-up',
     detail: 'reset',
     connectionLost: true,
-  } as const;
+  };
   let asked = 0;
-  const guest: Lab['ports']['guest'] = {
+  const guest = {
     ...fixture.ports.guest,
     awaitReady: async (...wanted) => {
       asked += 1;
@@ -216,10 +204,10 @@ test('recreate sends the new host key to the control node, so the next up does n
 
 test('a recreated peer is detected even if the clock was set back', async () => {
   const fixture = await startedLab(twoNodes);
-  const clock = { ...fixture.ports.clock, now: () => '2025-12-30T00:00:00.000Z' as Instant };
+  const clock = { ...fixture.ports.clock, now: () => '2025-12-30T00:00:00.000Z' };
   const back = { ...fixture.ports, clock };
   valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })));
-  const warningsOf = async (name: string) =>
+  const warningsOf = async (name) =>
     valueOf(await status(back, { scope: null }))
       .nodes.find((node) => node.name === name)
       ?.warnings.map(warningText) ?? [];
@@ -231,7 +219,7 @@ test('a recreated peer is detected even if the clock was set back', async () => 
 test('a setup failure in the guest produces a one-line warning with the cause', async () => {
   const fixture = lab();
   const stderr = '/run/paddock.pdkAld/script: line 7: noise\nthe marker cannot be written (Read-only file system)\n';
-  const guest: Lab['ports']['guest'] = {
+  const guest = {
     ...fixture.ports.guest,
     awaitReady: async (...asked) => {
       const ready = await fixture.ports.guest.awaitReady(...asked);

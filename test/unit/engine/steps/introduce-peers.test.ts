@@ -1,33 +1,31 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import type { Event } from '../../../../src/core/events.ts';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
-import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
-import { type Lab, lab, lastState, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { lastState, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
 const unreachable = [failure('guest_not_ready', { node: 'meta', waitedMs: 1, lastError: 'refused' })];
 
-function run(fixture: Lab, changes: Partial<PlannedRequest>, text = twoNodes) {
+function run(fixture, changes, text = twoNodes) {
   return converge(fixture.ports, upRequest(text, changes));
 }
 
-const recreated = async (fixture: Lab, names: readonly string[] | null = ['node-1'], text = twoNodes) =>
+const recreated = async (fixture, names = ['node-1'], text = twoNodes) =>
   valueOf(await run(fixture, { command: 'recreate', scope: names }, text));
 
-const nodeOf = (fixture: Lab, name: string) => lastState(fixture).nodes[name];
+const nodeOf = (fixture, name) => lastState(fixture).nodes[name];
 
-const pendingFor = (fixture: Lab, name = 'meta') => pendingGuestUpdates(nodeOf(fixture, name), lastState(fixture));
+const pendingFor = (fixture, name = 'meta') => pendingGuestUpdates(nodeOf(fixture, name), lastState(fixture));
 
 /** The peer host keys known to the control guest, and the actual keys of those peers. */
-function keys(fixture: Lab, control = 'meta') {
+function keys(fixture, control = 'meta') {
   const received = (fixture.host.guests.get(nodeOf(fixture, control).uuid) ?? []).filter((line) =>
     line.startsWith('# control peer'),
   );
@@ -39,18 +37,18 @@ function keys(fixture: Lab, control = 'meta') {
   return { received, wanted };
 }
 
-function expectIntroduced(fixture: Lab, control = 'meta'): void {
+function expectIntroduced(fixture, control = 'meta') {
   const { received, wanted } = keys(fixture, control);
   expect(received).toEqual(wanted);
   expect(pendingFor(fixture, control)).toEqual([]);
 }
 
-const toldOf = (fixture: Lab, control = 'meta') =>
+const toldOf = (fixture, control = 'meta') =>
   fixture.host.effects.filter((effect) => effect === `script set-up ${control}`);
 
-function listened(fixture: Lab): { readonly lab: Lab; readonly warnings: string[] } {
-  const warnings: string[] = [];
-  const emit = (event: Event): void => {
+function listened(fixture) {
+  const warnings = [];
+  const emit = (event) => {
     if (event.kind === 'warning') warnings.push(`${event.node}: ${warningText(event.warning)}`);
   };
   return { lab: { ...fixture, ports: { ...fixture.ports, events: { emit } } }, warnings };
@@ -117,7 +115,7 @@ describe('a new or recreated peer', () => {
     async ({ control, address }) => {
       const fixture = await startedLab(threeNodes);
       const { hypervisor } = fixture.ports;
-      const launch: typeof hypervisor.launch = async (running, ...more) => {
+      const launch = async (running, ...more) => {
         while (running.node !== control && toldOf(fixture, control).length === 0) await setImmediate();
         return hypervisor.launch(running, ...more);
       };

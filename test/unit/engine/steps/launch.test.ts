@@ -3,22 +3,22 @@ import { ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, start, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
-import { bringUp, lab, type Lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const withHeadroom = oneNode.replace('256MiB', '512MiB');
 const withForward = oneNode.replace('nodename: meta', 'nodename: meta\n      vm_ports: ["8080:80"]');
 
-function failNextLaunch({ host }: Lab, timedOut = false) {
+function failNextLaunch({ host }, timedOut = false) {
   const command = { name: 'qemu', argv: [], exitStatus: 1, signal: null, timedOut, stderr: 'first\ncannot reserve' };
   host.failing.set('launch meta', [{ reason: 'qemu_exited', node: 'meta', command }]);
   host.effects.length = 0;
 }
 
-function launches({ host }: Lab) {
+function launches({ host }) {
   return host.effects.filter((effect) => effect === 'launch meta').length;
 }
 
-function vmOf({ host }: Lab) {
+function vmOf({ host }) {
   const [vm] = host.vms.values();
   if (vm === undefined) throw new Error('no VM');
   return vm;

@@ -16,7 +16,7 @@ describe.each([
   ])('under %s on the %s CPU has the warnings %j', async (accelerator, cpu, expected) => {
     const { ports } = lab();
     const report = { accelerator, reason: 'test' };
-    const on = (identity: string) => ({
+    const on = (identity) => ({
       ...ports,
       hypervisor: {
         ...ports.hypervisor,

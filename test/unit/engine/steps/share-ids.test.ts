@@ -1,17 +1,16 @@
 import { expect, it } from 'vitest';
 import { failure, ok } from '../../../../src/core/errors/result.ts';
 import { parseGuestCheck } from '../../../../src/core/guest/check.ts';
-import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/shares/model.ts';
+import { loginIds } from '../../../../src/core/shares/model.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { staleMappingWarnings } from '../../../../src/engine/shares/inspect.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
-const withVariable = (manifest: string, line: string) =>
-  manifest.replace('nodename: meta', `nodename: meta\n      ${line}`);
+const withVariable = (manifest, line) => manifest.replace('nodename: meta', `nodename: meta\n      ${line}`);
 const sharing = withVariable(oneNode, 'vm_shares: [{ host: /srv, guest: /src, readonly: false }]');
-const mapping: ShareServer = {
+const mapping = {
   executable: 'virtiofsd',
   kind: 'rust',
   supportsMigration: false,
@@ -22,14 +21,14 @@ const mapping: ShareServer = {
   mapping: { kind: 'translate' },
 };
 const failures = [failure('share_needs_root', { server: 'virtiofsd', problem: 'restricted' })];
-const unmapped: ShareServer = { ...mapping, mapping: { kind: 'none', failures } };
+const unmapped = { ...mapping, mapping: { kind: 'none', failures } };
 
-async function startLab(manifest: string, server = mapping) {
+async function startLab(manifest, server = mapping) {
   const fixture = lab();
   fixture.host.files.set('/srv', 'folder');
   const host = { server };
-  const logins: ShareProcess['login'][] = [];
-  const shareServers: typeof fixture.ports.shareServers = {
+  const logins = [];
+  const shareServers = {
     ...fixture.ports.shareServers,
     find: () => Promise.resolve(ok(host.server)),
     launch(running, share) {

@@ -1,25 +1,24 @@
 import { describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import type { ShareTransport } from '../../../../src/core/spec/devices.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const shares = 'vm_shares: [{ host: /srv/a, guest: /a }, { host: /srv/b, guest: /b, readonly: false }]';
 const sharing = oneNode.replace('nodename: meta', `nodename: meta\n      ${shares}`);
 const two = twoNodes.replace('nodename: meta', `nodename: meta\n      ${shares}`);
 
-function world(...folders: readonly string[]): Lab {
+function world(...folders) {
   const fixture = lab();
   for (const folder of folders) fixture.host.files.set(folder, 'folder');
   return fixture;
 }
 
-function served({ host }: Lab): readonly string[] {
+function served({ host }) {
   return [...host.files].flatMap(([file, source]) => (/\.fs\d$/u.test(file) ? [source] : []));
 }
 
@@ -138,7 +137,7 @@ it.each([
   let seen = 0;
   const nodeFiles = {
     ...fixture.ports.nodeFiles,
-    probeShare: async (source: string) => {
+    probeShare: async (source) => {
       const look = await fixture.ports.nodeFiles.probeShare(source);
       if (source !== '/srv/b') return look;
       seen += 1;
@@ -156,7 +155,7 @@ it.each([
 describe('without virtiofsd', () => {
   const missing = failure('tool_missing', { tool: 'virtiofsd', packages: 'virtiofsd' });
   /** A lab without virtiofsd whose guest kernel supports the given transports. Null means unknown. */
-  function without({ nineP, ways }: { readonly nineP: boolean; readonly ways: readonly ShareTransport[] | null }): Lab {
+  function without({ nineP, ways }) {
     const fixture = world('/srv/a', '/srv/b');
     const { hypervisor, images } = fixture.ports;
     const ports = {
@@ -164,14 +163,14 @@ describe('without virtiofsd', () => {
       shareServers: { ...fixture.ports.shareServers, find: () => Promise.resolve(fail(missing)) },
       hypervisor: {
         ...hypervisor,
-        features: async (arch: 'amd64' | 'arm64') => {
+        features: async (arch) => {
           const found = await hypervisor.features(arch);
           return found.ok ? ok({ ...found.value, nineP }) : found;
         },
       },
       images: {
         ...images,
-        resolve: async (selector: string, arch: 'amd64' | 'arm64') => {
+        resolve: async (selector, arch) => {
           const found = await images.resolve(selector, arch);
           return found.ok ? ok({ ...found.value, shareTransports: ways }) : found;
         },
@@ -180,7 +179,7 @@ describe('without virtiofsd', () => {
     return { ...fixture, ports };
   }
 
-  it.each([{ ways: null }, { ways: ['virtiofs', '9p'] as const }])(
+  it.each([{ ways: null }, { ways: ['virtiofs', '9p'] }])(
     'uses 9p if the kernel may support it ($ways), and reports no missing server',
     async ({ ways }) => {
       const fixture = without({ nineP: true, ways });

@@ -5,21 +5,21 @@ import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart, resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
-import { bringUp, lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from '../provision/steps-lab.ts';
 
 const build = withSteps(['name: build, run: make']);
 const failuresOf = (report) => report.failures.map(({ failure }) => failure);
-const reformats = ({ host }: Lab) => host.effects.filter((effect) => /^(snapshot|script reset-disk)/u.test(effect));
+const reformats = ({ host }) => host.effects.filter((effect) => /^(snapshot|script reset-disk)/u.test(effect));
 
-async function damagedLab(manifest = oneNode): Promise<Lab> {
+async function damagedLab(manifest = oneNode) {
   const fixture = await startedLab(manifest);
   fixture.host.damaged.add('data');
   fixture.host.guests.clear();
   return fixture;
 }
 
-test.each(['up', 'reload', 'recreate'] as const)('%s fails with a repair, and reformats nothing', async (command) => {
+test.each(['up', 'reload', 'recreate'])('%s fails with a repair, and reformats nothing', async (command) => {
   const fixture = await damagedLab();
   const report = valueOf(await converge(fixture.ports, upRequest(oneNode, { command })));
   const [problem] = failuresOf(report);

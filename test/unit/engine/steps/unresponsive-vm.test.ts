@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
-import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
@@ -10,20 +9,17 @@ import { status } from '../../../../src/engine/commands/state/status.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
-import { lab, type Lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** A host with the given VM exit behavior and monitor status. */
-function hostWith(
-  fixture: Lab,
-  odd: { readonly how?: 'quit' | 'signal'; readonly qmp?: 'no_listener' | 'silent' },
-): Lab['ports'] {
+function hostWith(fixture, odd) {
   const { hypervisor } = fixture.ports;
-  const stopped: typeof hypervisor.stop = async (running, target) => {
+  const stopped = async (running, target) => {
     const done = await hypervisor.stop(running, target);
     return done.ok && odd.how !== undefined ? ok({ how: odd.how }) : done;
   };
-  const observe: typeof hypervisor.observe = async (target) => {
-    const seen: Evidence = await hypervisor.observe(target);
+  const observe = async (target) => {
+    const seen = await hypervisor.observe(target);
     return seen.kind === 'running' ? { ...seen, qmp: odd.qmp ?? seen.qmp } : seen;
   };
   return { ...fixture.ports, hypervisor: { ...hypervisor, stop: stopped, observe } };
@@ -31,27 +27,24 @@ function hostWith(
 
 const monitorWarning = (qmp) => ({ reason: 'monitor_unavailable', isGone: qmp === 'no_listener', movedFrom: null });
 
-test.each(['signal', 'quit'] as const)(
-  'a VM that was stopped by %s instead of a shutdown gets a warning',
-  async (how) => {
-    const fixture = await startedLab(oneNode);
-    const ports = hostWith(fixture, { how });
-    const stopped = valueOf(await stop(ports, stateRequest()));
-    expect(stopped.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
-    // A later command does not repeat the warning.
-    expect(valueOf(await stop(ports, stateRequest())).nodes.map((node) => node.warnings)).toEqual([[]]);
-    valueOf(await start(ports, stateRequest()));
-    const again = [
-      valueOf(await restart(ports, stateRequest())),
-      valueOf(await converge(ports, upRequest(oneNode, { command: 'reload' }))),
-    ];
-    for (const { nodes } of again) {
-      expect(nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
-    }
-    const destroyed = valueOf(await destroy(ports, stateRequest()));
-    expect(destroyed.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
-  },
-);
+test.each(['signal', 'quit'])('a VM that was stopped by %s instead of a shutdown gets a warning', async (how) => {
+  const fixture = await startedLab(oneNode);
+  const ports = hostWith(fixture, { how });
+  const stopped = valueOf(await stop(ports, stateRequest()));
+  expect(stopped.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+  // A later command does not repeat the warning.
+  expect(valueOf(await stop(ports, stateRequest())).nodes.map((node) => node.warnings)).toEqual([[]]);
+  valueOf(await start(ports, stateRequest()));
+  const again = [
+    valueOf(await restart(ports, stateRequest())),
+    valueOf(await converge(ports, upRequest(oneNode, { command: 'reload' }))),
+  ];
+  for (const { nodes } of again) {
+    expect(nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+  }
+  const destroyed = valueOf(await destroy(ports, stateRequest()));
+  expect(destroyed.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+});
 
 test('a forced stop or a clean shutdown produces no warning', async () => {
   const fixture = await startedLab(oneNode);
@@ -64,11 +57,11 @@ test('a forced stop or a clean shutdown produces no warning', async () => {
 test.each([
   ['no_listener', 'its monitor is gone'],
   ['silent', 'its monitor does not answer'],
-] as const)('status and up report a monitor that is %s: %s', async (qmp, text) => {
+])('status and up report a monitor that is %s: %s', async (qmp, text) => {
   const fixture = await startedLab(oneNode);
   const ports = hostWith(fixture, { qmp });
   const report = valueOf(await status(ports, { scope: null }));
-  expect(report.nodes).toMatchObject([{ observed: 'running', reason: expect.stringContaining(text) as string }]);
+  expect(report.nodes).toMatchObject([{ observed: 'running', reason: expect.stringContaining(text) }]);
   fixture.ports.seen.length = 0;
   await converge(ports, upRequest(oneNode));
   expect(fixture.ports.seen).toContainEqual({
@@ -113,7 +106,7 @@ test.each([
 ])('a login waits its turn at a monitor that answers after $answerMs ms', async ({ answerMs, warnings }) => {
   const fixture = await startedLab(oneNode);
   const { hypervisor } = fixture.ports;
-  const observe: typeof hypervisor.observe = async (target, { monitorTimeoutMs = 3_000 } = {}) => ({
+  const observe = async (target, { monitorTimeoutMs = 3_000 } = {}) => ({
     ...(await hypervisor.observe(target)),
     ...(monitorTimeoutMs < answerMs && { qmp: 'silent' }),
   });
@@ -135,7 +128,7 @@ test.each([
   ['stop', stop],
   ['restart', restart],
   ['destroy', destroy],
-] as const)('%s reports an unresponsive monitor', async (_, run) => {
+])('%s reports an unresponsive monitor', async (_, run) => {
   const fixture = await startedLab(oneNode);
   fixture.ports.seen.length = 0;
   await run(hostWith(fixture, { qmp: 'silent' }), stateRequest());
@@ -188,14 +181,14 @@ describe.each(['guest', 'accelerator'])('a VM that was halted by its %s', (cause
   });
 });
 
-function hangingGuest({ ports: { guest } }: Lab): Lab['ports']['guest'] {
+function hangingGuest({ ports: { guest } }) {
   const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   return { ...guest, check: () => Promise.resolve(silent), awaitReady: () => Promise.resolve(silent) };
 }
 
 describe('while waiting for a guest', () => {
   /** A guest that never responds, so the wait lasts until it is aborted. */
-  const waitedFor = (fixture: Lab): Lab['ports']['guest'] => ({
+  const waitedFor = (fixture) => ({
     ...hangingGuest(fixture),
     awaitReady: (_, { signal }) =>
       new Promise((resolve) => {
@@ -206,8 +199,8 @@ describe('while waiting for a guest', () => {
   });
 
   test.each([
-    ['up', (ports: Lab['ports']) => converge(ports, upRequest(oneNode))],
-    ['start', (ports: Lab['ports']) => start(ports, stateRequest())],
+    ['up', (ports) => converge(ports, upRequest(oneNode))],
+    ['start', (ports) => start(ports, stateRequest())],
   ])('%s fails if no QEMU monitor responds and explains how to kill the VM', async (_, run) => {
     const fixture = await startedLab(oneNode);
     const { pid } = fixture.host.vms.values().next().value?.identity ?? { pid: 0 };
@@ -215,7 +208,7 @@ describe('while waiting for a guest', () => {
     const failed = valueOf(await run(ports));
     const hangs = { reason: 'vm_hangs', node: 'meta', pid, silentMs: 15_000 };
     expect(failed.failures).toMatchObject([{ node: 'meta', stage: 'set_up_guest', failure: hangs }]);
-    const words = describeFailure(failed.failures[0]?.failure as Failure);
+    const words = describeFailure(failed.failures[0]?.failure);
     expect(words.message).toContain(
       `QEMU (pid ${pid}) is not responding. Neither its monitors nor SSH answered for 15 s`,
     );
@@ -237,7 +230,7 @@ describe('while waiting for a guest', () => {
   });
 
   /** A VM that is paused on a full disk from the given poll onward. */
-  const stallsFrom = (fixture: Lab, first: number): Lab['ports']['hypervisor'] => {
+  const stallsFrom = (fixture, first) => {
     const { hypervisor } = fixture.ports;
     let probes = 0;
     return {
@@ -271,7 +264,7 @@ describe('while waiting for a guest', () => {
   test('resize fails on a paused VM, explains how to resume it and can then continue', async () => {
     const fixture = await startedLab(oneNode);
     const larger = upRequest(oneNode.replace('vm_cpu: 1', 'vm_cpu: 2'), { command: 'resize' });
-    const runScript: Lab['ports']['guest']['runScript'] = (_, { signal }) =>
+    const runScript = (_, { signal }) =>
       new Promise((resolve) => {
         signal.addEventListener('abort', () => {
           resolve(fail(failure('interrupted', { command: 'ssh' })));
@@ -285,7 +278,7 @@ describe('while waiting for a guest', () => {
     };
     const failed = valueOf(await converge(ports, larger));
     expect(failed.failures.map((each) => each.failure)).toMatchObject([{ reason: 'vm_disk_stalled', node: 'meta' }]);
-    const words = describeFailure(failed.failures[0]?.failure as Failure);
+    const words = describeFailure(failed.failures[0]?.failure);
     expect(words.message).toContain('once you free space, start resumes it');
     expect(words.next).toEqual([['start', 'meta']]);
     // Following the advice exactly lets the resize continue.
@@ -294,17 +287,17 @@ describe('while waiting for a guest', () => {
     expect([...fixture.host.vms.values()].map(({ cpus }) => cpus)).toEqual([2]);
   });
 
-  test.each(['no_listener', 'silent on one', 'silent at first'] as const)(
+  test.each(['no_listener', 'silent on one', 'silent at first'])(
     'the wait continues if a monitor is %s',
     async (monitor) => {
       const fixture = await startedLab(oneNode);
       let probes = 0;
       const { hypervisor } = fixture.ports;
-      const observe: typeof hypervisor.observe = async (target) => {
+      const observe = async (target) => {
         const seen = await hypervisor.observe(target);
         probes += 1;
         const isCommand = target.sockets.probe === target.sockets.monitor;
-        const qmp = { no_listener: 'no_listener', 'silent on one': 'silent', 'silent at first': 'silent' } as const;
+        const qmp = { no_listener: 'no_listener', 'silent on one': 'silent', 'silent at first': 'silent' };
         const answers =
           (monitor === 'silent on one' && isCommand) || (monitor === 'silent at first' && probes % 4 === 0);
         return seen.kind === 'running' && !answers ? { ...seen, qmp: qmp[monitor] } : seen;
@@ -391,7 +384,7 @@ describe('while waiting for a guest', () => {
     const fixture = await startedLab(oneNode);
     const { guest } = fixture.ports;
     const clock = createManualClock();
-    const slowly: typeof guest = {
+    const slowly = {
       ...hangingGuest(fixture),
       awaitReady: (target, wait, work) =>
         guest.awaitReady(target, wait, {

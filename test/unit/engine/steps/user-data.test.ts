@@ -2,19 +2,18 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { withUserData } from '../../../../src/core/manifest/model.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import { type Lab, lab, oneNode, reasonsOf, resolved, upRequest, valueOf } from '../lab.ts';
+import { lab, oneNode, reasonsOf, resolved, upRequest, valueOf } from '../lab.ts';
 
 const bytes = Buffer.from('#!/bin/sh\necho hello\n');
 const sha256 = createHash('sha256').update(bytes).digest('hex');
 
-function request(): PlannedRequest {
+function request() {
   const text = oneNode.replace('nodename: meta', 'nodename: meta\n      vm_user_data: hello.sh');
   const desired = withUserData(resolved(text), new Map([['hello.sh', { bytes, sha256 }]]));
   return { ...upRequest(text), desired, userData: new Map([[sha256, bytes]]) };
 }
 
-function seeds({ host }: Lab): readonly string[] {
+function seeds({ host }) {
   return [...host.files].flatMap(([file, content]) => (file.endsWith('/seed.img') ? [content] : []));
 }
 

@@ -2,9 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
-import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
 import { planDocumentSchema } from '../../../../src/core/report/schemas.ts';
-import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { planJson, planText } from '../../../../src/ui/plan.ts';
 import { converged, planOf, sha256, withRecord } from '../../core/plan/model-lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
@@ -17,7 +15,7 @@ import { onTerminal } from '../../ui/terminal.ts';
 const here = new URL('.', import.meta.url);
 const names = readdirSync(here, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
 
-function resolved(file: URL): ResolvedLab | null {
+function resolved(file) {
   if (!existsSync(file)) return null;
   const manifest = parseManifest(readFileSync(file, 'utf8'), 'paddock.yml');
   const desired = manifest.ok ? resolveManifest(manifest.value) : manifest;
@@ -25,16 +23,12 @@ function resolved(file: URL): ResolvedLab | null {
   return desired.value;
 }
 
-interface Life {
-  readonly life?: NodeRecord['phase'];
-  readonly power?: 'stopped';
-}
 
-function recorded(folder: URL): LabState | null {
+function recorded(folder) {
   const before = resolved(new URL('before.yml', folder));
   if (before === null) return null;
   const lives = new URL('lives.json', folder);
-  const changes = existsSync(lives) ? (JSON.parse(readFileSync(lives, 'utf8')) as { [name: string]: Life }) : {};
+  const changes = existsSync(lives) ? (JSON.parse(readFileSync(lives, 'utf8'))) : {};
   return Object.entries(changes).reduce((state, [name, { life: phase, power }]) => {
     const vm = { ...state.nodes[name].vm, ...(power === undefined ? {} : { outputs: { power } }) };
     return withRecord(state, name, { vm, ...(phase === undefined ? {} : { phase }) });
@@ -50,7 +44,7 @@ describe('plan scenarios', () => {
     const folder = new URL(`${name}/`, here);
     const manifest = new URL('paddock.yml', folder);
     const digest = existsSync(manifest) ? sha256(readFileSync(manifest, 'utf8')) : '';
-    const source = { kind: 'file', path: 'paddock.yml', sha256: digest } as const;
+    const source = { kind: 'file', path: 'paddock.yml', sha256: digest };
     const plan = planOf(resolved(manifest), recorded(folder), { source });
     const view = { probed: null, commandOptions: { file: null, home: null }, note: null };
     const document = planJson(plan, view);
