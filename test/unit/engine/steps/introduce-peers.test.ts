@@ -198,7 +198,7 @@ describe('an incomplete peer introduction', () => {
     await recreated(fixture);
     const meta = nodeOf(fixture, 'meta');
     const guestSetup = withOutputs(meta.guestSetup, { peers: null });
-    const lost = { ...last(fixture), nodes: { ...last(fixture).nodes, meta: { ...meta, guestSetup } } };
+    const lost = { ...lastState(fixture), nodes: { ...lastState(fixture).nodes, meta: { ...meta, guestSetup } } };
     const store = createMemoryStore({ history: [...fixture.store.history.slice(0, -1), lost] });
     const again = { host: fixture.host, store, ports: modelPorts(fixture.host, { store, pid: 2 }) };
     expect(pendingFor(again)).toEqual(['peer_keys']);
