@@ -11,8 +11,7 @@ import { fixtureTarget, openScriptFixture, shippedScripts } from '../../guest-sc
 const mib = 2 ** 20;
 
 test('a file of 400 MiB reaches a slow guest without being held in memory', async () => {
-  const { folder, world, program, close } = openScriptFixture();
-  onTestFinished(close);
+  const { folder, world, program } = openScriptFixture();
   const redirect = `s,/var/lib/,${folder}/var/,g; s,/run/,${folder}/run/,g`;
   program('ssh', `for last; do :; done; sleep 2; exec sh -c "$(printf %s "$last" | sed '${redirect}')"`);
   const env = { PATH: `${folder}/bin:${process.env['PATH']}`, HOME: folder };
