@@ -176,6 +176,16 @@ describe('with the lab shop', () => {
     expect([labs(), await names()]).toEqual([['shop'], ['api', 'shop']]);
   });
 
+  test("an import from a nested project does not fill the enclosing project's lab", async () => {
+    await check('shop', 'stop');
+    await check('shop', 'export ../lab.tar.gz');
+    await check('shop', 'destroy --yes --delete-persistent');
+    await projects.write('shop/api/paddock.yml', plain);
+    expect(await projects.run('shop/api', 'import ../../lab.tar.gz --lab shop')).toMatchObject({
+      reason: 'lab_name_taken',
+    });
+  });
+
   releaseTest('-f selects the project of its manifest', async () => {
     await projects.write('shop/test/lab.yml', plain);
     await projects.write('loose.yml', plain);

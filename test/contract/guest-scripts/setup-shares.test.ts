@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openScriptFixture, shippedScripts } from './script-fixture.ts';
@@ -35,4 +36,18 @@ cat "$1/shares"`;
     'x-systemd.after=systemd-modules-load.service',
     'ro',
   ]);
+});
+
+test('the failed mount of a share that the node has lost is cleared', () => {
+  const { folder } = openScriptFixture();
+  const entries = 'paddock-share-0 /kept virtiofs rw\npaddock-share-1 /lost virtiofs rw';
+  writeFileSync(join(folder, 'fstab'), `# paddock shares begin\n${entries}\n# paddock shares end\n`);
+  writeFileSync(join(folder, 'input'), 'share paddock-share-0 rw /kept\n');
+  const script = `eval "$(sed 's,/etc/fstab,fstab,g' "$0/set-up-binds.sh")"
+has_systemd() { :; }
+unescape_mount_path() { REPLY=$1; }
+systemctl() { echo "$@"; }
+remove_old_binds input`;
+  const output = execFileSync('sh', ['-c', script, shippedScripts], { cwd: folder, encoding: 'utf8' });
+  expect(output).toBe('reset-failed /lost\n');
 });

@@ -15,7 +15,7 @@ const manifest = (names: readonly string[]) => `all:
 
 /** Files in /fake are the state. Each call is logged without its options. */
 const readWords = `cd /fake; words=
-for word; do case $word in --simulate) exit ;; -* | *=*) ;; *) words="$words \${word%:native}" ;; esac; done
+for word; do case $word in --simulate) cat removals 2>/dev/null; exit 0 ;; -* | *=*) ;; *) words="$words \${word%:native}" ;; esac; done
 set -- $words; verb=$1; shift`;
 const apt = {
   'apt-get': `${readWords}
@@ -82,6 +82,15 @@ test('a removal uninstalls and downloads nothing', async () => {
   expect(await lab.output('plan')).toContain('- a: g++ (removing a name uninstalls nothing)');
   await lab.check('up');
   expect(await takeCalls()).toEqual([expect.stringMatching(/^apt-get install git http/u)]);
+});
+
+test('a package that would replace a listed one is not installed', async () => {
+  await inGuest('echo "Remv git [1]" >/fake/removals');
+  declare('git', 'rival');
+  const { exit, stderr } = await lab.run('up');
+  expect([exit, await inGuest('rm /fake/removals; ls /fake')]).toEqual([1, expect.not.stringContaining('has-rival')]);
+  expect(stderr).toContain('git conflicts with a new name');
+  await takeCalls();
 });
 
 test('a name is unknown only if the lists could be read', async () => {

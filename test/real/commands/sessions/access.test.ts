@@ -104,7 +104,7 @@ withRealQemu(() => {
     await terminal.shows(/status=0/u);
     expect(await terminal.ended).toBe(0);
     expect(readFileSync(join(lab.folder, 'after'), 'utf8')).toBe(readFileSync(join(lab.folder, 'before'), 'utf8'));
-    expect(lab.vms()).toHaveLength(1);
+    expect(lab.vms()).toHaveLength(2);
   });
 
   test('parallel commands wait their turn at a busy monitor, and report no hung VM', async () => {

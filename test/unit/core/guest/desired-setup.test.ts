@@ -32,6 +32,12 @@ function linesOf(name, given) {
 }
 
 describe('desired guest setup', () => {
+  it("keeps the digest of the names of release 0.10, which lacked the host's name", () => {
+    const { lines, digest } = linesOf('node-1', facts(lab())).names;
+    expect(lines.at(-1)).toContain('host.paddock.internal');
+    expect(digest).toBe(sha256(lines.slice(0, -1).join('\n')).slice(0, 16));
+  });
+
   it('repeats the address stage of release 0.4 only for a node that has NIC files', () => {
     const hasReleasedDigest = (state) => {
       const { lines, digest } = linesOf('node-1', facts(state)).address;
