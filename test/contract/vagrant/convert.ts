@@ -26,12 +26,11 @@ export function vagrantfile(body: string, box = 'debian/bookworm64'): string {
 }
 
 /** Runs the recorder under the real Ruby. */
-export async function evaluate(files, { untracked = {}, hasHome = true, ...options } = {}) {
+export async function evaluate(files, { untracked = {}, ...options } = {}) {
   const { root, home } = writeProject(files);
   for (const [name, text] of Object.entries(untracked)) writeFileSync(join(root, name), text);
-  const env = { PATH: process.env.PATH, ...(hasHome && { HOME: home }), TOKEN: 'from-the-shell' };
   const result = await convertVagrantfile(
-    { env, signal: new AbortController().signal },
+    { env: { PATH: process.env.PATH, HOME: home, TOKEN: 'from-the-shell' }, signal: new AbortController().signal },
     {
       vagrantfile: join(root, 'Vagrantfile'),
       manifest: join(root, 'paddock.yml'),

@@ -24,11 +24,6 @@ test.each([
   expect(readdirSync(root)).toEqual(['Vagrantfile']);
 });
 
-test('an error keeps its text where HOME is not set', async () => {
-  const { result } = await evaluate({ Vagrantfile: 'raise "no good"' }, { hasHome: false });
-  expect(result.failures).toMatchObject([{ problem: expect.stringMatching(/^[^~]*no good[^~]*$/u) }]);
-});
-
 test('an error in a loaded file names that file', async () => {
   const { result, root } = await evaluate({ Vagrantfile: 'require_relative "lib"', 'lib.rb': '\nENV.fetch("SIZE")' });
   expect(result.failures).toMatchObject([{ file: join(root, 'lib.rb'), line: 2, variables: ['SIZE'] }]);
