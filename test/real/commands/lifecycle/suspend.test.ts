@@ -1,14 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../../../src/core/image/records.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { buildCommand } from '../../../lab/build-command.ts';
+import { buildRelease } from '../../../lab/releases/build-release.ts';
 import { mountSmallDisk } from '../../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
-import { copyMiniImages, prepareMiniImage } from '../../../lab/images/mini-image.ts';
+import { spawnCommand } from '../../../lab/run-command.ts';
 
 const timeout = 600_000;
 const manifest = `all:
@@ -90,16 +92,21 @@ withRealQemu(() => {
     await lab.check('purge --yes');
   });
 
-  test('a UEFI node is suspended and resumed', { timeout }, async () => {
+  test('a UEFI node with the raw variable store of 0.1 is suspended and resumed', { timeout }, async () => {
+    const release = buildRelease();
+    buildCommand();
     const cache = temporaryDirectory('paddock-suspend-');
-    copyMiniImages(prepareMiniImage(), cache);
+    cpSync(release.images, join(cache, 'images'), { recursive: true });
     const lab = openLab({ manifest: manifest.replace('local-mini', 'local-efi'), cache }).with({ timeoutMs: timeout });
     onTestFinished(() => lab.close());
     const { nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
     const { digest } = JSON.parse(readFileSync(join(cache, cachePaths.record('local-mini', 'amd64')), 'utf8'));
     const image = join(cache, cachePaths.image(digest));
-    await lab.check(['image', 'import', image, '--name', 'efi', '--boot', 'uefi']);
-    await lab.check('up');
+    for (const args of [['image', 'import', image, '--name', 'efi', '--boot', 'uefi'], ['up']]) {
+      const options = { cwd: lab.folder, env: lab.env, timeoutMs: timeout };
+      const { exit, stderr } = await spawnCommand([process.execPath, release.program, ...args], options).finished;
+      expect(exit, stderr).toBe(0);
+    }
     const before = await fingerprint();
     await lab.check('suspend');
     expect(existsSync(nodeFile('paddock-suspend.vars'))).toBe(true);
