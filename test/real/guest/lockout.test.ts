@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { copyMiniImages, prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -27,11 +27,17 @@ withRealQemu(() => {
       copyMiniImages(prepareMiniImage(), cache);
       lab = openLab({ manifest: manifest(), cache, isolateNetwork: true }).with({ timeoutMs: 300_000, trim: true });
       await lab.check('up');
+      await lab.check('snapshot save healthy');
     }, 600_000);
     afterAll(() => lab.close(() => rmSync(cache, { recursive: true })));
 
     const setSteps = (...commands) => writeFileSync(join(lab.folder, 'paddock.yml'), manifest(...commands));
     const warnings = async () => (await lab.json('status --check')).nodes[0].warnings.join('\n');
+
+    beforeEach(async () => {
+      setSteps();
+      await lab.check('snapshot restore healthy --yes');
+    });
 
     async function expectOutput(command: string, exit: number, text: RegExp) {
       const ran = await lab.run(command);
