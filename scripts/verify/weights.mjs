@@ -18,10 +18,10 @@ export const weights = {
   'test/wide/commands/': { cores: 2 },
   'test/wide/commands/archive.': { cores: 1 },
   'test/wide/debian/': { debianGuests: 1 },
+  'test/wide/debian/develop.': { debianGuests: 2 },
   'test/wide/debian/existing-inventory.': { cores: 2, debianGuests: 2 },
   'test/wide/library/': { cores: 2 },
   'test/stock/': { needsOwnCores: true, debianGuests: 1, seconds: 500 },
-  'test/stock/develop.': { debianGuests: 2 },
   'test/kvm/': { needsOwnCores: true, debianGuests: 1, seconds: 500 },
 };
 

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { cloneUserData, expectDistinctClones, saveCloneSource } from '../lab/lifecycle/clone-scenario.ts';
+import { cloneUserData, expectDistinctClones, saveCloneSource } from './clone-scenario.ts';
 import { rootShell } from '../lab/commands.ts';
 import { openOutside } from '../lab/network/outside.ts';
 import type { Lab } from '../lab/open-lab.ts';

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: download.sh DIRECTORY PACKAGE...
 # Creates DIRECTORY as a flat apt repository with the packages and their dependencies, from the same sources as the
-# debian image, or from the release in $SUITE. apt runs with its own lists and cache, so the host's are not changed.
+# debian image. apt runs with its own lists and cache, so the host's are not changed.
 set -eu
 repository=$1
 shift
@@ -14,9 +14,6 @@ keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 # shellcheck source=../../../qemu/images/debian/lib/needs.sh
 . "$(dirname -- "$0")/../../../qemu/images/debian/lib/needs.sh"
 find_sources
-if [ -n "${SUITE:-}" ]; then
-  sed -i -n "s/ $suite main/ $SUITE main/p" "$work/sources"
-fi
 
 mkdir -p "$work/lists/partial" "$work/archives/partial" "$work/empty" "$work/repository"
 mv "$work/sources" "$work/sources.list"

@@ -31,8 +31,8 @@ write_files:
  * Serves the packages and their dependencies from a proxy on the loopback interface of the lab's network. `url` is the
  * value for `vm_proxy`, and `served` lists the files that guests have fetched. Call `prepareDebianImage` first.
  */
-export function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'>, packages: readonly string[], suite = '') {
-  return startRepositoryProxy(lab, downloadPackages(packages, suite));
+export function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'>, packages: readonly string[]) {
+  return startRepositoryProxy(lab, downloadPackages(packages));
 }
 
 /** The same for a directory with a flat repository. */
@@ -54,17 +54,16 @@ export async function startRepositoryProxy(lab: Pick<Lab, 'folder' | 'enterNetwo
 }
 
 /** The download is cached per image, because a newer image can conflict with older packages. */
-export function downloadPackages(packages: readonly string[], suite = ''): string {
+export function downloadPackages(packages: readonly string[]): string {
   const record = readFileSync(join(imageCache, 'images', 'local-debian.amd64.json'), 'utf8');
   const { digest } = JSON.parse(record) as { digest: string };
   const key = createHash('sha256')
-    .update([digest + suite, ...packages].join(' '))
+    .update([digest, ...packages].join(' '))
     .digest('hex');
   const repository = join(dirname(imageCache), 'packages', key.slice(0, 16));
   mkdirSync(dirname(repository), { recursive: true });
   const script = join(here, 'download.sh');
   execFileSync('flock', [`${repository}.lock`, 'sh', script, repository, ...packages], {
-    env: { ...process.env, SUITE: suite },
     stdio: 'inherit',
     timeout: 15 * 60_000,
   });

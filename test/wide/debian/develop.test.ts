@@ -1,26 +1,28 @@
 /** @module-tag root */
-// Follows docs/develop.md as an ordinary user with an empty home, with a stand-in as u24.
+// Follows docs/develop.md as an ordinary user with an empty home, with local-debian as u24.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { writeProject } from '../lab/provision/ansible-project.ts';
-import { prepareCondaPackage } from '../lab/packages/conda-package.ts';
-import { prepareDebianImage } from '../lab/images/debian-image.ts';
-import { openTerminal } from '../lab/in-terminal.ts';
-import { codeBlocks, openReader } from '../lab/hosts/manual-reader.ts';
-import { startPackageProxy } from '../lab/packages/package-proxy.ts';
-import { unpackSshd } from '../lab/remote/remote-hosts.ts';
-import { spawnCommand } from '../lab/run-command.ts';
-import { stockImage } from '../lab/images/stock-image.ts';
-import { publishImage } from './publish.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { writeProject } from '../../lab/provision/ansible-project.ts';
+import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
+import { prepareDebianImage } from '../../lab/images/debian-image.ts';
+import { openTerminal } from '../../lab/in-terminal.ts';
+import { codeBlocks, openReader } from '../../lab/hosts/manual-reader.ts';
+import { startPackageProxy } from '../../lab/packages/package-proxy.ts';
+import { unpackSshd } from '../../lab/remote/remote-hosts.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
 
 const page = 'docs/develop.md';
 const timeoutMs = 120 * 60_000;
 const databaseUrl = 'postgres://postgres@db';
-const packages = ['git', 'make', 'nodejs', 'npm', 'postgresql', 'docker.io', 'docker-cli'];
+/** local-debian has the host's release, and Debian 13 packages Docker's client separately. */
+const docker = readFileSync('/etc/debian_version', 'utf8').startsWith('12')
+  ? ['docker.io']
+  : ['docker.io', 'docker-cli'];
+const packages = ['git', 'make', 'nodejs', 'npm', 'postgresql', ...docker];
 
 /** The WebSocket is silent for ten minutes between its two messages. */
 const webClient = `
@@ -37,6 +39,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   const reader = await openReader({
     project: 'shop',
     directories: { shop: createProject(), sshd: unpackSshd() },
+    images: { u24: 'local-debian' },
     isolateNetwork: true,
   });
   const { lab, cwd, env, run, follow } = reader;
@@ -46,7 +49,6 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   });
   await startGitServer(reader);
 
-  env.PADDOCK_MIRROR = await publishImage(lab, 'u24', stockImage('ubuntu'));
   const terminal = openTerminal('stty cols 200; paddock up', {
     enter,
     cwd,
@@ -61,7 +63,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   expect((await run('cd api && paddock exec -- cat note')).stdout).toBe('from the host');
   expect((await run('paddock exec -- id -un')).stdout).toBe('dba');
 
-  const proxy = await startPackageProxy(lab, packages, 'trixie');
+  const proxy = await startPackageProxy(lab, packages);
   onTestFinished(proxy.close);
   const blocks = codeBlocks(page);
   /** Follows the page up to the block with this text, and returns the output of the last command. */
@@ -133,7 +135,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('git worktree remove');
   expect((await run('cd ../fix && paddock exec -- git branch --show-current')).stdout).toBe('fix');
   await run('sed -i s/Welcome/Fixed/ ../fix/web.js');
-  const second = serve('../fix');
+  const second = serve('../../fix');
   await expect.poll(second.stderr, { timeout: 300_000 }).toMatch(/http:\/\/fix\.localhost:\d+/u);
   expect(await readPage(/http:\S+/u.exec(second.stderr())[0])).toBe('Fixed, shop');
   second.child.kill('SIGINT');
@@ -150,7 +152,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await run('paddock clone try && paddock exec dev.try -- git commit --allow-empty -m Result');
   expect((await run('git fetch -q paddock::try main:result && git log -1 --format=%s result')).stdout).toBe('Result');
   await run('paddock purge --lab try --yes');
-  editVariables(cwd, (_, node) => node.vm_packages.push('docker.io', 'docker-cli'));
+  editVariables(cwd, (_, node) => node.vm_packages.push(...docker));
   expect(await followUntil(null)).toBe('from the host');
 
   // The test has no systemd user instance, so it runs the unit's command itself.

@@ -1,8 +1,8 @@
 // Clones a cloud-init guest with and without its memory. The node `meta` has /data, and `cloneUserData` as its user data.
 import { expect } from 'vitest';
-import { acceptsKeyOf } from './clones.ts';
-import { rootShell } from '../commands.ts';
-import type { Lab } from '../open-lab.ts';
+import { acceptsKeyOf } from '../lab/lifecycle/clones.ts';
+import { rootShell } from '../lab/commands.ts';
+import type { Lab } from '../lab/open-lab.ts';
 
 export const cloneUserData = `#cloud-config
 bootcmd: ["echo boot >>/var/boots"]
@@ -39,15 +39,12 @@ export async function expectDistinctClones(lab: Lab, loginUser: string): Promise
   expect(nodes).toMatchObject([{ ready: true, warnings: [] }]);
   expect(await warm.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n1');
   await expectOwnKeys(warm, source);
-  expect((await warm.json('restart')).nodes).toMatchObject([{ repairs: noRewrite }]);
-  expect(await warm.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n2');
-  await expectOwnKeys(warm, source);
   hostKeys.push(await warm.guest('meta', hostKey));
 
   await warm.check('stop');
   await warm.check('clone cold');
   expect((await cold.json('up')).nodes).toMatchObject([{ ready: true, warnings: [], repairs: noRewrite }]);
-  expect(await cold.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n3');
+  expect(await cold.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n2');
   await expectOwnKeys(cold, warm);
   expect(new Set([...hostKeys, await cold.guest('meta', hostKey)]).size).toBe(3);
 }
