@@ -23,9 +23,9 @@ const suites = [
   { name: 'wide', maxWorkers: 1 },
   { name: 'smoke', maxWorkers: 2 },
   { name: 'real', maxWorkers: 2 },
-  { name: 'sequence', env: offline },
-  { name: 'crash', isolate: false, env: offline },
   // Importing the source costs more than most of these tests, so the files in a worker share their modules.
+  { name: 'sequence', isolate: false, env: offline },
+  { name: 'crash', isolate: false, env: offline },
   { name: 'unit', isolate: false, env: offline },
   { name: 'compat', isolate: false, env: offline },
   // These tests spend half of their time waiting for timers and other processes.

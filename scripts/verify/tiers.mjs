@@ -17,11 +17,15 @@ export const allSuites = [
 
 /** The quick tier omits these files of its suites. Each comment names the tests that cover the area there. */
 export const releaseOnly = [
-  // sequence/plans and unit/engine/recovery/suggestions
+  // unit/core/plan and unit/engine/recovery/suggestions
   'unit/cli/suggestion-order',
   'sequence/advice',
+  'sequence/plans',
+  'sequence/session-advice',
+  'unit/engine/commands/rebuild-plan',
   // sequence/random, which predicts the refusals under faults
   'unit/cli/vm-conditions',
+  'unit/cli/commands/fault',
   // contract/backends/switch/filter
   'contract/backends/switch/filter-load',
   // contract/vagrant/command
@@ -32,6 +36,7 @@ export const releaseOnly = [
   'contract/vagrant/finding-levels',
   'contract/vagrant/machine-behavior',
   'contract/vagrant/machines',
+  'contract/vagrant/private-values',
   'contract/vagrant/provisioners',
   'contract/vagrant/recorder',
   'contract/vagrant/search',
@@ -53,24 +58,39 @@ export const releaseOnly = [
   'contract/inventory/oracle',
   // contract/guest-scripts/copy-failures and contract/host/provision/files
   'contract/guest-scripts/copy-attributes',
-  // contract/guest-scripts: setup-disks, setup-nics and run-step
+  // contract/guest-scripts: setup-disks and run-step
   'contract/guest-scripts/apply-settings',
+  'contract/guest-scripts/damaged-disks',
+  'contract/guest-scripts/disks-in-use',
   'contract/guest-scripts/grow-disks',
   'contract/guest-scripts/mount-at-boot',
   'contract/guest-scripts/mount-options',
   'contract/guest-scripts/provision-guest',
   'contract/guest-scripts/setup-names',
+  'contract/guest-scripts/setup-nics',
   'contract/guest-scripts/units',
   'contract/guest-scripts/setup-user-data',
   'contract/guest-scripts/step-options',
-  // contract/host/provision: playbook-inputs, playbook-options and real-inventory
+  // contract/host/provision: local-tasks, playbook-inputs, playbook-options and real-inventory
+  'contract/host/provision/harmless-tasks',
   'contract/host/provision/hidden-hosts',
+  'contract/host/provision/lost-handlers',
+  'contract/host/provision/overrides',
   'contract/host/provision/playbook',
-  'contract/host/provision/tree',
-  // contract/host/provision: local-tasks, overrides and task-names
+  'contract/host/provision/plugin-start',
   'contract/host/provision/remedies',
+  'contract/host/provision/resume',
+  'contract/host/provision/server-addresses',
+  'contract/host/provision/task-names',
+  'contract/host/provision/temporary-files',
+  'contract/host/provision/tree',
+  'contract/host/provision/vaults',
+  'sequence/lost-handlers',
+  'sequence/playbooks',
+  'sequence/rehearsal',
   // contract/host/ssh: guest and session
   'contract/host/ssh/banner',
+  'contract/host/ssh/large-payload',
   'contract/host/ssh/reuse',
   'contract/host/ssh/ssh-options',
   // contract/host/state/store: commit-faults, file-store and upgrade
@@ -87,25 +107,49 @@ export const releaseOnly = [
   'contract/cli/access-hints',
   'contract/cli/follow-log',
   'contract/cli/inventory-hints',
+  'contract/cli/inventory-script',
+  'contract/cli/stall',
   'contract/load-program',
   'contract/scripts/notices',
-  // smoke/backends and contract/backends/hypervisor/faults
+  // compat/remote
+  'contract/cli/remote',
+  // unit/verify
+  'contract/verify/results',
+  // smoke/backends
   'contract/backends/hypervisor/fake',
+  'contract/backends/hypervisor/faults',
   'contract/backends/hypervisor/resize-faults',
   'contract/backends/qemu/console/fake',
   'contract/backends/qemu/qmp/fake',
   'contract/engine/destroy-unresponsive',
   // sequence/random, sequence/selection and unit/engine/commands/checkpoints
   'contract/engine/cached-shares',
+  'contract/engine/base-images',
+  'contract/engine/edit-sequences',
+  'contract/engine/persistent-disks',
+  'contract/engine/symlinks',
+  'unit/cli/commands/labs',
+  'unit/engine/commands/cached-recreate',
+  'sequence/all-labs',
+  'sequence/changes',
+  'sequence/checkout-labs',
   'sequence/checkpoints',
+  'sequence/copy-warnings',
+  'sequence/export-retained',
   'sequence/faults',
+  'sequence/host-ports',
   'sequence/image-override',
+  'sequence/other-checkouts',
+  'sequence/own-images',
   'sequence/regressions',
   'sequence/reports',
-  // crash/every-point and crash/every-command/recreate
+  'sequence/up-from',
+  // crash/every-point
+  'unit/engine/recovery/interrupted-address-swap',
   'unit/engine/recovery/interrupted-resize',
   'crash/every-command/lifetime',
   'crash/every-command/power',
+  'crash/every-command/recreate',
   'crash/faults-switch',
   'crash/finish-recreate',
   'crash/killed-recovery',

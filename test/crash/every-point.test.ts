@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Result } from '../../src/core/errors/result.ts';
 import { stepKinds } from '../../src/core/plan/step-kinds.ts';
-import { releaseTest } from '../setup/tiers.ts';
+import { releaseTest, sampleRows } from '../setup/tiers.ts';
 import { lab, type Lab, reasonsOf, valueOf } from '../unit/engine/lab.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';
 import { endState } from './model/end-state.ts';
@@ -11,7 +11,7 @@ import { killedLabs } from './model/killed-labs.ts';
 /** The kinds of the steps that the state showed as running after a kill. */
 const interruptedKinds = new Set<string>();
 
-describe.each(modelCases)('$name', (command) => {
+describe.each(sampleRows(2, modelCases))('$name', (command) => {
   const begun = lab();
   let uninterrupted: object;
 
@@ -51,7 +51,7 @@ describe.each(modelCases)('$name', (command) => {
 });
 
 // Depends on the runs above. To reach a new kind, add a command to model/model-cases.ts.
-test('those kills interrupted every step kind', () => {
+releaseTest('those kills interrupted every step kind', () => {
   expect([...interruptedKinds].sort()).toEqual(Object.keys(stepKinds).sort());
 });
 
