@@ -91,8 +91,16 @@ $text" ;; esac
   case $(readlink /etc/resolv.conf) in
     */systemd/*) ;;
     */resolvconf/*) echo "$text" | resolvconf -a "$1.paddock" ;;
-    *) grep -qs '^nameserver' /etc/resolv.conf || echo "$text" >>/etc/resolv.conf ;;
+    *)
+      grep -qs '^nameserver' /etc/resolv.conf || echo "$text" >>/etc/resolv.conf
+      route_label /etc/resolv.conf
+      ;;
   esac
+}
+
+# route_label PATH...: under SELinux, the network's services may neither read nor replace a file with the default label.
+route_label() {
+  [ ! -e /sys/fs/selinux/enforce ] || restorecon -R "$@" </dev/null >/dev/null 2>&1 9>&- || :
 }
 
 # route_manager_search DOMAINS: the list can change with each start, so its file is in /run.
@@ -100,6 +108,7 @@ route_manager_search() {
   local file=/run/NetworkManager/conf.d/80-paddock-search.conf
   [ ! -e $file ] && mkdir -p "${file%/*}" || return 0
   printf '[global-dns]\nsearches=%s\n' "$(echo "$1" | tr ' ' ,)" >$file
+  route_label "${file%/*}"
   systemctl kill --kill-who=main --signal=HUP NetworkManager
 }
 
@@ -128,6 +137,7 @@ route_link_server() {
     # The servers of vm_dns may still belong to the management NIC, where they no longer answer.
     mv /etc/systemd/network/*.d/paddock-dns.conf "/etc/$directory/"
   )
+  route_label "/etc/$directory" "/run/$directory"
   timeout 60 networkctl reload
 }
 
@@ -137,7 +147,7 @@ route_global_server() {
   local file=/run/systemd/resolved.conf.d/paddock-boot.conf
   [ ! -e $file ] || return 0
   (umask 022 && mkdir -p "${file%/*}" && printf '%s\n' '[Resolve]' 'DNS=10.0.2.3' "${1:+Domains=$1}" >$file)
-  [ ! -e /sys/fs/selinux/enforce ] || restorecon -R "${file%/*}"
+  route_label "${file%/*}"
   timeout 60 systemctl try-reload-or-restart systemd-resolved
 }
 

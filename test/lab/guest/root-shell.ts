@@ -2,17 +2,19 @@ import { expect } from 'vitest';
 import { inTerminal } from '../in-terminal.ts';
 import type { Lab } from '../open-lab.ts';
 
-/** The denials that Debian's policy gives to Debian's own services. None involves a file or a process of Paddock. */
+/** The denials that Debian's policy gives to Debian's own services. None involves a process of Paddock, or a file that it writes. */
 const stockDenials = [
   /\{ dac_read_search \} for +comm="useradd" .*:useradd_t:.*tclass=capability/u,
   /\{ read \} for +comm="agetty" name="\/" dev="tmpfs" .*:getty_t:.*:tmpfs_t:/u,
   /\{ search \} for +comm="systemd-journal" name="\/" dev="tmpfs" .*:syslogd_t:.*:tmpfs_t:/u,
+  // The policy hides systemd's credentials from its own generator. Only guests with systemd-networkd need them.
+  /\{ read \} for +comm="systemd-debug-g" name="\/" dev="tmpfs" .*:systemd_generator_t:.*:tmpfs_t:/u,
   /\{ read \} for +comm="chronyd" name="chrony-dhcp" .*:chronyd_t:.*:NetworkManager_runtime_t:/u,
   /\{ create \} for +comm="sshd-session" name="wtmp\.db" .*:sshd_t:.*:var_log_t:/u,
   /\{ relabelfrom \} for +comm="systemd-tmpfile" name="root" .*:systemd_tmpfiles_t:.*:user_home_dir_t:/u,
 ];
 
-export function causedDenials(denials: readonly string[]) {
+function causedDenials(denials: readonly string[]) {
   return denials.filter((denial) => !stockDenials.some((known) => known.test(denial)));
 }
 
