@@ -5,7 +5,7 @@ import { root } from '../lib/checkout.mjs';
 import { readDurations } from './durations.mjs';
 import { UsageError } from './options.mjs';
 import { allSuites, isInTier } from './tiers.mjs';
-import { coreSecondsOf } from './weights.mjs';
+import { weightOf } from './weights.mjs';
 
 export function selectSuites({ tier: requested, suites, shard, paths }) {
   const isUnfiltered = suites.length === 0 && paths.length === 0;
@@ -35,7 +35,7 @@ export function selectSuites({ tier: requested, suites, shard, paths }) {
 /** Gives each file, the most expensive first, to the shard with the least work. */
 function filesOfShard(files, { index, count }) {
   const durations = readDurations();
-  const costs = files.map((file) => ({ file, coreSeconds: coreSecondsOf(file, durations) }));
+  const costs = files.map((file) => ({ file, coreSeconds: weightOf(file, durations).seconds }));
   const loads = Array(Math.min(count, files.length)).fill(0);
   const own = new Set();
   for (const { file, coreSeconds } of costs.sort((a, b) => b.coreSeconds - a.coreSeconds)) {

@@ -1,4 +1,5 @@
-// The disks and the saved memory of each release, in its own mini image. upgrade-0.11.test.ts takes over running nodes.
+// The disks and the saved memory of each release, in its own mini image. The other upgrade tests have further cases
+// of 0.3, 0.4, 0.10 and 0.11, and take over running nodes.
 /** @module-tag root */
 import { appendFileSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -77,15 +78,12 @@ async function closed(version) {
   return { ...upgrade, check: () => upgrade.outside.expectClosed(asRoot(upgrade.lab)) };
 }
 
-async function withGateway(version, under: readonly string[] = []) {
+/** On macOS, the release gave its VMs no port for the root shell. */
+async function onDarwin(version) {
+  const { env } = darwinEnvironment(temporaryDirectory('paddock-darwin-'));
+  const under = ['env', ...Object.entries(env).map((entry) => entry.join('='))];
   const upgrade = await withOutside(version, `${withStep}, vm_default_route: inventory`, under);
   return { ...upgrade, check: () => expectGateway(asRoot(upgrade.lab)) };
-}
-
-/** On macOS, the release gave its VMs no port for the root shell. */
-function onDarwin(version) {
-  const { env } = darwinEnvironment(temporaryDirectory('paddock-darwin-'));
-  return withGateway(version, ['env', ...Object.entries(env).map((entry) => entry.join('='))]);
 }
 
 async function withList(version) {
@@ -144,12 +142,10 @@ async function unfiltered(version) {
 
 test.each([
   ['0.2.0', 'a resized node', resized],
-  ['0.3.0', 'a node', plain],
   ['0.4.0', 'a node under BIOS', (version) => withDevices(version, 'bios')],
   ['0.4.0', 'a node under UEFI', (version) => withDevices(version, 'uefi')],
   ['0.5.0', 'a closed node', closed],
-  ['0.6.0', 'a node with a gateway', withGateway],
-  ['0.6.0', 'a macOS node', onDarwin],
+  ['0.6.0', 'a macOS node with a gateway', onDarwin],
   ['0.7.0', 'a node with a list of destinations', withList],
   ['0.8.0', 'nodes with server addresses and a created password', rehearsal],
   ['0.9.0', 'a node', plain],

@@ -22,7 +22,7 @@ export async function takeOverCycle(cycle: Cycle, names: readonly string[]): Pro
   for (const command of cycle.commands) {
     const count = await runUninterrupted(lab, command);
     // A command holds no lock at its first and last points.
-    const points = isRelease ? sample(upTo(count), 7) : [2 + Math.floor(random() * (count - 2))];
+    const points = isRelease ? sample(upTo(count), 12) : [2 + Math.floor(random() * (count - 2))];
     plans.push({ command, points: names.includes(command.words[0]) ? points : [] });
   }
   const rounds = Math.max(...plans.map(({ points }) => points.length));

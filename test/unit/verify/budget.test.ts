@@ -15,9 +15,9 @@ test('the recorded durations of the release tier fit its budget', () => {
   expect(total, 'share a lab, or move cases to a lower level').toBeLessThanOrEqual(budgetCoreSeconds);
 });
 
-test('a recorded file counts with its cores', () => {
+test('a suite costs the seconds of its files, or of its own record', () => {
   const files = ['test/wide/commands/recorded.test.ts', 'test/real/new.test.ts'];
-  expect(costOf({ name: 'real', files }, { [files[0]]: 10 })).toBe(20);
+  expect(costOf({ name: 'real', files }, { [files[0]]: 10 })).toBe(10);
   expect(costOf({ name: 'unit', files }, { 'test/unit': 7 })).toBe(7);
 });
 
