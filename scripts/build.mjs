@@ -177,8 +177,8 @@ async function build() {
         outfile: `dist/${name}.cjs`,
         define,
         // Without `--`, Node.js takes an --env-file among the program's arguments for its own. BusyBox has no `env -S`, so
-        // a shell adds it. For Node.js, the second line is a string and a comment.
-        banner: { js: `#!/bin/sh\n':' //; exec node -- "$0" "$@"` },
+        // a shell adds it. For Node.js, the second line is a string and a comment. publint accepts only `env` here.
+        banner: { js: `#!/usr/bin/env /bin/sh\n':' //; exec node -- "$0" "$@"` },
       }),
     ),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
