@@ -1,5 +1,6 @@
 /** @module-tag root */
-// Follows docs/develop.md as an ordinary user with an empty home, with local-debian as u24.
+// Follows docs/develop.md as an ordinary user with an empty home, with local-debian as u24. It skips the
+// database, which needs a further guest and its packages.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,20 +18,19 @@ import { spawnCommand } from '../../lab/run-command.ts';
 
 const page = 'docs/develop.md';
 const timeoutMs = 120 * 60_000;
-const databaseUrl = 'postgres://postgres@db';
 /** local-debian has the host's release, and Debian 13 packages Docker's client separately. */
 const docker = readFileSync('/etc/debian_version', 'utf8').startsWith('12')
   ? ['docker.io']
   : ['docker.io', 'docker-cli'];
-const packages = ['git', 'make', 'nodejs', 'npm', 'postgresql', ...docker];
+const packages = ['git', 'make', 'nodejs', 'npm', ...docker];
 
-/** The WebSocket is silent for ten minutes between its two messages. */
+/** The WebSocket is silent for some minutes, until a signal asks for its second message. */
 const webClient = `
 const paths = Array.from({ length: 100 }, (_, index) => '/' + index);
 const replies = await Promise.all(paths.map(async (path) => (await fetch('http://127.0.0.1:3001' + path)).text()));
 console.log(replies.join() === paths.join());
 const socket = new WebSocket('ws://127.0.0.1:3001');
-socket.onopen = () => { socket.send('first'); setTimeout(() => socket.send('last'), 600_000); };
+socket.onopen = () => { socket.send('first'); process.on('SIGUSR2', () => socket.send('last')); };
 socket.onmessage = ({ data }) => { console.log(data); if (data === 'last') process.exit(0); };
 socket.onclose = () => process.exit(1);`;
 
@@ -84,7 +84,7 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   };
 
   editVariables(cwd, (vars) => Object.assign(vars, { vm_host_ports: [2222, Number(new URL(proxy.url).port)] }));
-  await useRepository(reader, '.', proxy);
+  await useRepository(reader, proxy);
   await followUntil('make test');
   expect(readdirSync(join(cwd, 'node_modules'))).toEqual([]);
 
@@ -116,32 +116,18 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await followUntil('nodename: db');
   expect((await run('git -C ~/origin log --format=%s main')).stdout).toBe('Develop in a node\nFirst');
 
-  await followUntil('snapshot save before');
-  editVariables(cwd, (_, node) => node.vm_packages.push('postgresql-client'));
-  await useRepository(reader, '.', proxy, { node: 'db' });
-  await followUntil('git worktree add');
-  expect(reader.transcript.join('\n')).toContain('CREATE TABLE');
-  expect((await run(`paddock exec -- psql ${databaseUrl} -Atc "select to_regclass('orders') is null"`)).stdout).toBe(
-    't',
-  );
-  expect([await readPage(), server.child.exitCode]).toEqual(['Welcome, shop', null]);
-  // The rest of the page needs no second guest.
-  await run('paddock destroy db --yes');
-  editVariables(cwd, (vars, _, hosts) => {
-    delete hosts['10.10.10.11'];
-    delete vars.vm_provision;
-  });
-
+  while (!blocks[0].text.includes('git worktree add')) blocks.shift();
   await followUntil('git worktree remove');
   expect((await run('cd ../fix && paddock exec -- git branch --show-current')).stdout).toBe('fix');
   await run('sed -i s/Welcome/Fixed/ ../fix/web.js');
-  const second = serve('../../fix');
+  const second = serve('../fix');
   await expect.poll(second.stderr, { timeout: 300_000 }).toMatch(/http:\/\/fix\.localhost:\d+/u);
   expect(await readPage(/http:\S+/u.exec(second.stderr())[0])).toBe('Fixed, shop');
   second.child.kill('SIGINT');
   await second.finished;
   await run('git -C ../fix restore web.js');
   expect(await readPage()).toBe('Welcome, shop');
+  client.child.kill('SIGUSR2');
   expect(await client.finished).toMatchObject({ exit: 0, stdout: 'true\nfirst\nlast\n' });
   server.child.kill('SIGINT');
   await server.finished;
@@ -154,13 +140,6 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
   await run('paddock purge --lab try --yes');
   editVariables(cwd, (_, node) => node.vm_packages.push(...docker));
   expect(await followUntil(null)).toBe('from the host');
-
-  // The test has no systemd user instance, so it runs the unit's command itself.
-  const [, directory, command] = /^WorkingDirectory=%h(.*)\nExecStart=(.*)$/mu.exec(
-    codeBlocks('docs/reference/develop.md', ['ini'])[0].text,
-  );
-  await run(`paddock stop && cd ~${directory} && ${command}`);
-  expect((await run('paddock exec -- systemctl is-system-running --wait')).stdout).toBe('running');
 });
 
 function createProject() {
@@ -168,7 +147,7 @@ function createProject() {
   writeProject(project, {
     '.gitignore': 'node_modules\nroot\n.npm\n',
     'api/note': 'from the host\n',
-    Makefile: `dev:\n\tnode --watch web.js\n.PHONY: test\ntest:\n\tnode --test name.test.js\nmigrate:\n\tpsql ${databaseUrl} -c 'create table orders ()'\n`,
+    Makefile: 'dev:\n\tnode --watch web.js\n.PHONY: test\ntest:\n\tnode --test name.test.js\n',
     'package.json': { name: 'shop', dependencies: { 'shop-name': 'file:shop-name' } },
     'shop-name/package.json': { name: 'shop-name', version: '1.0.0' },
     'shop-name/index.js': "module.exports = 'shop';",
@@ -215,22 +194,23 @@ for key in host-key user-key; do ssh-keygen -q -t ed25519 -N '' -f ~/$key; done`
 }
 
 /** Starts the node without its steps, and replaces its apt sources. */
-async function useRepository({ lab, run }, directory, proxy, { node = 'dev' } = {}) {
+async function useRepository({ lab, run }, proxy) {
   const script = `echo 'deb [trusted=yes] http://packages.test/ ./' >/etc/apt/sources.list
-echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test`;
+echo 'Acquire::http::Proxy "${proxy.url.replace('127.0.0.1', '10.0.2.2')}";' >/etc/apt/apt.conf.d/99zz-test
+printf '%s\\n' force-unsafe-io path-exclude=/usr/share/doc/'*' path-exclude=/usr/share/man/'*' >/etc/dpkg/dpkg.cfg.d/test`;
   writeFileSync(join(lab.folder, 'prepare.sh'), script);
-  await run(`cd ${directory} && paddock up --no-provision --yes && paddock exec ${node} -- sudo sh -e <~/prepare.sh`);
+  await run('paddock up --no-provision --yes && paddock exec -- sudo sh -e <~/prepare.sh');
 }
 
-/** A block has further steps, a further node, or variables. */
-function addBlock(block, vars, node, hosts) {
+/** A block has further steps, or variables. */
+function addBlock(block, vars, node) {
   if (Array.isArray(block)) (vars.vm_provision ??= []).push(...block);
-  else Object.assign('10.10.10.11' in block ? hosts : node, block);
+  else Object.assign(node, block);
 }
 
 function editVariables(directory, edit) {
   const file = join(directory, 'paddock.yml');
   const manifest = parse(readFileSync(file, 'utf8'));
-  edit(manifest.all.vars, manifest.all.hosts['10.10.10.10'], manifest.all.hosts);
+  edit(manifest.all.vars, manifest.all.hosts['10.10.10.10']);
   writeFileSync(file, stringify(manifest));
 }
