@@ -117,6 +117,8 @@ withRealQemu(() => {
       await lab.check('clone copy --snapshot cloned --writable-shares');
       await expectHostFiles(lab.named('copy'));
       await lab.named('copy').check('purge --yes');
+      // The source still holds the files, which prevents the save of a guest that is already paused.
+      await lab.guest('meta', ': >/tmp/write; until [ -e /tmp/written ]; do sleep 0.1; done');
     });
 
     test('a request that the server had not yet taken at the pause is answered after the load', async () => {
