@@ -185,7 +185,9 @@ withRealQemu(() => {
       await lab.guest('dev', 'cd /var/lib/paddock/guest-dirs/src; mv api api.kept; touch api', rootShell);
       onHost('rm -r api/node_modules');
       await expect.poll(async () => (await lab.runJson('status --check')).json.nodes[0].healthy).toBe(false);
-      await lab.guest('dev', 'cd /var/lib/paddock/guest-dirs/src; rm api; mv api.kept api', rootShell);
+      expect((await lab.runJson('exec -- true')).json.reason).toBe('share_not_protected');
+      const outside = lab.with({ cwd: lab.folder, env: { PADDOCK_LAB: 'shop' } });
+      await outside.guest('dev', 'cd /var/lib/paddock/guest-dirs/src; rm api; mv api.kept api', rootShell);
       await expect.poll(warnings).toEqual([]);
     });
 
