@@ -133,6 +133,7 @@ const rows = {
       hosts: `web ansible_host=${real} role=front\nother ansible_host=192.0.2.8\n`,
     },
     args: ['-i', 'hosts'],
+    allowsLocalTasks: true,
     tasks: [
       refused({ ...record(), delegate_to: 'other' }),
       refused(local({ raw: 'ssh 192.0.2.8 id' })),
@@ -150,7 +151,8 @@ let servers;
 let serverAddresses = null;
 
 /** Paddock itself reads the host_vars beside the manifest, so those of a row are beside the playbook. */
-function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], args = [] }) {
+function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], args = [], ...row }) {
+  const { allowsLocalTasks = serverAddresses !== null } = row;
   const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
   const hosts = {
     web: { ...node, ...(serverAddresses && { vm_server_addresses: serverAddresses }) },
@@ -160,13 +162,13 @@ function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], ar
   rmSync(join(cwd, 'group_vars'), { recursive: true, force: true });
   writeProject(cwd, {
     'paddock.yml': {
-      all: { hosts, vars: { vm_provision: [step], ...(serverAddresses && { vm_ansible: { local_tasks: true } }) } },
+      all: { hosts, vars: { vm_provision: [step], ...(allowsLocalTasks && { vm_ansible: { local_tasks: true } }) } },
     },
     'ansible.cfg': config,
     'facts/web': realFacts,
     'plays/host_vars/web.yml': hostVars,
     'plays/site.yml': [
-      { hosts: 'all', gather_facts: false, vars: { ...vars, skips_other_hosts: serverAddresses !== null }, tasks },
+      { hosts: 'all', gather_facts: false, vars: { skips_other_hosts: allowsLocalTasks, ...vars }, tasks },
     ],
     ...files,
   });
@@ -214,7 +216,8 @@ const commandRows = {
   'a local connection in -e': { args: ['-e', 'ansible_connection=local'] },
   'a local connection in the inventory and in a play': {
     files: { hosts: `${outside.hosts}[all:vars]\nansible_connection=local` },
-    vars: { ansible_connection: 'local' },
+    // With an inventory of real servers, a command is a rehearsal.
+    vars: { ansible_connection: 'local', skips_other_hosts: true },
     args: ['-i', 'hosts'],
     tasks: [refused({ ...record(), delegate_to: 'other' }), record()],
   },
