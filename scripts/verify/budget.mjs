@@ -1,6 +1,6 @@
 // The time that the release tier may take, so that every test keeps running before each release.
 
-export const budgetCoreSeconds = 6 * 3600;
+export const budgetCoreSeconds = 8 * 3600;
 
 /** The recorded core-seconds of a suite. A suite whose files share a process has one record, named after its directory. */
 export function costOf({ name, files }, durations) {
