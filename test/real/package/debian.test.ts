@@ -38,8 +38,10 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   await prepareProject(host, twoNodes.replace('nodename: meta', 'nodename: meta, vm_ports: ["2200:22"]'));
   await paddock.check('up');
 
+  // During a slow boot, a relay also tries the inventory address, with a QEMU that ends seconds later.
   const processes = async () => {
     const script = `for p in /proc/[0-9]*; do
+      ! grep -aqs '"id":"login"' $p/cmdline || continue
       grep -aoE 'qemu-system|switch\\.cjs|relay\\.cjs' $p/cmdline 2>/dev/null | sed -n "1s|\\$| $p|p"
     done`;
     return (await user.output(['sh'], { stdin: script })).split('\n').filter(Boolean).sort();
