@@ -30,7 +30,7 @@ export function installFailingQemu(lab: Lab): FailingQemu {
 function scriptFor({ real, state, bin }: { readonly [name in 'real' | 'state' | 'bin']: string }): string {
   return `#!/bin/sh
 case " $* " in *' -uuid '*) ;; *) exec '${real}' "$@" ;; esac
-name=$2
+name=\${2#guest=}
 cp "$(ls '${state}'/0*.json | tail -n 1)" '${bin}'/"$name".json
 ${failureLines.map((line) => `echo '${line}' >&2`).join('\n')}
 exit 3

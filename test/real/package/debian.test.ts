@@ -1,6 +1,6 @@
 /** @module-tag root */
 // The .deb in new Debian roots that have neither Node.js nor QEMU.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
@@ -85,11 +85,11 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   // The new relay needs the port of the old one.
   await paddock.check('reload meta');
   expect(await user.output(readForward)).toBe('SSH-2.0');
-  const nodeDirectory = join(host.home, '.paddock-labs/tester/nodes/meta');
-  expect(existsSync(nodeDirectory)).toBe(true);
+  const nodes = join(host.home, '.paddock-labs/tester/nodes');
+  expect(readdirSync(nodes)).toHaveLength(2);
   await paddock.check('purge --yes');
   await expect.poll(processes, { timeout: 10_000 }).toEqual([]);
-  expect(existsSync(nodeDirectory)).toBe(false);
+  expect(existsSync(nodes)).toBe(false);
 });
 
 type Host = Awaited<ReturnType<typeof openDebianRoot>>;
