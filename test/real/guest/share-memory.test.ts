@@ -13,6 +13,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 const holder = `exec 3>>edited 4>>replaced 5>>deleted 6>>recreated 7>>moved 8>>truncated; echo a long first line >&8; : >/tmp/held
 until [ -e /tmp/write ]; do sleep 0.2; done
 for fd in 3 4 5 6 7 8; do if (echo guest >&$fd); then printf $fd; fi; done >/tmp/partial; mv /tmp/partial /tmp/written`;
+const releaseHolder = ': >/tmp/write; until [ -e /tmp/written ]; do sleep 0.1; done; cat /tmp/written';
 const mapper = `open F, "+<", "mapped" or die $!; syscall(9, 0, 4096, 3, 1, fileno F, 0) != -1 or die $!; close F;
 open P, ">", "/tmp/held"; print P $$; close P; sleep 900`;
 const hostVersion = {
@@ -84,8 +85,7 @@ withRealQemu(() => {
       const lines = Object.entries(hostVersion).map(([name, text]) => `${name}:${text.trim()}`);
       const seen = await target.guest('meta', 'cd /src/files && [ ! -e deleted ] && grep . *');
       expect(seen.split('\n').toSorted()).toEqual(lines.toSorted());
-      const writeAll = ': >/tmp/write; until [ -e /tmp/written ]; do sleep 0.1; done; cat /tmp/written';
-      expect(await target.guest('meta', writeAll)).toBe('38');
+      expect(await target.guest('meta', releaseHolder)).toBe('38');
       await target.guest('meta', 'echo reopened >>/src/files/replaced; sync');
       expect(Object.fromEntries(readdirSync(path()).map((name) => [name, readFileSync(path(name), 'utf8')]))).toEqual({
         ...hostVersion,
@@ -118,7 +118,7 @@ withRealQemu(() => {
       await expectHostFiles(lab.named('copy'));
       await lab.named('copy').check('purge --yes');
       // The source still holds the files, which prevents the save of a guest that is already paused.
-      await lab.guest('meta', ': >/tmp/write; until [ -e /tmp/written ]; do sleep 0.1; done');
+      await lab.guest('meta', releaseHolder);
     });
 
     test('a request that the server had not yet taken at the pause is answered after the load', async () => {

@@ -19,8 +19,8 @@ import { spawnCommand } from '../../lab/run-command.ts';
 const page = 'docs/develop.md';
 const timeoutMs = 120 * 60_000;
 /** local-debian has the host's release, and Debian 13 packages Docker's client separately. */
-const client = readFileSync('/etc/debian_version', 'utf8').startsWith('12') ? [] : ['docker-cli'];
-const docker = ['docker.io', 'apparmor', ...client];
+const dockerClient = readFileSync('/etc/debian_version', 'utf8').startsWith('12') ? [] : ['docker-cli'];
+const docker = ['docker.io', 'apparmor', ...dockerClient];
 const packages = ['git', 'make', 'nodejs', 'npm', ...docker];
 
 /** The WebSocket is silent for some minutes, until a signal asks for its second message. */

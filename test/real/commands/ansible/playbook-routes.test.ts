@@ -151,8 +151,14 @@ let servers;
 let serverAddresses = null;
 
 /** Paddock itself reads the host_vars beside the manifest, so those of a row are beside the playbook. */
-function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], args = [], ...row }) {
-  const { allowsLocalTasks = serverAddresses !== null } = row;
+function writeRow({
+  files = {},
+  hostVars = {},
+  vars = {},
+  tasks = [record()],
+  args = [],
+  allowsLocalTasks = serverAddresses !== null,
+}) {
   const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
   const hosts = {
     web: { ...node, ...(serverAddresses && { vm_server_addresses: serverAddresses }) },
