@@ -176,7 +176,8 @@ export class Tree {
     this.#report(path, isQuiet);
     if (isRename && (directory === null || directory !== known)) this.#report(parent.path, isQuiet);
     if (directory !== null && directory !== known) {
-      if (!isQuiet) this.#listener.onNewDirectory(path);
+      // Programs keep their caches in hidden directories, and skip those on purpose.
+      if (!isQuiet && !/(?:^|\/)\./u.test(path)) this.#listener.onNewDirectory(path);
       this.#enqueue(parent, name, 0);
     }
     if (gitDirectoryEntries.includes(name)) {

@@ -191,6 +191,12 @@ releaseTest('reports new trees, deletions and replaced inodes', async () => {
   expect(watcher.guest.lines).toContain(`replaced ${ino} old/a`);
 });
 
+releaseTest('looks for the programs that miss a new directory, unless it is hidden', async () => {
+  const { host, scripts } = await openWatcher({ files: ['.cache/a'] });
+  for (const path of ['.vite', '.cache/deps', 'pages']) mkdirSync(host(path));
+  await expect.poll(() => scripts('find_unwatched'), { timeout: 60_000 }).toEqual(['run find_unwatched /src/pages']);
+});
+
 releaseTest('a program is opened only after it has rested, and never gets a chown', async () => {
   const watcher = await openWatcher({ files: ['run'], prepare: (host) => chmodSync(host('run'), 0o755) });
   watcher.write('run');
