@@ -15,6 +15,13 @@ test('the recorded durations of the release tier fit its budget', () => {
   expect(total, 'share a lab, or move cases to a lower level').toBeLessThanOrEqual(budgetCoreSeconds);
 });
 
+test('every file of the release tier has a recorded duration', () => {
+  const durations = readDurations();
+  const files = suites.flatMap(({ name, files }) => (`test/${name}` in durations ? [] : files));
+  const missing = files.filter((file) => !(file in durations));
+  expect(missing, 'run them with verify --release PATH, and then verify --save-durations COMMIT').toEqual([]);
+});
+
 test('a suite costs the seconds of its files, or of its own record', () => {
   const files = ['test/wide/commands/recorded.test.ts', 'test/real/new.test.ts'];
   expect(costOf({ name: 'real', files }, { [files[0]]: 10 })).toBe(10);
