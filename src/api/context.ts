@@ -3,6 +3,7 @@ import { ok, type Result, type Failure } from '../core/errors/result.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
 import { type SshConfigPorts, type GuestAccess } from '../engine/commands/guests/access.ts';
 import type { NodeOutput } from '../engine/commands/guests/exec.ts';
+import type { ListedVm } from '../ports/backend.ts';
 import type { StateStore } from '../ports/state.ts';
 import { type Environment, type LabPorts, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
 
@@ -34,6 +35,8 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly readsStateOnce?: true;
   /** Reaches the guests of a remote lab from this machine. */
   readonly guestAccess?: GuestAccess;
+  /** Lets the summaries of one `list` share a search of the host's processes. */
+  readonly vmSearch?: { found?: readonly ListedVm[] };
 }
 
 export interface RemoteCalls {

@@ -2,6 +2,7 @@
 import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
 import { labRegistry } from './compose.ts';
+import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { openContext } from './open-context.ts';
 import { operations } from './operations.ts';
@@ -19,13 +20,17 @@ export interface LabSummary extends Lab, Summary {
   readonly server?: string;
 }
 
+interface Shared extends Required<Pick<OperationContext, 'vmSearch'>> {
+  readonly unreachable: Map<string, Failed>;
+}
+
 /** Lists the named labs, and the selected lab if it has no name. A lab that cannot be read has the state `unknown`. */
 export async function listLabs(environment: Environment): Promise<Result<readonly LabSummary[]>> {
   const labs = await readLabs(environment.env, [environment.cwd]);
   if (!labs.ok) return labs;
   const { selected } = environment;
   const summaries: LabSummary[] = [];
-  const unreachable = new Map<string, Failed>();
+  const shared: Shared = { unreachable: new Map(), vmSearch: {} };
   for (const { name, home, project, identity = null } of [
     ...labs.value.all,
     ...(selected?.name === null ? [selected] : []),
@@ -34,7 +39,7 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
     const lab = { name, home, project };
     const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
     const remote = located.ok ? located.value.remote : undefined;
-    const summary = located.ok ? await summarize({ ...environment, selected: located.value }, unreachable) : located;
+    const summary = located.ok ? await summarize({ ...environment, selected: located.value }, shared) : located;
     summaries.push({
       ...lab,
       ...(remote !== undefined && { server: remote.server }),
@@ -47,11 +52,11 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
 }
 
 /** A server that does not answer is tried only once. */
-async function summarize(environment: Environment, unreachable: Map<string, Failed>): Promise<Result<Summary>> {
+async function summarize(environment: Environment, { unreachable, vmSearch }: Shared): Promise<Result<Summary>> {
   const remote = environment.selected?.remote;
   if (remote?.inUse === false) return ok({ diskBytes: 0, state: 'empty', nodes: [], note: null });
   const context = openContext(ok(null), environment);
-  if (remote === undefined) return operations.summary({}, context);
+  if (remote === undefined) return operations.summary({}, { ...context, vmSearch });
   const summary = unreachable.get(remote.server) ?? (await operations.summary({}, context));
   await context.remote?.close();
   if (!summary.ok && summary.failures.some((each) => 'server' in each && each.reason !== 'remote_lab_replaced'))

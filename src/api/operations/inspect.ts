@@ -70,7 +70,10 @@ export async function status(
 export function summarize(_request: EmptyRequest, context: OperationContext): Promise<Result<Summary>> {
   return withPorts(context, async (ports) => {
     const engine = await import('../../engine/commands/state/status.ts');
-    const report = await engine.observeLab(ports, null);
+    const { vmSearch = {} } = context;
+    const listVms = (pid?: number) =>
+      pid === undefined ? (vmSearch.found ??= ports.hypervisor.listVms()) : ports.hypervisor.listVms(pid);
+    const report = await engine.observeLab({ ...ports, hypervisor: { ...ports.hypervisor, listVms } }, null);
     if (!report.ok) return report;
     const { note, unregistered, observed } = report.value;
     const nodes = observed.map((node) => ({ name: node.record.name, state: engine.observedNodeState(node) }));
