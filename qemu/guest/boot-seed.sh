@@ -6,22 +6,54 @@
 SEED_COPY=/run/paddock-seed
 SEED_LINK=/var/lib/cloud/seed/nocloud
 SEED_HOST_NAME_RECORDS=/var/lib/paddock/cloud-data
+# The units of cloud-init do not start while this file exists.
+SEED_SKIP_FLAG=/run/paddock-skips-cloud-init
+# The size of the root disk when cloud-init last grew its file system.
+SEED_SIZE_RECORD=/var/lib/paddock/root-sectors
 
-# Runs before cloud-init, and makes sure that it recognizes the instance.
+# Runs before cloud-init. Skips it if it has no work, and otherwise makes sure that it recognizes the instance.
 seed_prepare() {
   local device
-  seed_find_device || return 0
+  seed_find_device paddock_seed || return 0
   device=$REPLY
   dad_suspend
   seed_copy_files "$device" || return 1
   command -v cloud-init >/dev/null || return 0
   if seed_find_own_instance; then
     seed_restore_cloud_state "$REPLY" || return 1
+    seed_note_root_size
+    seed_has_cloud_work || { seed_skip_cloud_init && return 0; }
   elif [ -f /var/lib/paddock/ready ] && [ -e /etc/cloud/cloud-init.disabled ]; then
     # The disk has passed to another node, which needs a first boot. systemd has already left cloud-init out of this one.
     rm /etc/cloud/cloud-init.disabled && sync && reboot -f
   fi
   unshare -m mount -n -r -t vfat "$device" /mnt >/dev/null 2>&1 || seed_offer_copy
+}
+
+# Fails only if cloud-init has finished on this instance, and nothing asks it to do more at a boot.
+seed_has_cloud_work() {
+  local finished=/var/lib/cloud/instance/boot-finished header file
+  [ -f $finished ] && [ -f /var/lib/cloud/data/result.json ] && [ -f /var/lib/cloud/data/status.json ] || return 0
+  # With vm_user_data, the seed has a MIME message.
+  read -r header <"$SEED_COPY/user-data" && [ "$header" = '#cloud-config' ] || return 0
+  for file in /var/lib/cloud/scripts/per-boot/*; do [ ! -e "$file" ] || return 0; done
+  set --
+  for file in /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg; do [ ! -f "$file" ] || set -- "$@" "$file"; done
+  grep -qsE '^[^#]*((bootcmd|updates)["'\'' ]*:|always)' /dev/null "$@"
+}
+
+# `cloud-init status` then reports the last run, and does not wait for one.
+seed_skip_cloud_init() {
+  [ -d /run/cloud-init ] || mkdir /run/cloud-init || return 1
+  ln -sf /var/lib/cloud/data/status.json /var/lib/cloud/data/result.json /run/cloud-init && : >"$SEED_SKIP_FLAG"
+}
+
+# A disk of another size makes the last run count as unfinished, so that cloud-init grows the file system.
+seed_note_root_size() {
+  local sectors recorded=''
+  seed_find_device paddock_root && read -r sectors <"/sys/block/${REPLY##*/}/size" || return 0
+  [ ! -f "$SEED_SIZE_RECORD" ] || read -r recorded <"$SEED_SIZE_RECORD"
+  [ "$sectors" = "$recorded" ] || { rm -f /var/lib/cloud/data/result.json && echo "$sectors" >"$SEED_SIZE_RECORD"; }
 }
 
 # Runs after cloud-init's network stage and before the SSH server. The seed's boot hook installs the node's keys.
@@ -30,7 +62,7 @@ seed_apply() {
   dad_resume
   [ -d "$SEED_COPY" ] || return 0
   if [ -f "$hook" ] && seed_find_own_instance; then
-    if ! systemctl -q is-active cloud-init.service cloud-init-network.service; then
+    if [ -e "$SEED_SKIP_FLAG" ] || ! systemctl -q is-active cloud-init.service cloud-init-network.service; then
       sh "$hook" || status=1
     elif grep -q keys-only "$hook"; then
       # cloud-init may have skipped the hook at the user's request, or have run a cached hook of a copy's source.
@@ -42,14 +74,14 @@ seed_apply() {
   return "$status"
 }
 
-# Sets $REPLY to the device.
+# seed_find_device SERIAL: sets $REPLY to the device.
 seed_find_device() {
   local path serial
   for path in /sys/block/vd*; do
     serial=''
     read -r serial 2>/dev/null <"$path/serial"
     REPLY=/dev/${path##*/}
-    [ "$serial" != paddock_seed ] || return 0
+    [ "$serial" != "$1" ] || return 0
   done
   return 1
 }

@@ -6,13 +6,15 @@ ECDSA_KEY=/etc/ssh/ssh_host_ecdsa_key
 
 install_identity() {
   has_systemd || return 0
-  install_identity_units && save_host_name_records && create_ecdsa_key
+  install_identity_units && install_cloud_init_conditions && save_host_name_records && create_ecdsa_key
 }
 
 install_identity_units() {
   install_file "$IDENTITY_SCRIPT" 644 "# Written by Paddock. Applies the node's seed, also without cloud-init.
 PATH=\$PATH:/usr/sbin:/sbin
 umask 022
+# Under emulation, a program starts several times faster at the addresses that it had before.
+[ \"\$2\" = fixed ] || ! linux64 -R true 2>/dev/null || exec linux64 -R sh \"\$0\" \"\$1\" fixed
 $(sed -n -e '/^SEED_[A-Z_]*=/p' -e '/^seed_[a-z_]*() {$/,/^}$/p' -e '/^dad_[a-z_]*() {$/,/^}$/p' "$0")
 \"seed_\$1\"
 " || return 1
@@ -40,6 +42,17 @@ RemainAfterExit=yes
 TimeoutStartSec=5min
 ExecStart=/bin/sh $IDENTITY_SCRIPT apply
 "
+}
+
+# cloud-init has grown the file system in this boot, unless an earlier boot has recorded the size.
+install_cloud_init_conditions() {
+  local unit sectors
+  for unit in cloud-init-main cloud-init-local cloud-init cloud-init-network cloud-config cloud-final; do
+    [ -f "/usr/lib/systemd/system/$unit.service" ] || [ -f "/lib/systemd/system/$unit.service" ] || continue
+    install_file "$UNITS_DIR/$unit.service.d/paddock.conf" 644 "[Unit]${NL}After=paddock-seed.service${NL}ConditionPathExists=!$SEED_SKIP_FLAG$NL" || return 1
+  done
+  if [ -e "$SEED_SIZE_RECORD" ] || ! seed_find_device paddock_root; then return 0; fi
+  read -r sectors <"/sys/block/${REPLY##*/}/size" && install_file "$SEED_SIZE_RECORD" 644 "$sectors$NL"
 }
 
 # cloud-init compares /etc/hostname with these files to tell whether the user has set the name.

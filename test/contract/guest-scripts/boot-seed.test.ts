@@ -17,7 +17,7 @@ const exists = (path: string) => existsSync(join(root, path));
 const remove = (path: string) => rmSync(join(root, path), { recursive: true });
 const program = (name: string, body: string) => write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
 const belowRoot = (script: string) =>
-  script.replaceAll(/(?<=[ =<>"])\/(?=(?:etc|run|var|proc|sys|usr\/lib)\/|dev\/\$)/gu, `${root}/`);
+  script.replaceAll(/(?<=[ =<>"])\/(?=(?:etc|run|var|proc|sys|usr\/lib|lib\/systemd)\/|dev\/\$)/gu, `${root}/`);
 const markReady = (instance: string) => write('var/lib/paddock/ready', `paddock-marker 1\nuuid ${instance}\nend\n`);
 
 function write(path: string, contents: string | Uint8Array) {
@@ -55,7 +55,9 @@ describe('after its first boot, a guest', needs('Linux', process.platform === 'l
     for (const name of ['cloud-init', 'systemctl', 'unshare', 'sync']) program(name, '');
     program('reboot', 'echo reboot');
     mkdirSync(join(root, 'run/systemd/system'), { recursive: true });
-    write('sys/block/vda/serial', '');
+    write('sys/block/vda/serial', 'paddock_root');
+    write('sys/block/vda/size', '2048\n');
+    write('usr/lib/systemd/system/cloud-final.service', '');
     write('etc/cloud/cloud.cfg', 'cloud_init_modules:\n - users-groups\n - ssh\n');
     write('etc/cloud/cloud.cfg.d/10.cfg', "cloud_final_modules:\n- ['scripts_user', once-per-instance]\n");
     write('etc/netplan/50-cloud-init.yaml', '');
@@ -92,6 +94,47 @@ describe('after its first boot, a guest', needs('Linux', process.platform === 'l
     expect(boot()).toBe('keys\n');
     expect(readdirSync(join(root, 'var/lib/cloud/instances/own/sem'))).toEqual(['config_ssh']);
     expect(exists('run/cloud-init')).toBe(false);
+  });
+
+  describe('whose cloud-init has finished', () => {
+    const finishRun = () => {
+      for (const file of ['instance/boot-finished', 'data/status.json', 'data/result.json'])
+        write(`var/lib/cloud/${file}`, file);
+    };
+    const isSkipped = () => {
+      rmSync(join(root, 'run/paddock-skips-cloud-init'), { force: true });
+      boot();
+      return exists('run/paddock-skips-cloud-init');
+    };
+    beforeEach(finishRun);
+
+    test('skips it, runs the boot hook itself, and lets cloud-init report its last run', () => {
+      expect(boot()).toBe('keys\nsettings\n');
+      const [, flag] = /^ConditionPathExists=!(.+)$/mu.exec(
+        read('etc/systemd/system/cloud-final.service.d/paddock.conf'),
+      );
+      expect([existsSync(flag), read('run/cloud-init/result.json')]).toEqual([true, 'data/result.json']);
+    });
+
+    test.each([
+      ['user data', () => attachSeed({ 'user-data': 'Content-Type: multipart/mixed\n' })],
+      ['a per-boot script', () => write('var/lib/cloud/scripts/per-boot/mine', '')],
+      ['bootcmd in its configuration', () => write('etc/cloud/cloud.cfg.d/99.cfg', 'bootcmd: [date]\n')],
+      ['a module that always runs', () => write('etc/cloud/cloud.cfg.d/99.cfg', '- [scripts_user, always]\n')],
+      ['an interrupted run', () => remove('var/lib/cloud/data/result.json')],
+      ['another instance', () => markReady('other')],
+      ['no seed of Paddock', () => remove('sys/block/vdb')],
+    ])('runs it with %s', (_name, change) => {
+      change();
+      expect(isSkipped()).toBe(false);
+    });
+
+    test('runs it after the root disk has grown, until it has finished again', () => {
+      write('sys/block/vda/size', '4096\n');
+      expect([isSkipped(), isSkipped()]).toEqual([false, false]);
+      finishRun();
+      expect(isSkipped()).toBe(true);
+    });
   });
 
   test('runs the whole boot hook, also that of an older seed, only if cloud-init has not run', () => {
