@@ -3,7 +3,7 @@ const allowedImports = {
   core: [],
   ports: ['core'],
   engine: ['ports', 'core'],
-  backends: ['host/git', 'ports', 'core'],
+  backends: ['host/git', 'host/system', 'ports', 'core'],
   host: ['ports', 'core'],
   convert: ['core'],
   ui: ['api', 'core'],

@@ -1,7 +1,7 @@
 // Builds dist/: a launcher for each executable (such as paddock.cjs), the minified bundle (program.cjs), its V8 code cache
-// (program.cache), the network switch (switch.cjs), the library (library.cjs) with its declarations and its worker
-// (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for the live view, the HTTP client
-// and transliteration.
+// (program.cache), the lab's service (service.cjs) with its thread (watcher.cjs), the library (library.cjs) with its
+// declarations and its worker (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for
+// the live view, the HTTP client and transliteration.
 // THIRD-PARTY-NOTICES.txt covers the bundled packages.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
@@ -25,8 +25,7 @@ const outputs = [
   ...executables.map(({ name }) => `${name}.cjs`),
   'program.cjs',
   'program.cache',
-  'switch.cjs',
-  'relay.cjs',
+  'service.cjs',
   'watcher.cjs',
   'library.cjs',
   'library.d.cts',
@@ -181,8 +180,7 @@ async function build() {
         banner: { js: `#!/usr/bin/env /bin/sh\n':' //; exec node -- "$0" "$@"` },
       }),
     ),
-    bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
-    bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/service/main.ts'], outfile: 'dist/service.cjs' }),
     bundle({ ...commonjs, entryPoints: ['src/backends/shares/watcher/main.ts'], outfile: 'dist/watcher.cjs', define }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({

@@ -1,11 +1,12 @@
 // The cost of `watch`, in a mini node whose share has 100,000 files: the time from an edit to its event, and the
-// memory and idle CPU time of the watcher with its ssh.
+// memory and idle CPU time of the lab's service with its children.
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { servicePids } from '../../test/lab/processes/lab-service.ts';
 import { installPython } from '../../test/lab/shares/host-programs.ts';
-import { followEvents, installTools, watcherPids, watchManifest } from '../../test/lab/shares/share-watch.ts';
+import { followEvents, installTools, watchManifest } from '../../test/lab/shares/share-watch.ts';
 import { openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
@@ -32,10 +33,12 @@ export function shareWatchSuites({ guestRounds }: Options): Suite[] {
       await installTools(lab);
       await installPython(lab, 'meta');
       const events = await followEvents(lab, '/src/0/0');
-      const [watcher] = watcherPids(lab);
+      const [watcher] = servicePids(lab);
       const pids = [
         watcher,
-        ...readProcess(watcher, `task/${watcher}/children`).split(' ').filter(Boolean).map(Number),
+        ...readdirSync(`/proc/${watcher}/task`).flatMap((task) =>
+          readProcess(watcher, `task/${task}/children`).split(' ').filter(Boolean).map(Number),
+        ),
       ];
       // The first scan ends, and V8 collects its garbage.
       await sleep(2 * idleSeconds * 1000);

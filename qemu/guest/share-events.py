@@ -1,4 +1,5 @@
 """Serves the requests that share-events.sh describes. The argument is the state directory. Needs Python 3.6."""
+import _thread
 import os
 import select
 import struct
@@ -37,6 +38,7 @@ def main(state_directory: str) -> None:
     events = Events(state_directory + "/probe")
     former_inodes = FormerInodes(events)
     watches = Watches()
+    mount_table = None
     for line in sys.stdin.buffer:
         verb, _, rest = line[:-1].partition(b" ")
         if verb == b"root":
@@ -61,6 +63,9 @@ def main(state_directory: str) -> None:
             if rest:
                 write_file(state_directory + "/seen-until", rest)
         elif verb == b"mounts":
+            if mount_table is None:
+                mount_table = os.open("/proc/self/mountinfo", os.O_RDONLY)
+                _thread.start_new_thread(report_mounts, (mount_table,))
             reply(b"%d" % hash(tuple(read_lines("/proc/self/mountinfo"))))
         elif verb == b"run":
             write_file(state_directory + "/run.sh", unescape(rest))
@@ -70,6 +75,14 @@ def main(state_directory: str) -> None:
         has_replied = verb in (b"finish", b"time", b"mounts", b"run")
         if has_replied and former_inodes.has_work() and not select.select([0], [], [], IDLE_SECONDS)[0]:
             former_inodes.raise_events()
+
+
+def report_mounts(mount_table: int) -> None:
+    changes = select.poll()
+    changes.register(mount_table, select.POLLPRI)
+    while changes.poll():
+        os.write(1, b"paddock-event mounts\n")
+        time.sleep(IDLE_SECONDS)
 
 
 def reply(text: bytes) -> None:

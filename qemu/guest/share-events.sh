@@ -1,10 +1,10 @@
 # shellcheck shell=dash
 # The guest's side of the watcher. It runs as root for as long as the watcher on the host stays connected.
-# The first line of stdin has the functions that `run` may call. The second is share-events.py, which serves the requests
-# without starting a process for each. Without Python, this script serves them. Each further line is a request. Paths and
-# programs are escaped as for `printf %b`.
+# The first line of stdin has the functions that `run` may call, and the second is report-changes.sh. The third is
+# share-events.py, which serves the requests without starting a process for each. Without Python, this script serves them.
+# Each further line is a request. Paths and programs are escaped as for `printf %b`.
 #
-#   hello                     Replies BOOT_ID UPTIME IS_WATCHED SEEN_UNTIL. IS_WATCHED: a program watches a share.
+#   hello [USER]              Replies BOOT_ID UPTIME IS_WATCHED SEEN_UNTIL. IS_WATCHED: a program watches a share.
 #   root PATH                 Selects a share. The paths below are relative to it, and are skipped unless it is mounted.
 #   refresh PATH              Drops the cached name and attributes.
 #   raise ID OPEN CHOWN PATH  Raises an event, if a program may get it. OPEN and CHOWN are 1 if those means are harmless.
@@ -13,6 +13,12 @@
 #   time [SEEN_UNTIL]         Stores SEEN_UNTIL for `hello`. Replies with the time in milliseconds, and with the uptime.
 #   mounts                    Replies with a number that changes with the mount table.
 #   run SCRIPT                Replies with the script's output, which must have no line break.
+#
+# The guest also prints these lines by itself, after `paddock-event`:
+#   mounts                    The mount table has changed since the first request `mounts`.
+#   listening ADDRESS:PORT... The TCP listeners of the USER of `hello` have changed. They are written as in /proc/net/tcp.
+#   no-bash                   The listeners cannot be reported.
+# Global REPORTERS: the pids of the processes that print those lines.
 # Global REPLY: the result of a function whose comment says so.
 set -u
 umask 022
@@ -21,12 +27,18 @@ STATE_DIR=/run/paddock-share-events
 PYTHON_UNUSABLE=3
 
 main() {
-  local functions program python status
+  local functions reporter program user python status
   cd / && mkdir -p "$STATE_DIR" || exit
   end_earlier_session
-  IFS= read -r functions && IFS= read -r program && read -r _ || exit
+  IFS= read -r functions && IFS= read -r reporter && IFS= read -r program && read -r _ user || exit
   printf %b "$functions" >"$STATE_DIR/functions.sh" && printf %b "$program" >"$STATE_DIR/serve.py" || exit
+  printf %b "$reporter" >"$STATE_DIR/report.sh" || exit
   greet
+  REPORTERS=''
+  # shellcheck disable=SC2086  # a list
+  trap '[ -z "$REPORTERS" ] || kill $REPORTERS 2>/dev/null' EXIT
+  trap exit HUP PIPE TERM
+  [ -z "$user" ] || start_reporter listeners "$user"
   for python in /usr/bin/python3 /usr/libexec/platform-python; do
     [ -x "$python" ] || continue
     "$python" -I -S "$STATE_DIR/serve.py" "$STATE_DIR"
@@ -41,9 +53,26 @@ main() {
 
 # A guest that continues from saved memory still has the session that it had then.
 end_earlier_session() {
-  local pid
-  [ -s "$STATE_DIR/pid" ] && read -r pid <"$STATE_DIR/pid" || return 0
-  if [ "$pid" != $$ ] && grep -qs 'paddock.share.events' "/proc/$pid/cmdline"; then kill -KILL "$pid"; fi
+  local file pid
+  for file in "$STATE_DIR/pid" "$STATE_DIR"/pid.*; do
+    [ -s "$file" ] || continue
+    read -r pid <"$file"
+    if [ "$pid" != $$ ] && grep -qs 'paddock.share.events' "/proc/$pid/cmdline"; then kill -KILL "$pid"; fi
+  done
+}
+
+# start_reporter KIND [USER]: without Bash, the host is made to ask for the mount table.
+start_reporter() {
+  if command -v bash >/dev/null; then
+    bash "$STATE_DIR/report.sh" "$@" </dev/null &
+  elif [ "$1" = mounts ]; then
+    while sleep 1 && echo 'paddock-event mounts'; do :; done </dev/null &
+  else
+    echo 'paddock-event no-bash'
+    return
+  fi
+  REPORTERS="$REPORTERS $!"
+  echo $! >"$STATE_DIR/pid.$1"
 }
 
 greet() {
@@ -62,7 +91,7 @@ has_watches() {
   [ -n "$devices" ] && printf '%s\n' /proc/[0-9]*/fdinfo/* | xargs grep -shE "notify .*sdev:($devices) " | grep -q .
 }
 
-# The search for watches is slow, so a result that has found one lasts until the next check of the clock.
+# The search for watches is slow, so a result that has found one lasts until the next request `time`, which follows a rest.
 serve() {
   local line rest root='' outcomes='' is_watched='' uptime table='' tables=0
   while IFS= read -r line; do
@@ -91,6 +120,7 @@ serve() {
         [ -z "$rest" ] || echo "$rest" >"$STATE_DIR/seen-until"
         ;;
       mounts)
+        [ "$tables" -gt 0 ] || start_reporter mounts
         # Most shells read a file this way without starting a process. dash reads nothing.
         # shellcheck disable=SC3034
         rest=$(</proc/self/mountinfo)

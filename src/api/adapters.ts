@@ -6,6 +6,7 @@ import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
 import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
+import { createLabService } from '../backends/service/supervisor.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { createShareServers } from '../backends/shares/servers.ts';
 import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
@@ -47,6 +48,8 @@ export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/
 
 export interface HostInfo {
   readonly searchPath: string;
+  /** The directory of Paddock's bundles. */
+  readonly bundles: string;
   readonly platform: 'darwin' | 'linux';
   readonly arch: 'arm64' | 'amd64';
 }
@@ -60,20 +63,17 @@ export function createAdapters(
   const programs = createPrograms();
   const clock = createClock();
   const assets = join(packageRoot(), 'qemu');
+  const { bundles } = host;
   const qemuHost = { ...host, programs, processes, cache: layout.cache };
   const hypervisor = qemuHypervisor(qemuHost);
   const hostNetwork = createHostNetwork({ programs, platform: host.platform, home: layout.home });
   return {
     clock,
     hypervisor,
-    labSwitch: createLabSwitch({
-      processes,
-      hostNetwork,
-      directory: socketDirectory(layout),
-      script: join(packageRoot(), 'dist', 'switch.cjs'),
-    }),
+    labService: createLabService(socketDirectory(layout), qemuHost),
+    labSwitch: createLabSwitch({ processes, bundles, hostNetwork, directory: socketDirectory(layout) }),
     shareServers: createShareServers(qemuHost),
-    shareWatchers: createShareWatchers({ processes, env, bundles: join(packageRoot(), 'dist') }),
+    shareWatchers: createShareWatchers({ env, bundles }),
     images: createImageStore({
       env,
       folder: layout.cache,

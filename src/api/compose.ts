@@ -245,6 +245,7 @@ export async function probeShareServer(environment: Pick<Environment, 'env'>): P
 function hostInfo({ env }: Pick<Environment, 'env'>): HostInfo {
   return {
     searchPath: searchPath(env['PATH']),
+    bundles: join(packageRoot(), 'dist'),
     platform: process.platform === 'darwin' ? 'darwin' : 'linux',
     arch: process.arch === 'arm64' ? 'arm64' : 'amd64',
   };

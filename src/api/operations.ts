@@ -130,6 +130,7 @@ const table = {
   'check guests': ansible.checkGuests,
   'track handlers': ansible.trackHandlers,
   'open forwards': port.listOpenForwards,
+  'await ports': port.awaitPorts,
   'remove if empty': removeIfEmpty,
 } satisfies Partial<Record<CallName, unknown>>;
 

@@ -1,10 +1,8 @@
-// Applies `vm_forward_agent`, `vm_auto_ports` and the `workdir` of a share to the session of a caller.
-import { randomBytes } from 'node:crypto';
+// Applies `vm_forward_agent` and the `workdir` of a share to the session of a caller.
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import { enterWorkdir, findWorkdirShare } from '../core/guest/workdir.ts';
 import { requireProtected } from '../core/shares/upkeep.ts';
-import type { GuestAccess } from '../engine/commands/guests/access.ts';
 import type { GuestTarget } from '../ports/guest.ts';
 import type { EventSink } from '../ports/host.ts';
 import { type Caller, checkAgent, findAgent } from './agent.ts';
@@ -40,18 +38,6 @@ export async function forUserSession(
   if (problem === undefined) return ok({ ...atHome, enterDirectory: enterWorkdir(share, directory) });
   const next = [['restart', node]];
   return fail({ ...failure('share_not_mounted', { node, guest, problem, next }), left: 'nothing' });
-}
-
-export function withSessionPorts(
-  target: GuestTarget,
-  { events, layout }: Pick<GuestAccess, 'events' | 'layout'>,
-): GuestTarget {
-  const declared = target.sessions?.autoPorts;
-  if (declared === undefined) return target;
-  const report = (text: string): void => {
-    events.emit({ kind: 'note', text, isDuringSession: true });
-  };
-  return { ...target, sessionId: randomBytes(6).toString('hex'), autoPorts: { declared, lab: layout.name, report } };
 }
 
 export async function withAgent(target: GuestTarget, caller: Caller): Promise<GuestTarget> {

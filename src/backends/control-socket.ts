@@ -1,4 +1,4 @@
-// The control sockets of the switch and the relay: one line of JSON in each direction per connection.
+// The socket of a lab's service: one line of JSON in each direction per connection.
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { attempt } from '../core/base/primitives.ts';
@@ -29,11 +29,19 @@ export function readMessage(socket: Socket, timeoutMs: number): Promise<unknown>
 }
 
 /** Sends a request and returns the reply, or null if there is none. */
-export async function sendRequest(path: string, message: object, timeoutMs: number): Promise<unknown> {
+export async function sendRequest(
+  path: string,
+  message: object,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<unknown> {
   const socket = connect({ path });
+  const end = (): void => void socket.destroy();
+  signal?.addEventListener('abort', end);
   socket.write(encodeMessage(message));
   const reply = await readMessage(socket, timeoutMs);
-  socket.destroy();
+  signal?.removeEventListener('abort', end);
+  end();
   return reply;
 }
 

@@ -154,6 +154,7 @@ export const traits = {
   port: query,
   forwards: query,
   'open forwards': query,
+  'await ports': query,
   tunnel: { ...query, runsOn: 'both' },
   'ssh-config': { ...query, runsOn: 'both' },
   'ssh-config install': { ...clientChange, runsOn: 'both' },

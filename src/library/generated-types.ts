@@ -124,7 +124,7 @@ export interface ManifestVariables {
   readonly vm_forward_agent?: boolean | string;
   /** Run the commands of exec and ssh as if you had typed them in a shell of the node. Default: false. */
   readonly vm_login_shell?: boolean | string;
-  /** Forward the TCP ports that a command of exec or ssh listens on to the host's loopback interface. Default: false. */
+  /** Forward the TCP ports that your programs and containers listen on to the host's loopback interface. Default: false. */
   readonly vm_auto_ports?: boolean | string;
   /** Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete. Default: false. */
   readonly vm_protect?: boolean | string;

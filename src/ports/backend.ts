@@ -150,13 +150,9 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   ): Promise<Result<{ readonly how: 'already_gone' | 'powerdown' | 'quit' | 'signal' }>>;
   /**
    * Replaces all port forwards of a running VM, and its SSH route. Idempotent. Fails with `port_taken` if a host
-   * port stays busy for several seconds; other forwards may have changed by then.
+   * port stays busy for several seconds; other forwards may have changed by then. The state must have the forwards, or their step.
    */
-  forwardPorts(
-    permit: Running<ActionOf<'forward_ports' | 'start_vm'>>,
-    target: VmTarget,
-    forwards: WantedForwards,
-  ): Promise<Result<void>>;
+  forwardPorts(lock: LockCheck, target: VmTarget, forwards: WantedForwards): Promise<Result<void>>;
   /** Frees every host port of a VM, including the one for SSH. `forwardPorts` opens them again. Idempotent. */
   closeForwards(permit: Running<ActionOf<'park_vm'>>, target: VmTarget): Promise<Result<void>>;
   /** The guest ports with a forwarded TCP connection whose handshake is unanswered. Empty unless the guest runs. */
@@ -192,9 +188,11 @@ export interface SshRoute {
   readonly fallbackAddresses?: readonly string[] | undefined;
 }
 
-/** How the forwards to a guest's loopback interface log in. */
+/** How the lab's service logs in to a guest. */
 export interface ForwardLogin extends Pick<SshConnection, 'uuid' | 'user' | 'port' | 'inheritedKey'> {
   readonly keysDirectory: string;
+  /** For the connection's control socket. */
+  readonly socket: string;
 }
 
 export interface ForwardProblems {
@@ -205,8 +203,6 @@ export interface ForwardProblems {
 }
 
 export interface WantedForwards {
-  /** Called if the change has ended the open connections of the VM's TCP forwards, even if it then fails. */
-  readonly onConnectionsEnded?: (() => void) | undefined;
   /** Needed only for a forward to the loopback interface. */
   readonly login?: ForwardLogin | undefined;
   readonly sshPort: number;

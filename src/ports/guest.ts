@@ -9,7 +9,6 @@ import type { Forwarding } from '../core/guest/session.ts';
 import type { SshConnection } from '../core/guest/ssh.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
 import type { Unprotected } from '../core/shares/upkeep.ts';
-import type { PortForward } from '../core/spec/spec.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
@@ -78,8 +77,6 @@ export interface Guest {
   disconnect(uuid: Uuid): Promise<void>;
   /** Serves SOCKS on a loopback port until the connection ends or the signal aborts. Fails if it never listened. */
   proxy(target: GuestTarget, request: ProxyRequest): Promise<Result<void>>;
-  /** The forwards that the open sessions of this machine hold for `vm_auto_ports`. */
-  listSessionForwards(node: NodeName): Promise<readonly PortForward[]>;
   /** Reports `tool_missing` for each required SSH program that is not installed. Starts no process. */
   requireTools(): Result<void>;
   /** Returns the text of a bundled script. */
@@ -131,7 +128,7 @@ export interface ScriptResult {
   readonly stderr: string;
 }
 
-export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'sessionId' | 'launch'> {
+export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'launch'> {
   /** For messages only. */
   readonly name: NodeName;
   readonly uuid: Uuid;
@@ -147,8 +144,8 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly sessions?: {
     readonly forwardAgent: boolean;
     readonly loginShell?: boolean;
-    /** With `vm_auto_ports`: the forwards of `vm_ports`, whose listeners need no other. */
-    readonly autoPorts?: AutoPorts['declared'];
+    /** With `vm_auto_ports`: the session prints the addresses that open after this time of the lab's host. */
+    readonly portsSinceMs?: number | undefined;
     readonly workdirs: readonly WorkdirShare[];
   };
   /** The guest path of the node's first private checkout. */
@@ -156,8 +153,6 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly unprotected?: Unprotected | undefined;
   /** Puts `vm_login_shell` into effect. */
   readonly login?: SessionDefaults | undefined;
-  /** Puts `vm_auto_ports` into effect, together with `sessionId`. */
-  readonly autoPorts?: AutoPorts;
   /** For a user's command or shell. They travel on the input of a session, so no process list shows them. */
   readonly variables?: SessionVariables | undefined;
   /** Runs a user's command as root. */
@@ -170,14 +165,6 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */
   readonly bootTimeoutMs?: number;
-}
-
-export interface AutoPorts {
-  readonly declared: readonly PortForward[];
-  /** The lab's name, if it has one. */
-  readonly lab: string | undefined;
-  /** Receives each address and each problem once. */
-  readonly report: (text: string) => void;
 }
 
 export interface GuestOutput {

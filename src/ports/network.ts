@@ -1,10 +1,12 @@
-// The interfaces through which the engine inspects the host's network devices and supervises a lab's switch.
+// The interfaces through which the engine inspects the host's network devices and supervises a lab's service and its switch.
 import type { Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
+import type { TcpConnection } from '../core/guest/listeners.ts';
 import type { HostNetworkState } from '../core/network/bridge.ts';
 import type { LoopbackPorts } from '../core/network/loopback-ports.ts';
 import type { RefusedDestination } from '../core/network/refusals.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
+import type { PortForward } from '../core/spec/spec.ts';
 import type { LinkConditions } from '../core/state/network-faults.ts';
 import type { LockCheck } from '../core/state/permits.ts';
 import type { VmTarget } from './backend.ts';
@@ -21,18 +23,69 @@ export interface HostRouting {
   routes(): readonly string[];
 }
 
+/** The one process that holds a lab's switch, and the relay and the watcher of each VM. */
+export interface LabService {
+  /** Read-only. */
+  inspect(): Promise<ServiceObservation>;
+  /** Starts an empty service, in place of any other process of the lab. Returns false if one of this protocol responds. */
+  start(lock: LockCheck): Promise<Result<boolean>>;
+  /** Frees the host ports of a VM that is proven gone, and ends its watcher. */
+  release(lock: LockCheck, target: VmTarget): Promise<Result<void>>;
+  /** Null if the VM has no watcher. With `wait`, waits a limited time for a list that is not the one with this time. */
+  listAutoPorts(
+    uuid: Uuid,
+    wait?: { readonly knownAtMs: number; readonly signal: AbortSignal },
+  ): Promise<AutoPortList | null>;
+}
+
+export type ServiceObservation =
+  | {
+      readonly state: 'running';
+      readonly pid: number;
+      /** The VMs that have a relay, and those that have a watcher. */
+      readonly relayed: readonly Uuid[];
+      readonly watched: readonly Uuid[];
+      /** The host ports that `vm_auto_ports` holds. It gives them up for a forward of `vm_ports`. */
+      readonly autoHostPorts: readonly number[];
+    }
+  /** `outdated`: the lab has the processes of another release. */
+  | { readonly state: 'outdated' | 'unresponsive' | 'not_running'; readonly pid: number | null };
+
+/** The listeners of a node with `vm_auto_ports`. Times are those of the lab's host. */
+export interface AutoPortList {
+  readonly changedAtMs: number;
+  readonly ports: readonly AutoPort[];
+  /** Why a listener is not forwarded. */
+  readonly problem: string | null;
+}
+
+export interface AutoPort extends PortForward {
+  readonly openedAtMs: number;
+  /** The forward is one of `vm_ports`, which reaches the listener already. */
+  readonly isDeclared?: true;
+}
+
+export interface GuestConnections {
+  readonly vm: VmTarget;
+  /** Of the inventory NIC. */
+  readonly mac: string;
+  readonly connections: readonly TcpConnection[];
+}
+
 export interface LabSwitch {
   /** True if the VM runs with neither a switch nor a bridge. */
   usesMulticast(vm: VmTarget): boolean;
   /** Read-only. Null if no VM needs a switch. */
   inspect(config: SwitchConfig): Promise<SwitchObservation | null>;
   /**
-   * Connects the VMs and the host, and applies their conditions. Starts a switch unless one of this protocol responds.
+   * Connects the VMs and the host, and applies their conditions. Starts a service unless one of this protocol responds.
    * Idempotent. The lab works without the host link and the gateway, so each fails only if it is the `purpose`.
    * The same holds for a carrier that cannot be set. `inspect` then reports its node as pending.
    */
   connect(lock: LockCheck, config: SwitchConfig, purpose?: ConnectPurpose): Promise<Result<void>>;
-  /** Terminates the switch, the host link and the gateway, and deletes their files, if no VM needs them. */
+  /** Resets those of the connections that the gateway has lost. The others continue. */
+  probe(request: GuestConnections): Promise<void>;
+  /** Terminates the service, the host link and the gateway, and deletes their files, if no VM needs them. */
   stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
   /**
    * Passes on frames until the signal aborts or the switch exits, beginning with an empty batch. Returns false at once if
@@ -67,7 +120,7 @@ export interface SwitchConfig {
 export type HostRecords = Readonly<Record<string, readonly string[]>>;
 
 export interface SwitchObservation extends SwitchStatus {
-  /** The switch has another protocol, or other `hosts` or `serverAddresses` than the configuration, if that has them. */
+  /** The switch is of another release, or has other `hosts` or `serverAddresses` than the configuration, if that has them. */
   readonly isStale?: true;
 }
 

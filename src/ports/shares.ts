@@ -33,11 +33,11 @@ export interface ShareServers {
 }
 
 /**
- * A watcher is a process on the host that raises file events in the guest, and repeats the upkeep of its shares. It exits
- * with its VM. Only `start` and `stop` fail, so the other methods accept a missing watcher.
+ * A watcher is a thread of the lab's service. It raises file events in the guest, repeats the upkeep of its shares, and serves
+ * `vm_auto_ports`. It ends with its VM. Only `start` fails, so the other methods accept a missing watcher.
  */
 export interface ShareWatchers {
-  /** Starts the watcher unless it is running. Ends a hold, and clears the recorded problems. Does not wait for the guest. */
+  /** Starts the watcher in the running service, unless it has one. Ends a hold, and clears the recorded problems. Does not wait for the guest. */
   start(target: VmTarget, config: WatcherConfig): Promise<Result<void>>;
   /** Keeps the watcher away from the guest's shares and clock, until the next `start` or the end of this process. */
   hold(target: VmTarget): Promise<void>;
@@ -58,7 +58,7 @@ export interface ShareWatchers {
   readonly gitEnvironment: UpkeepConfig['gitEnvironment'];
   /** Null if the watcher is not running, or does not answer. */
   inspect(target: VmTarget): Promise<WatcherReport | null>;
-  /** The VM must be proven gone. */
+  /** For a running VM that no longer needs its watcher. */
   stop(target: VmTarget): Promise<void>;
 }
 
@@ -69,8 +69,9 @@ export interface UpkeepConfig {
 }
 
 export interface WatcherConfig extends UpkeepConfig {
-  readonly vmPid: number;
   readonly login: ForwardLogin;
+  /** Present with `vm_auto_ports`. */
+  readonly autoPorts?: { readonly node: string } | undefined;
   /** Present if the guest keeps its own time. With a boot ID, that ends at a reboot. */
   readonly keptClock?: { readonly bootId: string | null } | undefined;
 }

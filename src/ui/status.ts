@@ -80,7 +80,7 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
     lines.push(detail(`${stateLabel(node)} (recorded ${recorded})`));
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
-  if (node.sessionPorts) lines.push(detail(`sessions forward ${collapsePortRanges(node.sessionPorts).join(', ')}`));
+  if (node.sessionPorts) lines.push(detail(`automatic ports ${collapsePortRanges(node.sessionPorts).join(', ')}`));
   for (const share of shares)
     lines.push(detail(describeShare(share, node.polledShares?.includes(share.guest) ? 'polled' : 'watched')));
   for (const work of node.checkouts ?? []) {

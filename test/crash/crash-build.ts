@@ -67,9 +67,6 @@ async function buildInto(folder: string, composer: string): Promise<void> {
     build({ ...common, entryPoints: ['src/main.ts'], outfile: file('paddock.cjs') }),
     build({ ...common, entryPoints: ['src/load-program.ts'], outfile: file('load-program.cjs') }),
     build({ ...common, entryPoints: ['src/program.ts'], outfile: file('program.cjs'), ...program }),
-    // The command starts these from its own directory.
-    build({ ...common, entryPoints: ['src/backends/relay/main.ts'], outfile: file('relay.cjs') }),
-    build({ ...common, entryPoints: ['src/backends/shares/watcher/main.ts'], outfile: file('watcher.cjs') }),
   ]);
   // The suite starts thousands of commands. A code cache, as in dist/, makes each about 25% faster.
   execFileSync(process.execPath, ['scripts/compile-program.mjs', file('load-program.cjs'), folder], { cwd: checkout });

@@ -1,8 +1,8 @@
 // Kills the network's fault commands in a real process, with the real switch and the fake QEMU.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { sendRequest } from '../../src/backends/control-socket.ts';
 import { linkFaults, listedFaults, subjectOf } from '../fakes/fault-labels.ts';
+import { callService } from '../lab/processes/lab-service.ts';
 import { plainNodes } from '../unit/engine/lab.ts';
 import { sampleRows } from '../setup/tiers.ts';
 import { buildCrashCli } from './crash-build.ts';
@@ -22,7 +22,7 @@ afterAll(() => fakeLab.close());
 async function observe() {
   const status = await fakeLab.lab.json('status', fakeLab);
   const control = readFileSync(`/proc/${status.network.switch.pid}/cmdline`, 'utf8').split('\0').at(-2);
-  const { ports } = await sendRequest(control, {}, 30_000);
+  const { ports } = (await callService(control, 'inspect')).network;
   const changes = fakeLab.fake.journal().filter(({ event }) => event === 'link');
   const inEffect = ports.flatMap((port) => {
     const isDown = changes.findLast(({ name }) => name === port.node)?.up === false;

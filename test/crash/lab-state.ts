@@ -48,17 +48,16 @@ async function settledProcesses(lab: Lab, suspended?: number): Promise<readonly 
       .filter(([, line]) => !isPooled(line))
       .flatMap(([pid, line]) => daemonName(line) ?? (isHeld(pid) ? [] : line))
       .sort();
-  // Wait for children of a killed command, such as qemu-img, and for a switch without VMs to exit.
-  const lacksVms = (lines) => lines.length > 0 && lines.every((line) => ['switch', 'gateway', 'relay'].includes(line));
+  // Wait for children of a killed command, such as qemu-img, and for a service without VMs to exit.
+  const lacksVms = (lines) => lines.length > 0 && lines.every((line) => ['service', 'gateway'].includes(line));
   const isSettled = (lines) => !lacksVms(lines) && !lines.some((line) => line.includes('/'));
   for (let round = 0; round < 1200 && !isSettled(seen()); round += 1) await sleep(50);
   return seen();
 }
 
 function daemonName(line: string): string | null {
-  if (line.includes(' --paddock-switch ')) return 'switch';
+  if (line.includes(' --paddock-service ')) return 'service';
   if (line.includes('/gateway.mon,')) return 'gateway';
-  if (line.includes(' --paddock-relay ')) return 'relay';
   return line.includes(' -uuid ') ? (/ -name guest=(\S+)/u.exec(line)?.[1] ?? line) : null;
 }
 

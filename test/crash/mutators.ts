@@ -107,7 +107,9 @@ const changes = {
     stop: true,
   },
   checkouts: { check: false, pack: false, readSettings: false, findUnfetched: false, sendOnce: false },
+  labService: { inspect: false, start: true, release: true, listAutoPorts: false },
   labSwitch: {
+    probe: false,
     usesMulticast: false,
     inspect: false,
     connect: true,

@@ -66,7 +66,6 @@ export function modelGuest(host: ModelHost): Guest {
     },
     check: (target) => Promise.resolve(answer(target)),
     tryNewLogin: (target) => Promise.resolve(answer(target).ok ? 'accepted' : 'inconclusive'),
-    listSessionForwards: () => Promise.resolve([]),
     keepOldConnection: () => Promise.resolve(false),
     queryOldConnection: () => Promise.resolve(''),
     run: (_target, [program, status]) => Promise.resolve(ok(program === 'exit' ? Number(status) : 0)),

@@ -10,7 +10,7 @@ import type { Answer, Approver } from '../../src/ports/host.ts';
 import type { LabDirectory, Layout, NodeFiles, NodeDirectory, StateStore } from '../../src/ports/state.ts';
 import { modelImages } from './model-images.ts';
 import { modelShareServers } from './model-shares.ts';
-import { modelSwitch } from './model-switch.ts';
+import { modelService, modelSwitch } from './model-switch.ts';
 import { createMemoryLockQueue } from './memory-lock-queue.ts';
 import { modelCheckouts } from './model-checkouts.ts';
 import { modelFrozenFiles } from './model-frozen.ts';
@@ -78,6 +78,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     home: modelHome(host),
     frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
+    labService: modelService(host),
     labSwitch: modelSwitch(host),
     shareServers: modelShareServers(host),
     shareWatchers: {

@@ -2,7 +2,7 @@
 // its rules for the gateway as `filter`.
 import { isDeepStrictEqual } from 'node:util';
 import { ok } from '../../src/core/errors/result.ts';
-import type { LabSwitch, SwitchConfig } from '../../src/ports/network.ts';
+import type { LabService, LabSwitch, SwitchConfig } from '../../src/ports/network.ts';
 import type { ModelHost, ModelVm } from './model-host.ts';
 
 const faultless = { partition: 0, delayMs: 0, lossPercent: 0 };
@@ -26,7 +26,21 @@ export function modelSwitch(host: ModelHost): LabSwitch {
       for (const { vm, filter } of config.members) if (host.vms.has(vm.uuid)) host.vms.get(vm.uuid).filter = filter;
       return ok(undefined);
     },
+    probe: async () => undefined,
     stopIfUnused: async () => ok(undefined),
     capture: async () => false,
+  };
+}
+
+/** Always runs, and serves every VM. */
+export function modelService(host: ModelHost): LabService {
+  return {
+    async inspect() {
+      const uuids = [...host.vms.keys()];
+      return { state: 'running', pid: 1, relayed: uuids, watched: uuids, autoHostPorts: [] };
+    },
+    start: async () => ok(false),
+    release: async () => ok(undefined),
+    listAutoPorts: async () => null,
   };
 }

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { vi } from 'vitest';
 import * as backend from '../../src/backends/qemu/backend.ts';
 import * as processTable from '../../src/backends/qemu/process/process-table.ts';
+import * as service from '../../src/backends/service/supervisor.ts';
 import * as supervisor from '../../src/backends/switch/supervisor.ts';
 import { ok } from '../../src/core/errors/result.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
@@ -17,7 +18,7 @@ import { modelGuest } from '../fakes/model-guest.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { modelHypervisor } from '../fakes/model-hypervisor.ts';
 import { modelShareServers } from '../fakes/model-shares.ts';
-import { modelSwitch } from '../fakes/model-switch.ts';
+import { modelService, modelSwitch } from '../fakes/model-switch.ts';
 import type { QemuIo } from './qemu-io.ts';
 
 /** Above the largest pid of Linux, so that no stand-in can be mistaken for a process. */
@@ -38,6 +39,7 @@ export function installStandIns(io: QemuIo): ModelHost {
     return standInHypervisor(real, host, processes.self());
   });
   replace(shareServers, 'createShareServers', () => modelShareServers(host));
+  replace(service, 'createLabService', () => modelService(host));
   replace(supervisor, 'createLabSwitch', () => modelSwitch(host));
   return host;
 }

@@ -14,7 +14,7 @@ export function setup() {
   // An ordinary user's PATH lacks programs such as mkfs and ip.
   process.env['PATH'] += ':/usr/sbin:/sbin';
   // Tests that run from the source or from their own bundle also start the built switch.
-  if (!existsSync(join(checkout, 'dist', 'switch.cjs'))) buildCommand();
+  if (!existsSync(join(checkout, 'dist', 'service.cjs'))) buildCommand();
   mkdirSync(join(checkout, '.cache'), { recursive: true });
   const bundles = mkdtempSync(join(checkout, '.cache', 'bundles-'));
   recordLab(bundles);

@@ -13,8 +13,9 @@ import type { GuestAccess, LabOverview } from '../../engine/commands/guests/acce
 import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import { withNewPorts } from '../new-ports.ts';
 import { withLogin } from '../session-defaults.ts';
-import { forUserSession, withAgent, withAgentOption, withSessionPorts } from '../user-session.ts';
+import { forUserSession, withAgent, withAgentOption } from '../user-session.ts';
 import type { ChangeRequest } from './lifecycle.ts';
 import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
@@ -105,8 +106,11 @@ export function exec(
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
     const session = withExecOptions(argv, options);
-    const prepared = { ...withLogin(withSessionPorts(target.value, ports), context), ...session.target };
-    return captureCommand(ports, prepared, { ...input, argv: session.argv, signal: context.signal });
+    const prepared = { ...withLogin(target.value, context), ...session.target };
+    return withNewPorts(ports, (follow) => {
+      follow(guest);
+      return captureCommand(ports, prepared, { ...input, argv: session.argv, signal: context.signal });
+    });
   });
 }
 
@@ -119,7 +123,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
     const target =
       isRepair || session.forwarding?.forwardOnly === true
         ? ok(found)
-        : await forUserSession(withSessionPorts(found, ports), context, ports.events);
+        : await forUserSession(found, context, ports.events);
     if (!target.ok) return target;
     const { guest, ...forwarded } = await withAgentOption(
       { ...withLogin(target.value, context), variables: env },
@@ -138,7 +142,10 @@ export function runSession(request: SessionRequest, context: OperationContext): 
         ports.events.emit({ kind: 'note', text: 'a new login failed, so the command uses an old connection' });
       else warnAboutLogin(ports, guest, lockout);
     };
-    const exit = await ports.guest.run(guest, argv, { ...session, ...forwarded, terminal, signal, onFailedLogin });
+    const exit = await withNewPorts(ports, (follow) => {
+      if (session.forwarding?.forwardOnly !== true) follow(guest);
+      return ports.guest.run(guest, argv, { ...session, ...forwarded, terminal, signal, onFailedLogin });
+    });
     const hint = exit.ok && request.showsHints === true && argv.length > 0 ? exitHint(exit.value, guest) : null;
     if (hint !== null) ports.events.emit({ kind: 'note', text: hint });
     if (exit.ok && exit.value !== 0 && !signal.aborted) await ports.explainRefusals?.(guest.name, startedAt);
@@ -191,16 +198,19 @@ export async function execOnNodes(
   if (!scope.ok) return scope;
   const engine = await import('../../engine/commands/guests/exec.ts');
   const { argv, parallel } = request;
-  return withPorts(context, (ports) => {
-    // A server has neither the agent, the directory nor the ports of its client.
-    const prepare = async (target: GuestTarget): Promise<Result<GuestTarget>> => {
-      const guest = { ...withLogin(target, context), variables: request.env };
-      return ports.client === undefined
-        ? forUserSession(withSessionPorts(guest, ports), context, ports.events)
-        : ok(guest);
-    };
-    return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
-  });
+  const { localGuestAccess } = await import('../../engine/commands/guests/access.ts');
+  return withPorts(context, (ports) =>
+    withNewPorts(localGuestAccess(ports), (follow) => {
+      const prepare = async (target: GuestTarget): Promise<Result<GuestTarget>> => {
+        const guest = { ...withLogin(target, context), variables: request.env };
+        // A server has neither the agent, the directory nor the ports of its client.
+        if (ports.client !== undefined) return ok(guest);
+        follow(guest);
+        return forUserSession(guest, context, ports.events);
+      };
+      return engine.execOnNodes(ports, { scope: scope.value, argv, parallel, prepare, ...outputOptions(context) });
+    }),
+  );
 }
 
 export async function provision(

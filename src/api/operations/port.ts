@@ -1,4 +1,5 @@
 // Operations that look up the host ports of a node's forwards.
+import type { Uuid } from '../../core/base/primitives.ts';
 import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
 import {
@@ -7,6 +8,7 @@ import {
   type PortReport,
   type OpenForward,
 } from '../../engine/commands/network/port.ts';
+import type { AutoPortList } from '../../ports/network.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { type NodesRequest, selectOptionalNode, withScope } from './nodes.ts';
 
@@ -50,6 +52,15 @@ export async function listOpenForwards(
 ): Promise<Result<readonly OpenForward[]>> {
   const engine = await import('../../engine/commands/network/port.ts');
   return withScope(request, readingStateOnce(caller), engine.listOpenForwards);
+}
+
+/** For a session with a remote lab. */
+export function awaitPorts(
+  { uuid, knownAtMs }: { readonly uuid: Uuid; readonly knownAtMs: number },
+  context: OperationContext,
+): Promise<Result<AutoPortList | null>> {
+  const wait = { knownAtMs, signal: context.signal };
+  return withPorts(context, async ({ labService }) => ok(await labService.listAutoPorts(uuid, wait)));
 }
 
 /** Only a remote lab has a tunnel. */

@@ -123,6 +123,11 @@ export class ServerConnection {
     return fail(failure('remote_unreachable', { server: this.access.server, detail: 'the connection was lost' }));
   }
 
+  /** Also ends a running call. */
+  end(): void {
+    this.#worker?.close();
+  }
+
   /** A reusable worker ends only if no further call follows soon. */
   close(): void {
     clearTimeout(this.#closeTimer);

@@ -13,6 +13,7 @@ import type { LabSshConfig } from '../operations/connections.ts';
 import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
 import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
+import { Tunnels } from './tunnel.ts';
 
 const trackingTimeoutMs = 60_000;
 
@@ -25,6 +26,7 @@ export async function withRemoteGuests<T>(
   const state = composeState(lab.environment);
   if (!state.ok) return state;
   const { connection } = lab;
+  const tunnels = new Tunnels(lab, {}, () => undefined);
   const guestAccess: GuestAccess = {
     ...createSessionPorts(lab.environment, state.value.layout),
     events: await lab.events(),
@@ -43,17 +45,32 @@ export async function withRemoteGuests<T>(
         unprotected,
         checkout,
         ...throughServer(lab, guest.value),
-        // The shares and the forwards of `vm_ports` are those of the server.
+        // The shares are those of the server.
         sessions: {
           forwardAgent,
           loginShell: sessions?.loginShell === true,
           workdirs: sessions?.workdirs.filter(({ tag }) => tag === null) ?? [],
-          ...(sessions?.autoPorts && { autoPorts: [] }),
+          portsSinceMs: sessions?.portsSinceMs,
         },
         ...(instanceId !== undefined && { instanceId }),
         ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),
       });
+    },
+    async awaitPorts(uuid, { knownAtMs, signal }) {
+      // The end of a session must not wait for the server.
+      const close = (): void => {
+        connection.end();
+      };
+      signal.addEventListener('abort', close);
+      const list = await callServer(lab, 'await ports', { uuid, knownAtMs }, { ...context, signal });
+      signal.removeEventListener('abort', close);
+      return list.ok ? list.value : null;
+    },
+    async mirrorPorts(node, ports) {
+      const forwards = ports.map((port) => ({ ...port, node }));
+      await tunnels.mirror(forwards);
+      return forwards.flatMap((forward) => tunnels.localForward(forward) ?? []);
     },
     async overview() {
       const overview = await callServer(lab, 'overview', {}, context);

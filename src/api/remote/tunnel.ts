@@ -64,15 +64,15 @@ async function retry<T>(attempt: () => Promise<Result<T>>, signal: AbortSignal):
   }
 }
 
-class Tunnels {
+export class Tunnels {
   readonly #open = new Map<string, Tunnel>();
   /** A substitute port stays the same while its node restarts. */
   readonly #localPorts = new Map<string, number>();
   readonly #lab: RemoteLab;
-  readonly #context: OperationContext;
+  readonly #context: Pick<OperationContext, 'onTunnel'>;
   readonly #note: (text: string) => void;
 
-  constructor(lab: RemoteLab, context: OperationContext, note: (text: string) => void) {
+  constructor(lab: RemoteLab, context: Pick<OperationContext, 'onTunnel'>, note: (text: string) => void) {
     this.#lab = lab;
     this.#context = context;
     this.#note = note;
@@ -91,6 +91,12 @@ class Tunnels {
       if (!opened.ok) return opened;
     }
     return ok(undefined);
+  }
+
+  /** The forward as this machine has it. Undefined if it has no tunnel. */
+  localForward(forward: OpenForward): OpenForward | undefined {
+    const tunnel = this.#open.get(JSON.stringify(forward));
+    return tunnel && { ...forward, hostAddress: '127.0.0.1', hostPort: tunnel.localPort };
   }
 
   async #add(key: string, { node, hostAddress, hostPort, guestPort }: OpenForward): Promise<Result<void>> {

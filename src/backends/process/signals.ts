@@ -1,5 +1,4 @@
-// Finds and signals a process, and waits for its end.
-import { basename } from 'node:path';
+// Signals a process, and waits for its end.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
@@ -26,14 +25,6 @@ export async function waitForProcessExit(
     await sleep(processPollMs);
   }
   return true;
-}
-
-/** The processes that run this script with these consecutive arguments, from any installation of Paddock. */
-export function findScript(script: string, args: readonly string[], processes: Processes): readonly ProcessIdentity[] {
-  return processes
-    .findByArguments(args)
-    .filter(({ argv }) => argv.some((arg) => basename(arg) === basename(script)))
-    .map(({ identity }) => identity);
 }
 
 export function isGone(identity: ProcessIdentity, processes: Processes): boolean {

@@ -1,4 +1,4 @@
-// Starts the programs that outlive a command: QEMU, the switch, the relay, virtiofsd and the watcher.
+// Starts the programs that outlive a command: QEMU, virtiofsd and the lab's service.
 import type { ChildProcess } from 'node:child_process';
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { basename } from 'node:path';

@@ -6,12 +6,19 @@ import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import { setFaults } from './monitor/faults.ts';
 import type { QemuHost } from './files.ts';
-import { forwardProblems } from '../relay/supervisor.ts';
-import { closeForwards, forwardPorts, listForwards, servedSshRoute, unansweredPorts } from './network/forwards.ts';
+import {
+  closeForwards,
+  forwardPorts,
+  forwardProblems,
+  listForwards,
+  servedSshRoute,
+  unansweredPorts,
+} from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
-import { launchWithRelay, stopWithRelay } from './process/life-cycle.ts';
+import { launchWithRelay } from './process/life-cycle.ts';
+import { stopVm } from './process/stop.ts';
 import { createNameServerCheck } from './network/name-servers.ts';
 import { diskIdleMs, inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/observe.ts';
 import { listVms } from './process/process-table.ts';
@@ -62,10 +69,10 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
       runIfLockHeld(permit, () => deleteSnapshot({ ...disk, snapshot: permit.snapshot }, host)),
     exportImage: (request) => exportImage(request, host),
     importImage: (permit, request) => importImage(request, permit, host),
-    stop: (permit, target, options) => stopWithRelay(target, { ...permit, ...options }, host),
+    stop: (permit, target, options) => stopVm(target, { ...permit, ...options }, host),
     forwardPorts: (permit, target, forwards) =>
       runIfLockHeld(permit, () => forwardPorts(target, forwards, permit, host)),
-    closeForwards: (permit, target) => runIfLockHeld(permit, () => closeForwards(target, permit, host)),
+    closeForwards: (permit, target) => runIfLockHeld(permit, () => closeForwards(target, host)),
     observe: (target, options) => observeVm(target, { ...host, ...options }),
     inspectVm,
     diskIdleMs,

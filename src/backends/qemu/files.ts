@@ -24,6 +24,8 @@ export interface QemuHost {
   readonly processes: Processes;
   /** The directory for cached feature queries and accelerator probes. Created on demand. */
   readonly cache: string;
+  /** The directory of Paddock's bundles. */
+  readonly bundles: string;
   /** The user's PATH, which is searched first. */
   readonly searchPath: string;
   /** Fallback directories for QEMU programs. Defaults to those in qemu/tool-locations.json. */

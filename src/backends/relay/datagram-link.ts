@@ -4,8 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { type Datagram, datagramFrames, readAnswer } from '../switch/datagram-frames.ts';
 import { arpRequest, ethernet, isArp, readArp } from '../switch/gateway-frames.ts';
 import { splitFrames } from '../switch/login-link.ts';
-import { requestLink } from './inventory-dialer.ts';
-import type { InventoryAccess } from './protocol.ts';
+import { type InventoryAccess, type RelayHost, requestLink } from './inventory-dialer.ts';
 
 /** A client gets answers for this long after its last datagram. */
 export const clientTimeoutMs = 300_000;
@@ -17,6 +16,7 @@ const maxOutputBytes = 4 * 1024 * 1024;
 
 export class DatagramLink {
   readonly #access: InventoryAccess;
+  readonly #host: RelayHost;
   readonly #onAnswer: (segment: Buffer) => void;
   readonly #incomplete = new LRUCache<string, Buffer>({ max: 64 });
   readonly #waiting: Datagram[] = [];
@@ -25,8 +25,9 @@ export class DatagramLink {
   #id = 0;
 
   /** `onAnswer` takes a whole datagram with its UDP header. */
-  constructor(access: InventoryAccess, onAnswer: (segment: Buffer) => void) {
+  constructor(access: InventoryAccess, host: RelayHost, onAnswer: (segment: Buffer) => void) {
     this.#access = access;
+    this.#host = host;
     this.#onAnswer = onAnswer;
   }
 
@@ -53,7 +54,7 @@ export class DatagramLink {
       this.#link = 'closed';
       this.#waiting.length = 0;
     };
-    const socket = await requestLink(this.#access);
+    const socket = await requestLink(this.#access, this.#host);
     if (socket === null) close();
     let unread = Buffer.alloc(0);
     socket?.setTimeout(clientTimeoutMs, () => socket.destroy()).on('close', close);

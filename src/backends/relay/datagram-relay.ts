@@ -9,7 +9,7 @@ import { forwardRule } from '../qemu/monitor/replies.ts';
 import { clientPorts } from '../switch/datagram-frames.ts';
 import { udp } from '../switch/gateway-frames.ts';
 import { clientTimeoutMs, DatagramLink } from './datagram-link.ts';
-import type { InventoryAccess } from './protocol.ts';
+import type { InventoryAccess, RelayHost } from './inventory-dialer.ts';
 
 /** Half of the ports stay free, so a port is not reused while late answers can arrive. */
 const clientLimits = { max: clientPorts.count / 2, ttl: clientTimeoutMs };
@@ -24,8 +24,8 @@ export class DatagramRelay {
   /** The guest may still answer the clients of an earlier relay. */
   #portIndex = randomInt(clientPorts.count);
 
-  constructor(access: InventoryAccess) {
-    this.#link = new DatagramLink(access, this.#passToClient.bind(this));
+  constructor(access: InventoryAccess, host: RelayHost) {
+    this.#link = new DatagramLink(access, host, this.#passToClient.bind(this));
   }
 
   /** The forwards whose ports are open. */

@@ -33,14 +33,16 @@ export interface Attempt {
   readonly descriptor: number | null;
 }
 
-export type Dialer = Pick<GuestDialer, 'connect' | 'awaitAnswer'>;
+export type Dialer = Pick<GuestDialer, 'connect' | 'awaitAnswer' | 'log'>;
 
 export class GuestDialer {
+  readonly log: (problem: string) => void;
   readonly #monitor: QmpClient;
   readonly #enqueue = pLimit(1);
   readonly #netdev: string;
 
-  constructor(monitor: QmpClient, netdev = 'management') {
+  constructor(monitor: QmpClient, log: (problem: string) => void, netdev = 'management') {
+    this.log = log;
     this.#netdev = netdev;
     this.#monitor = monitor;
   }
@@ -92,7 +94,7 @@ export class GuestDialer {
     const rule = forwardRule({ ...forward, hostAddress: loopback, hostPort: 0 });
     // hostfwd_add prints nothing on success.
     const problem = (await this.#runHmp(`hostfwd_add ${this.#netdev} ${rule}`)).trim();
-    if (problem !== '') logProblem(problem);
+    if (problem !== '') this.log(problem);
     return this.#findQemuPort(forward);
   }
 
@@ -105,17 +107,9 @@ export class GuestDialer {
     const request = { arguments: { 'command-line': line }, timeoutMs: qemuTimeoutMs };
     const reply = await this.#monitor.execute('human-monitor-command', request);
     if (reply.ok) return typeof reply.value === 'string' ? reply.value : '';
-    logProblem(`QEMU did not run "${line}" (${reply.error.detail})`);
+    this.log(`QEMU did not run "${line}" (${reply.error.detail})`);
     return '';
   }
-}
-
-const logged = new Set<string>();
-
-/** A client sees only a reset, so the cause goes to QEMU's log. Each text goes there once, which limits the log. */
-export function logProblem(problem: string): void {
-  if (!logged.has(problem)) process.stderr.write(`port relay: ${problem}\n`);
-  logged.add(problem);
 }
 
 async function connectToQemu(port: number): Promise<Socket | null> {

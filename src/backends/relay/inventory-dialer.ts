@@ -7,23 +7,37 @@ import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { gatewayNetdev } from '../../core/network/gateway.ts';
-import { sendRequest } from '../control-socket.ts';
 import { QmpClient } from '../qemu/monitor/qmp.ts';
-import { loginLinkTimeoutMs } from '../switch/protocol.ts';
-import { type Attempt, type Dialer, type DialTarget, GuestDialer, logProblem } from './guest-dialer.ts';
-import type { InventoryAccess } from './protocol.ts';
+import { loginLinkTimeoutMs, type LoginRequest } from '../switch/protocol.ts';
+import { type Attempt, type Dialer, type DialTarget, GuestDialer } from './guest-dialer.ts';
 
 const launchTimeoutMs = 30_000;
 const idleTimeoutMs = 5_000;
 /** QEMU cannot exit when a socket closes, so a shell ends it when the relay closes a pipe or is killed. */
 const supervisorScript = '"$@" & exec 3>&- 4>&-; read -r _; kill -9 $!; wait';
 
+/** How the relay reaches the VM's inventory NIC. It stays the same for as long as the VM runs. */
+export interface InventoryAccess {
+  readonly emulator: string;
+  readonly login: LoginRequest;
+}
+
+export interface RelayHost {
+  readonly log: Dialer['log'];
+  /** Asks the switch for a login link. */
+  readonly openLink: (request: LoginRequest) => void;
+}
+
 export class InventoryDialer implements Dialer {
+  readonly log: Dialer['log'];
   readonly #access: InventoryAccess;
+  readonly #host: RelayHost;
   #network: Promise<UserNetwork | null> | null = null;
 
-  constructor(access: InventoryAccess) {
+  constructor(access: InventoryAccess, host: RelayHost) {
+    this.log = host.log;
     this.#access = access;
+    this.#host = host;
   }
 
   /** Null if the switch or the NIC is down. */
@@ -37,7 +51,7 @@ export class InventoryDialer implements Dialer {
   }
 
   async #open(): Promise<UserNetwork | null> {
-    const link = await requestLink(this.#access);
+    const link = await requestLink(this.#access, this.#host);
     if (link === null) {
       this.#network = null;
       return null;
@@ -46,9 +60,9 @@ export class InventoryDialer implements Dialer {
       this.#network = null;
     });
     try {
-      return new UserNetwork(await launchQemu(this.#access.emulator, link), link);
+      return new UserNetwork(await launchQemu(this.#access.emulator, link), link, this.log);
     } catch (error) {
-      logProblem(`cannot log in through the inventory interface (${String(error)})`);
+      this.log(`cannot log in through the inventory interface (${String(error)})`);
       link.destroy();
       return null;
     }
@@ -61,8 +75,8 @@ class UserNetwork extends GuestDialer {
   readonly #idleTimer: NodeJS.Timeout;
   #connections = 0;
 
-  constructor(monitor: QmpClient, link: Socket) {
-    super(monitor, 'login');
+  constructor(monitor: QmpClient, link: Socket, log: Dialer['log']) {
+    super(monitor, log, 'login');
     this.#idleTimer = setTimeout(() => {
       if (this.#connections === 0) link.destroy();
     }, idleTimeoutMs);
@@ -85,16 +99,16 @@ class UserNetwork extends GuestDialer {
 }
 
 /** Null if the switch or the NIC is down. */
-export async function requestLink({ switchSocket, login }: InventoryAccess): Promise<Socket | null> {
+export async function requestLink({ login }: InventoryAccess, { log, openLink }: RelayHost): Promise<Socket | null> {
   const server = createServer().on('error', (error) => {
-    logProblem(error.message);
+    log(error.message);
   });
   try {
     await rm(login.socket, { force: true });
     const accepted = once(server.listen(login.socket), 'connection', {
       signal: AbortSignal.timeout(loginLinkTimeoutMs),
     });
-    void sendRequest(switchSocket, { login }, loginLinkTimeoutMs);
+    openLink(login);
     const [link] = (await accepted) as [Socket];
     return link.on('error', () => undefined);
   } catch {

@@ -1,12 +1,9 @@
 // Leads connections to a guest's loopback interface through its SSH server, so that nothing in the guest has to change.
 // The ports share one login, which the first connection opens. A crowded port gets its own login, so that a stuck server
 // cannot use up the files of the shared ssh, or the channels of its SSH server.
-// ssh runs in the directory of the sockets and gets relative paths, because it limits the length of some paths and
-// expands characters in others.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { rm, symlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -14,12 +11,10 @@ import pLimit, { type LimitFunction } from 'p-limit';
 import { closeWhenDeparted } from '../../core/base/departure.ts';
 import { sshErrorStatus, sshMasterArgv, sshStreamArgv } from '../../core/guest/ssh.ts';
 import { guestLocalhost, type PortForward } from '../../core/spec/spec.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import type { ForwardLogin } from '../../ports/backend.ts';
 import { poll } from '../control-socket.ts';
-import { ensureSocketDirectory } from '../qemu/files.ts';
-import { abort, logProblem } from './guest-dialer.ts';
-import { keysLink, type RelayMessage } from './protocol.ts';
+import { prepareLogin } from '../service/login.ts';
+import { abort, type Dialer } from './guest-dialer.ts';
 
 const loginTimeoutMs = 90_000;
 /** For each port and each login. A connection takes a process, and three of the 1,024 files that ssh can usually open. */
@@ -48,7 +43,12 @@ export class LoopbackTunnel {
   readonly #shared: Login = { suffix: '', connection: null, clients: 0 };
   /** By guest port. */
   readonly #servers = new Map<number, Server>();
-  #config: RelayMessage = {};
+  readonly #log: Dialer['log'];
+  #account: ForwardLogin | undefined;
+
+  constructor(log: Dialer['log']) {
+    this.#log = log;
+  }
 
   /** The guest ports whose clients wait for a free slot. */
   get fullPorts(): readonly number[] {
@@ -56,8 +56,8 @@ export class LoopbackTunnel {
   }
 
   /** An open login continues. */
-  configure(config: RelayMessage): void {
-    this.#config = config;
+  configure(account: ForwardLogin | undefined): void {
+    this.#account = account;
   }
 
   /** The client must be paused, with nothing read from it. */
@@ -69,12 +69,12 @@ export class LoopbackTunnel {
       usesIpv6: false,
     };
     this.#servers.set(guestPort, server);
-    if (isFull(server)) logProblem(`port ${guestPort} has ${maxConnections} connections, so further clients wait`);
+    if (isFull(server)) this.#log(`port ${guestPort} has ${maxConnections} connections, so further clients wait`);
     const stopWatching = closeWhenDeparted(client);
     const wasServed = await server
       .limit(() => this.#serve(client, forward, server))
       .catch((error: unknown) => {
-        logProblem(`cannot reach the guest's loopback interface (${String(error)})`);
+        this.#log(`cannot reach the guest's loopback interface (${String(error)})`);
         return false;
       });
     stopWatching();
@@ -108,8 +108,8 @@ export class LoopbackTunnel {
   }
 
   async #connect(login: Login): Promise<string | null> {
-    const { login: account, tunnelSocket } = this.#config;
-    if (account === undefined || tunnelSocket === undefined) return null;
+    const account = this.#account;
+    if (account === undefined) return null;
     const earlier = login.connection;
     const socket = await earlier;
     // A cleaner of temporary files may have deleted the socket. Its login still serves the open connections.
@@ -118,7 +118,11 @@ export class LoopbackTunnel {
     const forget = (): void => {
       if (login.connection === connection) login.connection = null;
     };
-    const connection = (login.connection ??= logIn(account, tunnelSocket + login.suffix, forget));
+    const connection = (login.connection ??= logIn(
+      { ...account, socket: account.socket + login.suffix },
+      this.#log,
+      forget,
+    ));
     connection.catch(forget);
     return connection;
   }
@@ -128,17 +132,9 @@ function isFull({ limit }: Server): boolean {
   return limit.activeCount >= maxConnections;
 }
 
-async function logIn(login: ForwardLogin, socket: string, onEnd: () => void): Promise<string | null> {
-  if (!ensureSocketDirectory(socket).ok) throw new Error(`${dirname(socket)} is not a private directory`);
-  const link = keysLink(socket);
-  await Promise.all([socket, link].map((path) => rm(path, { force: true })));
-  await symlink(login.keysDirectory, link);
-  const keyFile = (name: string): string => `${basename(link)}/${name}`;
-  const files = { loginKey: keyFile(basename(labPaths.loginKey)), knownHosts: keyFile(basename(labPaths.knownHosts)) };
-  const connection = {
-    ...login,
-    ...(login.inheritedKey !== undefined && { inheritedKey: keyFile(login.inheritedKey) }),
-  };
+async function logIn(login: ForwardLogin, log: Dialer['log'], onEnd: () => void): Promise<string | null> {
+  const { socket } = login;
+  const { connection, files } = prepareLogin(login);
   // ssh logs a refused connection only at this level.
   const argv = ['-o', 'LogLevel=INFO', ...sshMasterArgv(connection, files, basename(socket))];
   const shell = spawn('/bin/sh', ['-c', supervisorScript, 'paddock-tunnel', ...argv], {
@@ -149,7 +145,7 @@ async function logIn(login: ForwardLogin, socket: string, onEnd: () => void): Pr
   await once(shell, 'spawn');
   createInterface({ input: shell.stderr })
     .on('line', (line) => {
-      logProblem(line.replace(/^channel \d+: /u, ''));
+      log(line.replace(/^channel \d+: /u, ''));
     })
     .on('close', () => {
       shell.stdin.destroy();

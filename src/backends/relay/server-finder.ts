@@ -2,7 +2,7 @@
 import type { Server, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SshRoute } from '../../ports/backend.ts';
-import { abort, type Attempt, type Dialer, type DialTarget, logProblem, loopback } from './guest-dialer.ts';
+import { abort, type Attempt, type Dialer, type DialTarget, loopback } from './guest-dialer.ts';
 import { lacksHostKey, peekBanner, scanHostKey } from './ssh-probes.ts';
 
 /** A guest whose network is up accepts or refuses a connection within this time, unless a firewall drops it. */
@@ -180,7 +180,7 @@ export class ServerFinder {
     if (candidate.qemuPort === null) return null;
     candidate.scan ??= scanHostKey(candidate.qemuPort)
       .catch((error: unknown) => {
-        logProblem(`cannot check the host key (${String(error)})`);
+        this.#dialer.log(`cannot check the host key (${String(error)})`);
         return null;
       })
       .finally(() => {

@@ -1,7 +1,7 @@
 // Runs the upkeep of a node's shares for one command, where no watcher does it.
 import { readFile, writeFile } from 'node:fs/promises';
 import { upkeepScript } from '../../core/shares/upkeep.ts';
-import { watcherSocket } from '../../core/spec/vm.ts';
+import { relaySockets } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShareWatchers } from '../../ports/shares.ts';
 import { digestOf, Upkeep } from './upkeep.ts';
@@ -29,6 +29,6 @@ export const runUpkeep: ShareWatchers['runUpkeep'] = async (target, config, occa
 };
 
 /** Names the VM's process and the settings that its guest has. */
-export function doneFile({ sockets }: VmTarget): string {
-  return `${watcherSocket(sockets)}.done`;
+function doneFile({ sockets }: VmTarget): string {
+  return `${relaySockets(sockets).watcher}.done`;
 }

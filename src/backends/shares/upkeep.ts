@@ -39,6 +39,8 @@ export interface Survey {
   readonly signature: string;
   /** When the first of the missing mount points will be created, or infinity. */
   readonly dueInMs: number;
+  /** A change of their entries can change the tasks. Some may not exist. */
+  readonly directories: readonly string[];
 }
 
 export class Upkeep {
@@ -68,6 +70,7 @@ export class Upkeep {
     const { shares } = this.#config;
     const facts: ShareFacts[] = [];
     const inodes: string[] = [];
+    const directories: string[] = [];
     let dueInMs = Infinity;
     for (const share of shares.filter(isPresent)) {
       const known = this.gitDirectoriesOf(share);
@@ -89,6 +92,11 @@ export class Upkeep {
       inodes.push(...paths.map((path) => String(statPath(join(share.host, path))?.ino)));
       const gitDirectories = paths.map((path) => ({ path, worktrees: readWorktrees(join(share.host, path)) }));
       facts.push({ share, guestDirs, gitDirectories });
+      const inner = [
+        ...share.guestDirs.flatMap(parentsOf),
+        ...paths.flatMap((path) => [path, join(path, 'worktrees')]),
+      ];
+      directories.push(share.host, ...inner.map((path) => join(share.host, path)));
     }
     // What belongs to a share that cannot be read now must stay.
     const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
@@ -100,7 +108,7 @@ export class Upkeep {
       ...(hasGit ? [this.#gitSettingsTask(facts)] : []),
     ];
     this.#surveyedAtMs = Date.now();
-    return { tasks, signature: digestOf([tasks, inodes]), dueInMs };
+    return { tasks, signature: digestOf([tasks, inodes]), dueInMs, directories };
   }
 
   /** Takes the output of the tasks' script, which has started at that time. */
@@ -126,13 +134,15 @@ export class Upkeep {
 
   /** The guest's mount table has shown that all of these tasks were still done at that time. */
   confirm({ tasks }: Survey, atMs: number): void {
-    for (const task of tasks) if (task.kind === 'guest_dir') this.#mountedAtMs.set(task.host, atMs);
+    for (const task of tasks)
+      if (task.kind === 'guest_dir')
+        this.#mountedAtMs.set(task.host, Math.max(atMs, this.#mountedAtMs.get(task.host) ?? 0));
   }
 
   /** A parent that the user has renamed stays missing. Renaming it back would otherwise put it inside the new directory. */
   #hasRenamedParent(root: string, path: string): boolean {
     let isRenamed = false;
-    for (let parent = dirname(path); parent !== '.'; parent = dirname(parent)) {
+    for (const parent of parentsOf(path)) {
       const [directory, stats] = [join(root, parent), statPath(join(root, parent))];
       if (stats !== null) this.#parents.set(directory, identify(stats));
       else isRenamed ||= hasDirectory(dirname(directory), this.#parents.get(directory));
@@ -192,6 +202,12 @@ export class Upkeep {
     this.#readings.set(subject, { ...reading, key: isSettled ? keyOf(stamps) : '', expiresMs });
     return reading.value;
   }
+}
+
+/** From the nearest, without the share itself. */
+function parentsOf(path: string): readonly string[] {
+  const parent = dirname(path);
+  return parent === '.' ? [] : [parent, ...parentsOf(parent)];
 }
 
 function describeGuestDir(root: string, entry: string, tracked: readonly TrackedFile[]): GuestDir {

@@ -3,7 +3,7 @@
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ConnectPurpose, SwitchMember } from '../../ports/network.ts';
 import { setCarriers } from '../qemu/network/private-network.ts';
-import type { Message, PortConfig } from './protocol.ts';
+import type { PortConfig, SwitchState } from './protocol.ts';
 
 /** A NIC of a running VM. */
 export interface Link extends SwitchMember {
@@ -17,9 +17,13 @@ export interface Link extends SwitchMember {
  * Returns the links with the records that the switch must hold before `changeCarriers` runs. `reply` is null if no
  * switch has answered.
  */
-export function planCarriers(links: readonly Link[], reply: Message | null, purpose: ConnectPurpose): readonly Link[] {
+export function planCarriers(
+  links: readonly Link[],
+  reply: SwitchState | null,
+  purpose: ConnectPurpose,
+): readonly Link[] {
   return links.map((link) => {
-    const known = reply?.ports?.find(({ socket }) => socket === link.port.socket);
+    const known = reply?.ports.find(({ socket }) => socket === link.port.socket);
     if (isStartedElsewhere(link, purpose)) return withRecord(link, known?.carrier);
     let actual = known === undefined ? 'unknown' : known.carrier;
     if (typeof purpose === 'object' && purpose.starting === link.vm.uuid)

@@ -1,5 +1,7 @@
-// The frames of the UDP forwards that use the inventory NIC. The guest sees each client at a port of the gateway's address.
+// The frames that the service itself sends to a guest: the probes of lost connections, and the UDP forwards that use the
+// inventory NIC. The guest sees each client of those at a port of the gateway's address.
 import { gatewayAddress } from '../../core/network/gateway.ts';
+import type { TcpConnection } from '../../core/guest/listeners.ts';
 import {
   checksum,
   ethernet,
@@ -7,6 +9,7 @@ import {
   gatewayMac,
   ipv4,
   readDestination,
+  tcp,
   udp,
   withPrefix,
 } from './gateway-frames.ts';
@@ -16,6 +19,7 @@ export const clientPorts = { first: 49_152, count: 16_384 };
 /** The payload of a 1500-byte packet. */
 const maxFragmentBytes = 1480;
 const moreFragments = 0x20_00;
+const synFlag = 2;
 
 interface Fragment {
   /** The same for all fragments of a datagram. */
@@ -50,16 +54,45 @@ export interface Datagram {
 /** The frames that carry a datagram to the guest, with their length prefixes. IPv4 lets the UDP checksum stay zero. */
 export function datagramFrames(mac: Buffer, { id, clientPort, guestAddress, guestPort, data }: Datagram): Buffer {
   const segment = Buffer.concat([words(clientPort, guestPort, udp.end + data.length, 0), data]);
-  const addresses = Buffer.from(`${gatewayAddress}.${guestAddress}`.split('.').map(Number));
+  const header = { addresses: addressBytes(gatewayAddress, guestAddress), protocol: udp.protocol, id };
   const frames: Buffer[] = [];
   for (let offset = 0; offset < segment.length; offset += maxFragmentBytes) {
     const bytes = segment.subarray(offset, offset + maxFragmentBytes);
-    const field = offset / 8 + (offset + bytes.length < segment.length ? moreFragments : 0);
-    const start = words(0x45_00, ipv4.end - ethernet.end + bytes.length, id, field, (64 << 8) + udp.protocol);
-    const sum = words(checksum(Buffer.concat([start, addresses])));
-    frames.push(withPrefix([mac, gatewayMac, words(etherTypes.ipv4), start, sum, addresses, bytes]));
+    const fragment = offset / 8 + (offset + bytes.length < segment.length ? moreFragments : 0);
+    frames.push(ipv4Frame(mac, { ...header, fragment }, bytes));
   }
   return Buffer.concat(frames);
+}
+
+/** A guest answers a SYN on an established connection with an ACK, and keeps the connection (RFC 5961). */
+export function probeFrames(mac: string, connections: readonly TcpConnection[]): Buffer {
+  const frames = connections.map(({ local, remote }) => {
+    const addresses = addressBytes(remote.address, local.address);
+    const start = words(remote.port, local.port, 0, 0, 0, 0, (tcp.end << 10) + synFlag, 0xff_ff);
+    const sum = checksum(Buffer.concat([addresses, words(tcp.protocol, tcp.end), start]));
+    const header = { addresses, protocol: tcp.protocol, id: 0, fragment: 0 };
+    return ipv4Frame(Buffer.from(mac.replaceAll(':', ''), 'hex'), header, Buffer.concat([start, words(sum, 0)]));
+  });
+  return Buffer.concat(frames);
+}
+
+function ipv4Frame(
+  mac: Buffer,
+  {
+    addresses,
+    protocol,
+    id,
+    fragment,
+  }: { readonly addresses: Buffer } & Record<'protocol' | 'id' | 'fragment', number>,
+  payload: Buffer,
+): Buffer {
+  const start = words(0x45_00, ipv4.end - ethernet.end + payload.length, id, fragment, (64 << 8) + protocol);
+  const sum = words(checksum(Buffer.concat([start, addresses])));
+  return withPrefix([mac, gatewayMac, words(etherTypes.ipv4), start, sum, addresses, payload]);
+}
+
+function addressBytes(source: string, destination: string): Buffer {
+  return Buffer.from(`${source}.${destination}`.split('.').map(Number));
 }
 
 function words(...values: readonly number[]): Buffer {

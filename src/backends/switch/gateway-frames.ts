@@ -15,7 +15,7 @@ export const ipv4 = { length: 16, fragment: 20, protocol: 23, source: 26, destin
 const ipv6 = { protocol: 20, destination: 38, end: 54 };
 
 /** Offsets in a segment. */
-const tcp = { protocol: 6, acknowledgment: 8, flags: 13, end: 20 };
+export const tcp = { protocol: 6, acknowledgment: 8, flags: 13, end: 20 };
 export const udp = { protocol: 17, end: 8 };
 const tcpFlags = { reset: 4, ack: 16 };
 

@@ -1,11 +1,10 @@
 // Starts, inspects and stops the switch and the uplinks of a lab. The contract is documented in ports/network.ts.
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import type { TapState } from '../../core/network/bridge.ts';
 import { gatewayNetdev } from '../../core/network/gateway.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
@@ -14,8 +13,6 @@ import { isIpv6 } from '../../core/spec/addresses.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
 import { adviseOnCrash } from '../../core/spec/vm.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
-import type { ProcessIdentity } from '../../core/state/process-identity.ts';
-import type { Processes } from '../../ports/host.ts';
 import type {
   CaptureBatch,
   CaptureFilter,
@@ -25,22 +22,23 @@ import type {
   SwitchConfig,
   SwitchObservation,
 } from '../../ports/network.ts';
-import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
-import { ensureSocketDirectory, readLogTail } from '../qemu/files.ts';
-import { launchService } from '../process/spawn.ts';
+import { encodeMessage, poll } from '../control-socket.ts';
+import { readLogTail } from '../qemu/files.ts';
 import { findSwitchNics, flushTransmitQueue, usesMulticast } from '../qemu/network/private-network.ts';
-import { findScript, sendSignal, waitForProcessExit } from '../process/signals.ts';
+import { protocolNumber, serviceFlag, serviceSocket } from '../service/protocol.ts';
+import {
+  ensureService,
+  findProcesses,
+  formerSwitchFlag,
+  inspectService,
+  query,
+  type ServiceHost,
+  stopServiceIfUnused,
+  terminate,
+} from '../service/supervisor.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
-import {
-  controlFlag,
-  controlSocket,
-  type Message,
-  parseMessage,
-  type PortConfig,
-  protocolNumber,
-  usesGateway,
-} from './protocol.ts';
+import { type PortConfig, type SwitchState, usesGateway } from './protocol.ts';
 import { readRefusalLog } from './refusal-log.ts';
 import {
   findUplinks,
@@ -56,15 +54,11 @@ import {
 
 const replyTimeoutMs = 3_000;
 const linkTimeoutMs = 1_000;
-const exitTimeoutMs = 5_000;
 
-export interface SwitchHost {
-  readonly processes: Processes;
+export interface SwitchHost extends ServiceHost {
   readonly hostNetwork: HostNetwork;
   /** The lab's runtime directory. */
   readonly directory: string;
-  /** The path of the switch's bundle. */
-  readonly script: string;
 }
 
 interface ConnectRequest extends SwitchConfig {
@@ -86,12 +80,18 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
     connect: (lock, config, purpose) =>
       serialize(() => runIfLockHeld(lock, () => connectLinks({ ...config, purpose }, lock, host))),
     stopIfUnused: (lock, config) =>
-      serialize(() =>
-        findLinks(config, host).length > 0 ? ok(undefined) : stopSwitches([host.directory], lock, host),
-      ),
+      serialize(async () => {
+        if (findLinks(config, host).length > 0) return ok(undefined);
+        const stopped = await stopUplinks(host.directory, lock, host);
+        return stopped.ok ? stopServiceIfUnused(host.directory, lock, host) : stopped;
+      }),
+    async probe({ vm, ...connections }) {
+      const nic = findSwitchNics(vm, host.processes).find(({ network }) => network === inventoryNetwork);
+      if (nic !== undefined) await query(host.directory, 'probe', { ...connections, nic: nic.socket });
+    },
     capture: (filter, signal, onBatch) => capture({ filter, signal, onBatch }, host),
     async readRefusals(logs) {
-      await request(host.directory, {});
+      await query(host.directory, 'inspect', {});
       return logs.map(readRefusalLog);
     },
   };
@@ -117,7 +117,10 @@ function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readon
 async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<SwitchObservation | null> {
   const links = findLinks(config, host);
   if (links.length === 0) return null;
-  const linksIn = async (reply: Message | null, directory: string): Promise<Omit<SwitchStatus, 'state' | 'pid'>> => ({
+  const linksIn = async (
+    reply: SwitchState | null,
+    directory: string,
+  ): Promise<Omit<SwitchStatus, 'state' | 'pid'>> => ({
     pending: pendingNodes(links, reply),
     ...(config.hostSubnet !== null && {
       hostConnected:
@@ -126,12 +129,13 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
     ...(await inspectGateway(links, { reply, directory }, host)),
   });
   for (const directory of runtimeDirectories(links, host)) {
-    const [identity] = findSwitches(directory, host);
-    if (identity === undefined) continue;
-    const reply = await request(directory, {});
+    const { state, pid, network: reply = null } = await inspectService(directory, host);
+    if (state === 'not_running') continue;
+    // It describes its ports differently, and is assumed to work.
+    if (state === 'outdated') return { state: 'running', pid, pending: [], isStale: true };
     return {
-      state: reply === null ? 'unresponsive' : 'running',
-      pid: identity.pid,
+      state,
+      pid,
       ...(reply !== null && isStale(reply, config) && { isStale: true }),
       ...(await linksIn(reply, directory)),
     };
@@ -139,10 +143,9 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
   return { state: 'not_running', pid: null, ...(await linksIn(null, host.directory)) };
 }
 
-function isStale({ level, hosts, ports }: Message, config: SwitchConfig): boolean {
-  if (level !== protocolNumber) return true;
-  if (hosts && config.hosts && !isDeepStrictEqual(hosts, config.hosts)) return true;
-  const gateway = ports?.find((port) => port.gateway === 'self');
+function isStale({ hosts, ports }: SwitchState, config: SwitchConfig): boolean {
+  if (config.hosts && !isDeepStrictEqual(hosts, config.hosts)) return true;
+  const gateway = ports.find((port) => port.gateway === 'self');
   if (gateway === undefined || config.serverAddresses === undefined) return false;
   return !isDeepStrictEqual(gateway.blocked ?? [], blockedAddresses(config));
 }
@@ -152,28 +155,21 @@ function blockedAddresses({ serverAddresses = [] }: SwitchConfig): readonly stri
   return serverAddresses.filter((address) => !isIpv6(address));
 }
 
-function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
-  const connected = new Map(reply?.ports?.map(({ node: _, ...port }) => [port.socket, port]));
-  // A switch of another protocol describes its ports differently, and counts as stale.
-  const pending = links.filter(({ port }) =>
-    reply?.level === protocolNumber
-      ? !isDeepStrictEqual(connected.get(port.socket), port)
-      : !connected.has(port.socket),
-  );
+function pendingNodes(links: readonly Link[], reply: SwitchState | null): readonly string[] {
+  const connected = new Map(reply?.ports.map(({ node: _, ...port }) => [port.socket, port]));
+  const pending = links.filter(({ port }) => !isDeepStrictEqual(connected.get(port.socket), port));
   return [...new Set(pending.map(({ vm }) => vm.name))];
 }
 
 async function inspectGateway(
   links: readonly Link[],
-  { reply, directory }: { readonly reply: Message | null; readonly directory: string },
+  { reply, directory }: { readonly reply: SwitchState | null; readonly directory: string },
   { processes }: SwitchHost,
 ): Promise<Pick<SwitchStatus, 'gateway' | 'gatewayAdvice'>> {
   const nodes = gatewayClients(links);
   if (nodes.length === 0) return {};
   const uplink = { kind: 'gateway', directory } as const;
-  // The uplink of another protocol may not understand the check, and is replaced with its switch.
-  const connected =
-    hasUplink(reply, uplink) && (reply?.level !== protocolNumber || (await isUplinkComplete(uplink, processes)));
+  const connected = hasUplink(reply, uplink) && (await isUplinkComplete(uplink, processes));
   const pid = findUplinks(uplink, processes)[0]?.pid ?? null;
   const gatewayAdvice = pid === null ? adviseOnCrash(readLogTail(uplinkFiles(uplink).log) ?? '') : '';
   return { gateway: { connected, pid, nodes }, ...(gatewayAdvice !== '' && { gatewayAdvice }) };
@@ -183,8 +179,8 @@ function gatewayClients(links: readonly Link[]): readonly string[] {
   return [...new Set(links.filter(({ port }) => usesGateway(port)).map(({ vm }) => vm.name))];
 }
 
-function hasUplink(reply: Message | null, uplink: Uplink): boolean {
-  return reply?.ports?.some(({ socket }) => socket === uplinkFiles(uplink).socket) === true;
+function hasUplink(reply: SwitchState | null, uplink: Uplink): boolean {
+  return reply?.ports.some(({ socket }) => socket === uplinkFiles(uplink).socket) === true;
 }
 
 async function tapState(subnet: string, { hostNetwork }: SwitchHost): Promise<TapState> {
@@ -202,26 +198,21 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   const [first] = wanted;
   if (first === undefined) return ok(undefined);
   const { directory } = host;
-  const created = ensureSocketDirectory(controlSocket(directory));
-  if (!created.ok) return created;
+  const started = await ensureService(directory, lock, host);
+  if (!started.ok) return started;
   const { purpose } = config;
   const uplinks = await wantedUplinks(config, wanted, host);
-  const current = await querySwitch(host);
+  const current = (await query(directory, 'inspect', {}))?.network ?? null;
   let links = planCarriers(wanted, current, purpose);
   const ports = (): readonly PortConfig[] => [
     ...links.map(({ port, vm }) => ({ ...port, node: vm.name })),
     ...uplinks.map((uplink) => uplinkPort(uplink, blockedAddresses(config))),
   ];
-  const configure = (): Promise<Message | null> =>
-    request(directory, { ports: ports(), ...(config.hosts && { hosts: config.hosts }) });
-  if (current?.level !== protocolNumber || (await configure()) === null) {
-    const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
-    if (!stopped.ok) return stopped;
-    const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
-    await Promise.all(Array.from(orphaned, flushTransmitQueue));
-    const launched = await runIfLockHeld(lock, () => launchSwitch(configure, host));
-    if (!launched.ok) return launched;
-  }
+  const configure = (): Promise<SwitchState | null> =>
+    query(directory, 'configureSwitch', { ports: ports(), hosts: config.hosts ?? {} });
+  const taken = current === null ? await takeOver(links, lock, host) : ok(undefined);
+  if (!taken.ok) return taken;
+  await configure();
   const carriers = await changeCarriers(links, purpose);
   ({ links } = carriers);
   const apply = (kind: Uplink['kind']): Promise<Result<void>> => {
@@ -230,13 +221,29 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
     return ensureUplink({ ...uplink, emulator: first.emulator, reconnect: configure }, lock, host);
   };
   const linked = { gateway: await apply('gateway'), host: await apply('host') };
-  const isComplete = (reply: Message | null): boolean =>
+  const isComplete = (reply: SwitchState | null): boolean =>
     pendingNodes(links, reply).length === 0 && uplinks.every((each) => !linked[each.kind].ok || hasUplink(reply, each));
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
   await poll(async () => isComplete(await configure()), linkTimeoutMs);
   if (purpose === 'carrier') return carriers.result;
   if (purpose === 'gateway') return linked.gateway;
   return purpose === 'host link' ? linked.host : ok(undefined);
+}
+
+/** Frees the VMs from an earlier switch. Its uplinks end with it, so that the new switch finds them without waiting frames. */
+async function takeOver(links: readonly Link[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  for (const directory of runtimeDirectories(links, host)) {
+    // The service of a lab that was moved keeps its relays, because no other can reach the monitors of those VMs.
+    const isFree =
+      directory === host.directory || (await query(directory, 'configureSwitch', { ports: [], hosts: {} })) !== null;
+    const found = isFree ? [] : findProcesses(directory, [serviceFlag, formerSwitchFlag], host.processes);
+    const ended = await terminate({ found, files: [] }, lock, host.processes);
+    const stopped = ended.ok ? await stopUplinks(directory, lock, host) : ended;
+    if (!stopped.ok) return stopped;
+  }
+  const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
+  await Promise.all(Array.from(orphaned, flushTransmitQueue));
+  return lock.stillOwned();
 }
 
 interface WantedUplink extends Uplink {
@@ -281,15 +288,22 @@ async function stopUnusedUplink(uplink: Uplink, lock: LockCheck, host: SwitchHos
 
 function stopUplink(uplink: Uplink, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
   const files = Object.values(uplinkFiles(uplink));
-  return terminate({ processes: findUplinks(uplink, host.processes), files }, lock, host);
+  return terminate({ found: findUplinks(uplink, host.processes), files }, lock, host.processes);
+}
+
+async function stopUplinks(directory: string, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  for (const kind of uplinkKinds) {
+    const stopped = await stopUnusedUplink({ kind, directory }, lock, host);
+    if (!stopped.ok) return stopped;
+  }
+  return ok(undefined);
 }
 
 async function capture({ filter, signal, onBatch }: CaptureRequest, { directory }: SwitchHost): Promise<boolean> {
-  if ((await request(directory, {}))?.level !== protocolNumber) return false;
-  const socket = connect({ path: controlSocket(directory) }).on('error', () => undefined);
-  socket.write(
-    encodeMessage({ capture: { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network } }),
-  );
+  if (!(await query(directory, 'inspect', {}))?.network) return false;
+  const socket = connect({ path: serviceSocket(directory) }).on('error', () => undefined);
+  const value = { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network };
+  socket.write(encodeMessage({ protocol: protocolNumber, name: 'capture', value }));
   readBatches(socket, onBatch);
   // The switch answers with the rest of its backlog and the last count of dropped frames.
   const stop = (): void => {
@@ -300,66 +314,4 @@ async function capture({ filter, signal, onBatch }: CaptureRequest, { directory 
   await new Promise((resolve) => socket.on('close', resolve));
   signal.removeEventListener('abort', stop);
   return true;
-}
-
-/** Only asks, because a switch of another protocol must never receive the configuration. */
-async function querySwitch(host: SwitchHost): Promise<Message | null> {
-  let reply: Message | null = null;
-  const ask = async (): Promise<boolean> => {
-    reply = await request(host.directory, {});
-    return reply !== null;
-  };
-  await poll(ask, replyTimeoutMs, () => findSwitches(host.directory, host).length > 0);
-  return reply;
-}
-
-function launchSwitch(configure: () => Promise<Message | null>, host: SwitchHost): Promise<Result<void>> {
-  const argv = [host.script, controlFlag, controlSocket(host.directory)];
-  const program = { executable: process.execPath, argv, logFile: logFile(host.directory) };
-  return launchService('network switch', program, configure);
-}
-
-/** An uplink ends with its switch, so that the next switch finds it without waiting frames. */
-function stopSwitches(directories: readonly string[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
-  const processes = directories.flatMap((each) => [
-    ...findSwitches(each, host),
-    ...uplinkKinds.flatMap((kind) => findUplinks({ kind, directory: each }, host.processes)),
-  ]);
-  const files = directories.flatMap((each) => [
-    controlSocket(each),
-    logFile(each),
-    ...uplinkKinds.flatMap((kind) => Object.values(uplinkFiles({ kind, directory: each }))),
-  ]);
-  return terminate({ processes, files }, lock, host);
-}
-
-async function terminate(
-  { processes, files }: { readonly processes: readonly ProcessIdentity[]; readonly files: readonly string[] },
-  lock: LockCheck,
-  host: SwitchHost,
-): Promise<Result<void>> {
-  // Holding the lock after the search proves that a later lock owner did not start these processes.
-  const owned = await lock.stillOwned();
-  if (!owned.ok) return owned;
-  for (const identity of processes) {
-    // They have nothing to save, and a suspended process would not act on SIGTERM.
-    if (host.processes.checkLiveness(identity) === 'alive') sendSignal(identity.pid, 'SIGKILL');
-    if (!(await waitForProcessExit(identity, host.processes, exitTimeoutMs)))
-      return fail(failure('switch_left', { pid: identity.pid }));
-  }
-  // A file that cannot be deleted matters only to the next launch, which reports it.
-  await Promise.allSettled(files.map((file) => rm(file)));
-  return ok(undefined);
-}
-
-function findSwitches(directory: string, { processes, script }: SwitchHost): readonly ProcessIdentity[] {
-  return findScript(script, [controlFlag, controlSocket(directory)], processes);
-}
-
-async function request(directory: string, message: Message): Promise<Message | null> {
-  return parseMessage(await sendRequest(controlSocket(directory), message, replyTimeoutMs));
-}
-
-function logFile(directory: string): string {
-  return join(directory, 'switch.log');
 }

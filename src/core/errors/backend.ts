@@ -158,8 +158,9 @@ export const qemuTexts = {
   switch_left: defineError<{ pid: number }>({
     class: 'runtime',
     left: 'known',
-    message: (f) => `the network switch (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
-    explanation: "The lab's network switch did not exit. The error names its process.",
+    message: (f) => `the lab's service (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
+    explanation:
+      "The lab's service, or its link to the gateway or the host, did not exit. The error names the process.",
   }),
   /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
   name_server_unusable: defineError<{ server: string | null; working: string }>({
@@ -188,8 +189,8 @@ export const qemuTexts = {
     class: 'runtime',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: the port relay (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
-    explanation: "The process that serves a node's port forwards did not exit. The error names it.",
+      `node ${f.node}: the lab's service (pid ${f.pid}) did not free the node's ports. Terminate it, then run the same command again`,
+    explanation: "The process that serves a node's port forwards did not free them. The error names it.",
   }),
   network_outdated: defineError<{ nodes: readonly string[] }>({
     class: 'conflict',

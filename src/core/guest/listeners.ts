@@ -1,9 +1,12 @@
-// Reads the TCP listeners of a guest, and decides which of them a forward reaches.
+// Reads the TCP sockets of a guest, and decides which listeners a forward reaches.
 import { guestLocalhost, managementAddress, type PortForward } from '../spec/spec.ts';
 import { formatForward } from '../state/queries.ts';
 
 /** State 0A is LISTEN. */
 export const listListenersCommand = ['grep', '-hs', ' 0A ', '/proc/net/tcp', '/proc/net/tcp6'] as const;
+
+/** State 01 is ESTABLISHED. */
+export const listConnectionsCommand = ['grep', '-hs', ' 01 ', '/proc/net/tcp', '/proc/net/tcp6'] as const;
 
 const [anyIpv4, anyIpv6, ipv6Localhost] = ['0.0.0.0', '0:0:0:0:0:0:0:0', '0:0:0:0:0:0:0:1'];
 const localhost = [guestLocalhost, ipv6Localhost];
@@ -14,12 +17,25 @@ export interface Listener {
   readonly port: number;
 }
 
-/** Takes the local addresses from lines of /proc/net/tcp, or from a report of session-ports.sh. */
+/** Takes the local addresses from lines of /proc/net/tcp, or from a report of report-changes.sh. */
 export function parseListeners(text: string): readonly Listener[] {
   return [...text.matchAll(/ ([\dA-F]{8}|[\dA-F]{32}):(?!0000)([\dA-F]{4})\b/gu)].map(([, hex = '', port = '']) => ({
     address: parseAddress(hex),
     port: Number.parseInt(port, 16),
   }));
+}
+
+export interface TcpConnection {
+  readonly local: Listener;
+  readonly remote: Listener;
+}
+
+/** The IPv4 connections with other hosts among lines of /proc/net/tcp. */
+export function parseConnections(text: string): readonly TcpConnection[] {
+  return text.split('\n').flatMap((line) => {
+    const [local, remote] = parseListeners(line);
+    return local && remote && /^(?!127\.)\d+\./u.test(remote.address) ? [{ local, remote }] : [];
+  });
 }
 
 /** The kernel prints each 32-bit word in little-endian order. An IPv4 address that is mapped to IPv6 counts as IPv4. */

@@ -23,8 +23,6 @@ export interface SshConnection {
   readonly agent?: SshAgent | undefined;
   /** Shell text that changes to the directory of a user's command or shell. */
   readonly enterDirectory?: string | undefined;
-  /** Letters and digits. A user's command or shell gets it as `PADDOCK_SESSION`, which identifies its processes. */
-  readonly sessionId?: string | undefined;
   /** Shell text before and after `enterDirectory`. It replaces the command or shell. */
   readonly launch?: { readonly prelude: string; readonly launcher: string } | undefined;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
@@ -106,21 +104,18 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
 }
 
 function commandArgs(connection: SshConnection, { command, isInternal, prelude = '' }: SshSession): readonly string[] {
-  const { launch } = connection;
+  const { launch, enterDirectory = '' } = connection;
   if (command !== null && isInternal === true) return [`${endStartup}; exec ${remoteCommand(command)}`];
   if (command !== null) return [prelude + userCommand(connection, command)];
-  const entry = enterSession(connection);
-  return entry === '' && launch === undefined ? [] : [entry + (launch?.launcher ?? 'exec "$SHELL" -l')];
+  return enterDirectory === '' && launch === undefined
+    ? []
+    : [enterDirectory + (launch?.launcher ?? 'exec "$SHELL" -l')];
 }
 
 /** The text that runs a user's command. */
 export function userCommand(connection: SshConnection, command: readonly string[]): string {
   const { prelude = '', launcher = remoteCommand(command) } = connection.launch ?? {};
-  return prelude + enterSession(connection) + launcher;
-}
-
-function enterSession({ enterDirectory = '', sessionId }: SshConnection): string {
-  return enterDirectory + (sessionId === undefined ? '' : `export PADDOCK_SESSION=${sessionId}; `);
+  return prelude + (connection.enterDirectory ?? '') + launcher;
 }
 
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {

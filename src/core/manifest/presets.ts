@@ -63,7 +63,7 @@ export function projectManifest(settings: ProjectSettings): string {
     ...sizeVars(settings),
     ...(sharedDirectory === null ? [] : devShareVars(sharedDirectory, settings)),
     commented('vm_login_shell: true', 'exec finds the same tools as a shell in the node'),
-    commented('vm_auto_ports: true', 'a server that you start with exec or ssh answers on localhost'),
+    commented('vm_auto_ports: true', 'a server that you start in the node answers on localhost'),
     commented('# vm_host_ports: [5432]', 'the node reaches these ports of your computer at host.paddock.internal'),
     '# vm_forward_agent: true',
   ];

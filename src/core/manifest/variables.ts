@@ -305,10 +305,8 @@ export const variables = {
     change: 'record',
   }),
   vm_auto_ports: variable(boolean, {
-    help: "Forward the TCP ports that a command of exec or ssh listens on to the host's loopback interface.",
-    details: [
-      'A forward lasts while the command listens and its session is open. Services and containers need vm_ports.',
-    ],
+    help: "Forward the TCP ports that your programs and containers listen on to the host's loopback interface.",
+    details: ['A forward lasts while the program listens, with or without a session. System services need vm_ports.'],
     example: 'true',
     default: false,
     change: 'record',

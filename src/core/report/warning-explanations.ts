@@ -98,7 +98,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   forward_full:
     'A forward to localhost serves 300 connections per guest port at a time, and further clients wait. The server may be stuck or paused in a debugger, which does not affect other ports.',
   relay_replaced:
-    'Paddock replaced the process that serves the TCP forwards of the node, because it did not respond, or because it lacked a feature that the manifest now uses. The node kept running, but clients must connect again.',
+    "Paddock started the process that serves the lab's networks, forwards and file events again. The nodes kept running, but clients must connect again.",
   server_on_loopback:
     'A forward leads to a port on which the guest listens only on 127.0.0.1 or ::1. Name localhost in the entry of vm_ports, as in "3000:localhost:3000".',
   no_memory_headroom:
@@ -192,9 +192,9 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_directory_unwatched:
     'No safe file event announces a directory that the host has created, so some programs miss the edits in it. Restart the named program.',
   share_watcher_stopped:
-    'The process that raises file events, refreshes cached shares and restores the mounts of guest_dirs is not running. Run paddock up NODE.',
+    'The watcher, which raises file events, refreshes cached shares, restores the mounts of guest_dirs and serves vm_auto_ports, is not running. Run paddock up NODE.',
   share_watcher_disconnected:
-    'The watcher of shares cannot log in to the guest or use sudo there, and keeps trying. Repair the login, or run paddock restart NODE.',
+    'The watcher of shares and ports cannot log in to the guest or use sudo there, and keeps trying. Repair the login, or run paddock restart NODE.',
   share_watch_limit:
     'The host or the guest has reached an inotify limit, so file events are late or missing. Raise the named setting with sysctl, and for the host then run paddock up NODE.',
   share_events_lost:

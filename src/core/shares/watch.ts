@@ -1,37 +1,35 @@
 // Decides which nodes have a watcher and what it knows about their shares, and how programs poll a share that cannot raise events.
-import * as z from 'zod';
 import { isBelow } from '../base/paths.ts';
-import type { Infer } from '../base/schema.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { ShareTransport } from '../spec/devices.ts';
+import { hasAutoPorts } from '../spec/sessions.ts';
 import type { NodeSpec, ShareSpec } from '../spec/spec.ts';
-import type { NodeRecord } from '../state/model.ts';
+import type { LabState, NodeRecord } from '../state/model.ts';
 import { recordedShareTransport, requestedShareTransport } from './model.ts';
 import type { SharingNode } from './semantics.ts';
 
 /** A share of a running VM, as the upkeep and the watcher need it. */
-export type KeptShare = Infer<typeof keptShareSchema>;
-export const keptShareSchema = z.object({
-  host: z.string(),
-  guest: z.string(),
-  samePath: z.string().exactOptional(),
-  readonly: z.boolean(),
-  guestDirs: z.array(z.string()),
+export interface KeptShare {
+  readonly host: string;
+  readonly guest: string;
+  readonly samePath?: string;
+  readonly readonly: boolean;
+  readonly guestDirs: readonly string[];
   /** The directories on which the guest mounts another share or a disk, relative to the share. */
-  covered: z.array(z.string()),
-  tag: z.string(),
+  readonly covered: readonly string[];
+  readonly tag: string;
   /** The device and inode of the directory that the guest has, if they were recorded. */
-  identity: z.string().nullable(),
+  readonly identity: string | null;
   /** False if the share is not mounted, or if any use would hang because its server has exited. */
-  isUsable: z.boolean(),
-  raisesEvents: z.boolean(),
+  readonly isUsable: boolean;
+  readonly raisesEvents: boolean;
   /** The share has `watch`, but cannot raise events. */
-  isPolled: z.boolean(),
+  readonly isPolled: boolean;
   /** The guest trusts names and sizes for `cacheLifetimeMs`. */
-  isCached: z.boolean(),
+  readonly isCached: boolean;
   /** The tag of a cached share's second server, which has no cache. */
-  gitTag: z.string().nullable(),
-});
+  readonly gitTag: string | null;
+}
 
 /** A second, and a margin for a reply that is on its way. */
 export const cacheLifetimeMs = 1_100;
@@ -61,8 +59,12 @@ export function polledShares(record: Pick<NodeRecord, 'spec' | 'shareServers'>, 
 }
 
 /** These fields need work in the guest while no command runs. */
-export function hasWatcher({ shares }: Pick<NodeSpec, 'shares'>): boolean {
+export function hasWatchedShares({ shares }: Pick<NodeSpec, 'shares'>): boolean {
   return shares.some(({ watch, cache, guestDirs = [] }) => watch === true || cache === true || guestDirs.length > 0);
+}
+
+export function hasWatcher({ lab }: Pick<LabState, 'lab'>, { name, spec }: NodeRecord): boolean {
+  return hasWatchedShares(spec) || hasAutoPorts(lab?.applied[name]);
 }
 
 /** The part of a kept share that follows from the spec. */

@@ -12,22 +12,17 @@ export interface VmSockets {
   readonly lock: string;
 }
 
-/** The sockets of a VM's port relay. They are no longer than its other socket paths, which preflight has checked. */
+/** The sockets with which the lab's service serves a VM. They are no longer than its other socket paths, which preflight has checked. */
 export function relaySockets({
   monitor,
-}: VmSockets): Readonly<Record<'control' | 'monitor' | 'login' | 'datagrams' | 'tunnel', string>> {
+}: VmSockets): Readonly<Record<'monitor' | 'login' | 'datagrams' | 'tunnel' | 'watcher', string>> {
   return {
-    control: `${monitor}.c`,
     monitor: `${monitor}.r`,
     login: `${monitor}.l`,
     datagrams: `${monitor}.u`,
     tunnel: `${monitor}.t`,
+    watcher: `${monitor}.w`,
   };
-}
-
-/** The control socket of the watcher of a VM's shares. It is no longer than the VM's other socket paths. */
-export function watcherSocket({ monitor }: VmSockets): string {
-  return `${monitor}.w`;
 }
 
 /** The socket on which an added NIC listens for the switch. It is no longer than the VM's other socket paths. */

@@ -19,7 +19,7 @@ export const labDirectories = {
   rehearsal: 'paddock-rehearsal',
   /** The records of `paddock changes`. A purge deletes all of it too. */
   guestRecords: 'paddock-changes',
-  /** The records of `vm_auto_ports`. A purge deletes all of it too. */
+  /** Only 0.10 and 0.11 wrote it, for `vm_auto_ports`. A purge deletes all of it too. */
   sessionPorts: 'paddock-ports',
   /** The access to the host that the user has accepted. A purge deletes all of it too. */
   access: 'paddock-access',

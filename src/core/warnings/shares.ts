@@ -72,9 +72,9 @@ export const shareWarningTexts = {
     `shares: ${f.program} (pid ${f.pid}) does not watch the new directory ${JSON.stringify(f.path)}. To reload on edits there, restart it`,
   /** `causes` is empty unless the watcher has just failed to start. */
   share_watcher_stopped: (f: OnNode & Caused, run: CommandFormatter) =>
-    `shares: the watcher is not running${f.causes.length === 0 ? '' : ` (${describeCauses(f, run)})`}, so host edits raise no file events, and lost mounts return only before a command. To start it, run ${run(['up', f.node])}`,
+    `the watcher is not running${f.causes.length === 0 ? '' : ` (${describeCauses(f, run)})`}, so host edits raise no file events, vm_auto_ports opens no port, and lost mounts return only before a command. To start it, run ${run(['up', f.node])}`,
   share_watcher_disconnected: (f: OnNode & { problem: string }, run: CommandFormatter) =>
-    `shares: the watcher cannot work in the guest (${f.problem}), so host edits raise no file events. It keeps trying, and needs sudo without a password. If that works, run ${run(['restart', f.node])}`,
+    `the watcher cannot work in the guest (${f.problem}), so host edits raise no file events, and vm_auto_ports opens no port. It keeps trying, and needs sudo without a password. If that works, run ${run(['restart', f.node])}`,
   share_watch_limit: (f: OnNode & { side: 'host' | 'guest'; setting: string }, run: CommandFormatter) =>
     f.side === 'host'
       ? `shares: the host has reached its limit fs.inotify.${f.setting}, so file events can be seconds late. Raise it with sysctl, or add large directories to .gitignore. Then run ${run(['up', f.node])}`

@@ -51,13 +51,19 @@ async function forwardRequests(
   { state, plan, needs, isAllOrNothing = false }: HostRequest,
 ): Promise<readonly ForwardRequest[]> {
   const heldInPlan = new Set(plan === null ? [] : needs.flatMap((node) => transferablePorts(state, node)));
+  const service = needs.some((node) => node.forwards.length > 0 && opensPorts(node))
+    ? await ports.labService.inspect()
+    : null;
+  const yielding = service?.state === 'running' ? service.autoHostPorts : [];
   const requests: ForwardRequest[] = [];
   for (const node of needs) {
     const { name, need, launched } = node;
     if (need === 'nothing') continue;
     const held = new Set([...heldPorts(node), ...heldInPlan]);
     const wanted = opensPorts(node) ? await forwardsToCheck(ports, state, node) : [];
-    const forwards = wanted.filter((each) => !held.has(portKey(each)));
+    const forwards = wanted.filter(
+      (each) => !held.has(portKey(each)) && (each.protocol === 'udp' || !yielding.includes(each.hostPort)),
+    );
     const isDisruptive = need === 'replace' || need === 'resize' || (need === 'restart' && launched === 'own');
     requests.push({ node: name, forwards, isDisruptive: isDisruptive || isAllOrNothing });
   }

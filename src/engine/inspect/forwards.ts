@@ -1,5 +1,4 @@
 // A read-only check that the recorded port forwards of a running VM still work. The process that serves them can die.
-import type { NodeName } from '../../core/base/primitives.ts';
 import { listListenersCommand, loopbackEntry, loopbackOnlyPorts } from '../../core/guest/listeners.ts';
 import { withoutComment } from '../../core/guest/ssh.ts';
 import { inheritedKeys } from '../../core/guest/wake.ts';
@@ -7,12 +6,13 @@ import { isIpv6, serverAddressesOf } from '../../core/spec/addresses.ts';
 import { isFiltered } from '../../core/spec/nics.ts';
 import { hasAutoPorts } from '../../core/spec/sessions.ts';
 import { leadsToLoopback, type NodeSpec, type PortForward } from '../../core/spec/spec.ts';
+import { relaySockets } from '../../core/spec/vm.ts';
 import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import { activeForwards, formatForwards, parseForward } from '../../core/state/queries.ts';
 import { guestSshPorts, standardSshPort } from '../../core/state/ssh-ports.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import type { ForwardLogin, SshRoute } from '../../ports/backend.ts';
+import type { ForwardLogin, SshRoute, WantedForwards } from '../../ports/backend.ts';
 import { guestTarget, type NodeContext, sshEndpoint, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { askGuest } from './ask-guest.ts';
@@ -50,12 +50,33 @@ export async function forwardCondition(ports: ForwardPorts, record: NodeRecord):
 }
 
 /** Undefined unless a forward leads to the guest's loopback interface. */
-export function forwardLogin({ ports, forwards }: NodeContext, record: NodeRecord): ForwardLogin | undefined {
+export function forwardLogin(
+  { ports, forwards }: { readonly ports: Pick<EnginePorts, 'layout'> } & Pick<NodeContext, 'forwards'>,
+  record: NodeRecord,
+): ForwardLogin | undefined {
+  return forwards.some(leadsToLoopback) ? serviceLogin(ports, record, 'tunnel') : undefined;
+}
+
+/** Undefined if the node has no SSH port. */
+export function serviceLogin(
+  { layout }: Pick<EnginePorts, 'layout'>,
+  record: NodeRecord,
+  use: 'tunnel' | 'watcher',
+): ForwardLogin | undefined {
   const target = sshEndpoint(record);
-  if (!target.ok || !forwards.some(leadsToLoopback)) return undefined;
+  if (!target.ok) return undefined;
   const { uuid, user, port, inheritedKey } = target.value;
-  const keysDirectory = ports.layout.absolute(labDirectories.keys);
-  return { uuid, user, port, keysDirectory, ...(inheritedKey !== undefined && { inheritedKey }) };
+  const keysDirectory = layout.absolute(labDirectories.keys);
+  const socket = relaySockets(layout.sockets(uuid))[use];
+  return { uuid, user, port, keysDirectory, socket, ...(inheritedKey !== undefined && { inheritedKey }) };
+}
+
+/** The forwards that the state records for a running VM. Null if it has no SSH port. */
+export function recordedForwards(ports: ForwardPorts, { lab }: LabState, record: NodeRecord): WantedForwards | null {
+  const forwards = activeForwards(record).map(parseForward);
+  const sshRoute = sshRouteOf(record, [lab?.applied[record.name]?.spec ?? record.spec]);
+  const login = forwardLogin({ ports, forwards }, record);
+  return record.sshPort === null ? null : { sshPort: record.sshPort, sshRoute, login, ports: forwards };
 }
 
 /** Warns about the ordinary forwards whose server listens only on the guest's loopback interface. */
@@ -118,11 +139,16 @@ export async function lacksSshRoute(
   return lacksAddress === true || served.guestPorts.join() !== wanted.guestPorts.join();
 }
 
-/** The forwards of `vm_auto_ports` that are open now. */
-export async function sessionForwards(
-  { guest }: Pick<EnginePorts, 'guest'>,
+/** The forwards of `vm_auto_ports` that are open now. Of a guest port's forwards, that with the same number comes first. */
+export async function autoForwards(
+  { labService }: Pick<EnginePorts, 'labService'>,
   lab: LabRecord | null | undefined,
-  node: NodeName,
+  { name, uuid }: NodeRecord,
 ): Promise<readonly PortForward[]> {
-  return hasAutoPorts(lab?.applied[node]) ? guest.listSessionForwards(node) : [];
+  const list = hasAutoPorts(lab?.applied[name]) ? await labService.listAutoPorts(uuid) : null;
+  const isMoved = ({ hostPort, guestPort }: PortForward): number => Number(hostPort !== guestPort);
+  return (list?.ports ?? [])
+    .filter(({ isDeclared }) => isDeclared !== true)
+    .map(({ openedAtMs: _, ...forward }) => forward)
+    .sort((a, b) => a.guestPort - b.guestPort || isMoved(a) - isMoved(b));
 }

@@ -20,7 +20,8 @@ import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
 import { updateGateway, warnAboutBypass } from './server-addresses.ts';
-import { holdWatchers, startWatchers } from '../shares/watchers.ts';
+import { restoreService } from './service-repair.ts';
+import { holdWatchers, startWatchers, stopUnusedWatchers } from '../shares/watchers.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -83,6 +84,8 @@ export async function executeOperation(
     command: header.command,
     nodes: header.scope,
   });
+  // A failure must not keep a node from being stopped. The step that needs the service reports it.
+  await restoreService(ports, session, before);
   await updateGateway(ports, session, before);
   if (savedManifest !== null) {
     const saved = await ports.store.saveManifest(operation, { manifestText: savedManifest, owner: session.token });
@@ -100,8 +103,9 @@ export async function executeOperation(
     parallel: (phase) => parallel ?? defaultParallel(ports.resources.cpus(), { isEmulated, boots: bootsGuests(phase) }),
     signal,
   });
-  await startWatchers(ports, session.state);
   plan.onEnd?.(runs);
+  const after = plan.onClose?.(session.state, runs) ?? session.state;
+  await Promise.all([startWatchers(ports, after, session), stopUnusedWatchers(ports, before, after)]);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   if (header.command !== 'purge') warnAboutLostSnapshots(ports, before, session.state);
   warnAboutBypass(ports, before, session.state);

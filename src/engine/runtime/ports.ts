@@ -13,7 +13,7 @@ import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { RootConsole } from '../../ports/root-shell.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
-import type { HostNetwork, HostRouting, LabSwitch } from '../../ports/network.ts';
+import type { HostNetwork, HostRouting, LabService, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
 import type { StepHost } from '../../ports/provision.ts';
@@ -37,6 +37,7 @@ export interface EnginePorts {
   readonly frozen: FrozenFiles;
   readonly otherLabs: OtherLabs;
   readonly hypervisor: Hypervisor;
+  readonly labService: LabService;
   readonly labSwitch: LabSwitch;
   readonly shareServers: ShareServers;
   readonly shareWatchers: ShareWatchers;

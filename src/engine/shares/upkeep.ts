@@ -3,7 +3,7 @@ import { failure } from '../../core/errors/result.ts';
 import { compactScript } from '../../core/guest/scripts.ts';
 import { shareTag, sourceOutput } from '../../core/shares/model.ts';
 import type { Unprotected, UpkeepProblem } from '../../core/shares/upkeep.ts';
-import { cacheLifetimeMs, declaredShare, guestPaths, hasWatcher, polledShares } from '../../core/shares/watch.ts';
+import { cacheLifetimeMs, declaredShare, guestPaths, hasWatchedShares, polledShares } from '../../core/shares/watch.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { UpkeepConfig } from '../../ports/shares.ts';
@@ -32,7 +32,7 @@ export async function prepareShares(
     ({ host, isUsable, isCached, gitTag }) =>
       isUsable && (!isCached || (gitTag !== null && !ports.resources.isOnWindowsDrive(host))),
   );
-  const asksWatcher = occasion === 'command' && hasWatcher(record.spec) && canWatch;
+  const asksWatcher = occasion === 'command' && hasWatchedShares(record.spec) && canWatch;
   const timer = setTimeout(() => {
     ports.events.emit({ kind: 'note', text: `${node}: waiting for the guest to set up its shares` });
   }, slowAfterMs).unref();

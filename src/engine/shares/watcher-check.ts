@@ -1,5 +1,5 @@
 // The checks of `status --check` for a node with a watcher.
-import { hasWatcher } from '../../core/shares/watch.ts';
+import { hasWatchedShares, hasWatcher } from '../../core/shares/watch.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
@@ -15,7 +15,7 @@ export async function watcherWarnings(
   { state, signal }: { readonly state: LabState | null; readonly signal: AbortSignal },
 ): Promise<readonly Warning[]> {
   // An operation starts the watchers when it ends.
-  if (!hasWatcher(record.spec) || state?.operation?.status === 'open') return [];
+  if (state === null || !hasWatcher(state, record) || state.operation?.status === 'open') return [];
   const { name: node } = record;
   const report = await ports.shareWatchers.inspect(vmTarget(ports.layout, record));
   if (report === null) return [warning('share_watcher_stopped', { node, causes: [] })];
@@ -27,7 +27,7 @@ export async function watcherWarnings(
     warnings.push(warning('share_watch_limit', { node, side: 'host', setting: exhaustedLimit }));
   if (hasOverflowed) warnings.push(warning('share_events_lost', { node, refused: null }));
   if (refused !== null) warnings.push(warning('share_events_lost', { node, refused }));
-  for (const setting of await findGuestLimits(ports, record, signal))
+  for (const setting of hasWatchedShares(record.spec) ? await findGuestLimits(ports, record, signal) : [])
     warnings.push(warning('share_watch_limit', { node, side: 'guest', setting }));
   return warnings;
 }

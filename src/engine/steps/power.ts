@@ -38,7 +38,6 @@ import {
   awaitOtherNodes,
 } from '../runtime/context.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
-import { warning } from '../../core/warnings/catalog.ts';
 import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
@@ -360,15 +359,16 @@ function discardsAllData({ nodes, operation }: LabState, instance: NodeRecord): 
   return deletesNodes({ operation }) && !retainsDisk && leavesNoData(instance, { deletePersistent: true });
 }
 
-/** Ends the SSH connection, the watcher, the share servers and, after the last VM, the switch. The VM must be proven gone. */
+/** Ends the SSH connection, the relay, the watcher, the share servers and, after the last VM, the service. The VM must be proven gone. */
 export async function releaseHostResources(
   context: NodeContext,
   permit: Running<ActionOf<'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
 ): Promise<Result<void>> {
-  const { guest, labSwitch, layout, shareServers, shareWatchers } = context.ports;
+  const { guest, labService, labSwitch, layout, shareServers } = context.ports;
   const record = getNodeRecord(context);
   await guest.disconnect(permit.uuid);
-  if (record.spec.shares.length > 0) await shareWatchers.stop(vmTarget(layout, record));
+  const released = await labService.release(permit, vmTarget(layout, record));
+  if (!released.ok) return released;
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
   const serversStopped = await shareServers.stop(permit, shareSockets(layout, record));
   if (!serversStopped.ok) return serversStopped;
@@ -444,9 +444,6 @@ function wantedForwards(
     sshRoute: wantedSshRoute(context, record),
     login: forwardLogin(context, record),
     ports,
-    onConnectionsEnded: () => {
-      context.ports.events.emit({ kind: 'warning', node: context.name, warning: warning('relay_replaced', {}) });
-    },
   };
 }
 

@@ -23,11 +23,10 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, permit) => {
   const shares = shareSockets(layout, getNodeRecord(context));
   const vmSockets = layout.sockets(permit.uuid);
   const { monitor, probe, console, network, lock } = vmSockets;
-  const relay = relaySockets(vmSockets);
   // The node may have had more NICs before a reload.
   const nics = Array.from({ length: nicsLimit }, (_, index) => nicSocket(vmSockets, index));
   const shell = rootShellSocket(vmSockets);
-  const sockets = [monitor, probe, console, shell, network, ...Object.values(relay), ...shares, ...nics];
+  const sockets = [monitor, probe, console, shell, network, relaySockets(vmSockets).monitor, ...shares, ...nics];
   const removed = await nodeFiles.removeSockets(permit, { sockets, lock });
   return removed.ok ? done : removed;
 };

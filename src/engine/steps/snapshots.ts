@@ -53,7 +53,7 @@ const continueVm: Effect<'continue_vm'> = async (context, permit, recordUpdate) 
   const mounted = await remountShares(context, permit, recordUpdate);
   if (!mounted.ok) return mounted;
   // Each pause is within the tolerance of the clock, but their sum is not. A watcher adds the lost time by itself.
-  const isLeftAlone = hasWatcher(record.spec) || record.guestSetup.outputs.keepClock === true;
+  const isLeftAlone = hasWatcher(context.session.state, record) || record.guestSetup.outputs.keepClock === true;
   if (lagMs >= minLagMs && !isLeftAlone) await advanceClock(context.ports, record, { lagMs, signal: context.signal });
   return ok({});
 };

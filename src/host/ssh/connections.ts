@@ -375,7 +375,7 @@ async function closeOnAbort<T>(
 }
 
 /** Covers SIGKILL: a detached shell closes the connection if its input ends before `running` has resolved. */
-export async function closeIfKilled(deps: GuestDependencies, socket: string, running: Promise<unknown>): Promise<void> {
+async function closeIfKilled(deps: GuestDependencies, socket: string, running: Promise<unknown>): Promise<void> {
   await deps.programs.run({
     executable: 'sh',
     arguments: ['-c', 'read -r line || exec ssh "$@" 2>/dev/null', 'paddock', ...sshControlArgv(socket, 'exit')],
@@ -548,16 +548,11 @@ async function close(deps: GuestDependencies, socket: string): Promise<void> {
   deleteFile(socket);
 }
 
-export async function sendControl(
-  deps: GuestDependencies,
-  socket: string,
-  request: ControlRequest,
-  options: readonly string[] = [],
-): Promise<boolean> {
+async function sendControl(deps: GuestDependencies, socket: string, request: ControlRequest): Promise<boolean> {
   if (!existsSync(socket)) return false;
   const sent = await deps.programs.run({
     executable: 'ssh',
-    arguments: [...options, ...sshControlArgv(socket, request)],
+    arguments: sshControlArgv(socket, request),
     timeoutMs: controlTimeoutMs,
   });
   return sent.ok;

@@ -50,8 +50,6 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     provision: (target, run) => provisionGuest(deps, target, run),
     runStep: async (target, request) => (await import('./steps.ts')).runStepInGuest(deps, target, request),
     proxy: (target, request) => proxyThroughGuest(deps, target, request),
-    listSessionForwards: async (node) =>
-      new (await import('../state/session-ports.ts')).SessionPortRecords(deps, node).list(),
     copy: (target, options) => copyFiles(deps, target, options),
     pinHostKeys: (entries) => pinHostKeys(deps.keysDirectory, entries),
     requireTools: () => checkGuestTools(searchPath(process.env['PATH'])),

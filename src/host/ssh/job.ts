@@ -10,7 +10,6 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { addAbortListener } from '../system/exec.ts';
 import { addJobListener, type JobListener } from '../system/signals.ts';
-import { withAutoPorts } from './auto-ports.ts';
 import { assembleScript, type GuestDependencies, sshRequest } from './exec.ts';
 
 /** How long a command has after SIGTERM or SIGHUP, and how long a guest has to confirm a signal. */
@@ -88,7 +87,7 @@ export class Job {
       ...hooks,
     });
     try {
-      const exit = await withAutoPorts(this.#deps, target, session);
+      const exit = await session();
       // A signal that precedes the command ends the session's shell, which ssh reports as its own error.
       const isEarly = exit?.ok === true && exit.value === sshErrorStatus;
       return isEarly && this.#lastSignal !== null ? ok(128 + constants.signals[this.#lastSignal]) : exit;

@@ -10,7 +10,6 @@ import { hasOneOutput } from '../system/output.ts';
 import { system } from '../system/platform.ts';
 import { interruptAtExit, suspendProcess } from '../system/signals.ts';
 import { TerminalInput } from '../system/terminal-input.ts';
-import { withAutoPorts } from './auto-ports.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
 import { captureInGuest, defaultConnectTimeoutSeconds, sshFiles } from './exec.ts';
 import { gatedCapture } from './gated-session.ts';
@@ -116,7 +115,7 @@ async function runShell(deps: ConnectionDependencies, guest: GuestTarget, sessio
   const terminal = session.terminal === 'auto' && deps.terminal.stdin;
   const run = launcher.value.before((target) => {
     const request = { ...attachRequest(deps, target, session, terminal), statusAfterSignal: sshErrorStatus };
-    return withAutoPorts(deps, target, () => deps.programs.attach(request));
+    return deps.programs.attach(request);
   });
   return run(guest, '');
 }

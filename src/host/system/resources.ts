@@ -11,7 +11,7 @@ import { mountPointOf, nearestExisting, tryFileOperation } from '../files/fs.ts'
 import { system } from './platform.ts';
 
 /** Below the kernel's ephemeral range, so that an outgoing connection cannot take a stopped node's port. */
-const portRange = { first: 20_000, count: 12_000 };
+export const portRange = { first: 20_000, count: 12_000 };
 const maxPortAttempts = 200;
 
 export function createHostResources(): HostResources {

@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { stopShareServers } from '../../../src/backends/shares/virtiofsd.ts';
-import { stopRelay } from '../../../src/backends/relay/supervisor.ts';
+import { releaseVm } from '../../../src/backends/service/supervisor.ts';
 import { createLabSwitch } from '../../../src/backends/switch/supervisor.ts';
 import { ok } from '../../../src/core/errors/result.ts';
 import { createFakeProcesses, fakeIdentity } from '../../fakes/fake-processes.ts';
@@ -35,23 +35,10 @@ function socketFile(name: string): string {
   return file;
 }
 
-test('a port relay', async () => {
-  const control = socketFile('m.c');
-  const { processes, signals, exit } = lingering('node', '/dist/relay.cjs', '--paddock-relay', control);
-  const stop = () => stopRelay({ name: 'db', sockets: { monitor: control.slice(0, -2) } }, lock, { processes });
-  expect(await stop()).toMatchObject({ failures: [{ reason: 'relay_left', node: 'db', pid }] });
-  expect(signals).toEqual([[pid, 'SIGKILL']]);
-  expect(existsSync(control)).toBe(true);
-  exit();
-  expect(await stop()).toEqual(ok(undefined));
-  expect(existsSync(control)).toBe(false);
-});
-
-test('the network switch', async () => {
-  const control = socketFile('switch.ctl');
-  const script = '/dist/switch.cjs';
-  const { processes, signals, exit } = lingering('node', script, '--paddock-switch', control);
-  const labSwitch = createLabSwitch({ processes, directory: join(control, '..'), script });
+test("the lab's service", async () => {
+  const control = socketFile('service.ctl');
+  const { processes, signals, exit } = lingering('node', '/dist/service.cjs', '--paddock-service', control);
+  const labSwitch = createLabSwitch({ processes, directory: join(control, '..') });
   const stop = () => labSwitch.stopIfUnused(lock, { members: [], hostSubnet: null });
   expect(await stop()).toMatchObject({ failures: [{ reason: 'switch_left', pid }] });
   expect(signals).toEqual([[pid, 'SIGKILL']]);
@@ -59,6 +46,18 @@ test('the network switch', async () => {
   exit();
   expect(await stop()).toEqual(ok(undefined));
   expect(existsSync(control)).toBe(false);
+});
+
+test('a service that does not free the ports of a VM', async () => {
+  const control = socketFile('service.ctl');
+  const { processes, exit } = lingering('node', '/dist/service.cjs', '--paddock-service', control);
+  // Each reading of the clock finds the request timed out.
+  let nowMs = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 60_000));
+  const release = () => releaseVm({ name: 'db', sockets: { monitor: join(control, '../vm.qmp') } }, { processes });
+  expect(await release()).toMatchObject({ failures: [{ reason: 'relay_left', node: 'db', pid }] });
+  exit();
+  expect(await release()).toEqual(ok(undefined));
 });
 
 test('a share server', async () => {

@@ -8,7 +8,7 @@ import type { Version } from '../../compat/releases.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { installHostGit, pathWithGit } from '../shares/host-git.ts';
 import { expectBothStaged, openGuestShell, openHostShell } from '../shares/open-shells.ts';
-import { watcherPids } from '../shares/share-watch.ts';
+import { servicePids } from '../processes/lab-service.ts';
 import { openUpgradeLab } from './upgrade-lab.ts';
 
 export const checkoutNodes = ['dev', 'suspended'];
@@ -63,7 +63,7 @@ export async function openReleasedCheckout(version: Version, projectFiles = ['pa
   await inGuests(released, 'echo latest >node_modules/mark');
   await expectCounters(2, 'first', 'latest', released);
   await released('suspend', 'suspended');
-  await expect.poll(() => watcherPids(lab)).not.toEqual([]);
+  await expect.poll(() => servicePids(lab, '--paddock-watcher')).not.toEqual([]);
 
   /** The step has run once, and both paths have the node's own `node_modules`, of which the host has nothing. */
   const expectMarks = async (word: string) => {

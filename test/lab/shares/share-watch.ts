@@ -1,7 +1,7 @@
 // A node `meta` that watches the directory `src` beside its manifest. The benchmark also uses this module, so it must not
 // import Vitest.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { checkout } from '../checkout.ts';
 import type { Lab } from '../open-lab.ts';
@@ -9,7 +9,7 @@ import { until } from '../until.ts';
 
 /** Runs the copy of the host's Perl. */
 export const guestPerl = '/tmp/tools/ld-linux-x86-64.so.2 --library-path /tmp/tools /tmp/tools/perl';
-const logEvents = `${guestPerl} /tmp/tools/log-events.pl`;
+export const logEvents = `${guestPerl} /tmp/tools/log-events.pl`;
 
 export function watchManifest(share: object = {}, vars: object = {}): string {
   const vm_shares = [{ host: 'src', guest: '/src', readonly: false, watch: true, cache: true, ...share }];
@@ -69,20 +69,6 @@ export async function followEvents(lab: Lab, paths: string, mask = 2) {
       await command.finished;
     },
   };
-}
-
-/** The pids of the watchers of all labs in the test directory. */
-export function watcherPids({ folder }: Lab): number[] {
-  return readdirSync('/proc')
-    .filter((entry) => /^\d+$/u.test(entry))
-    .map(Number)
-    .filter((pid) => {
-      try {
-        return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(`--paddock-watcher\0${folder}/`);
-      } catch {
-        return false;
-      }
-    });
 }
 
 /** How far the guest's clock is ahead of the host's, less the shortest time that its output takes to arrive. */

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { installHostGit } from '../../lab/shares/host-git.ts';
-import { watcherPids } from '../../lab/shares/share-watch.ts';
+import { servicePids } from '../../lab/processes/lab-service.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -87,7 +87,8 @@ withRealQemu(() => {
     });
 
     test('the next command and status --check report files that have reached the host', async () => {
-      const [pid] = watcherPids(lab);
+      const watcherLogin = ['-P', String(servicePids(lab)[0]), '-f', 'paddock_share_events'];
+      const pid = Number(execFileSync('pgrep', watcherLogin));
       process.kill(pid, 'SIGSTOP');
       await sleep(500);
       await inSession('sudo umount -l node_modules; touch node_modules/LEAKED');
@@ -174,11 +175,11 @@ withRealQemu(() => {
       await expect.poll(() => inSession('ls api/node_modules/GUEST')).toBe('api/node_modules/GUEST');
     });
 
-    test('without its watcher, a command restores the mount itself', async () => {
-      process.kill(watcherPids(lab)[0], 'SIGKILL');
+    test('a command starts the service again, and has the mount that was lost meanwhile', async () => {
+      process.kill(servicePids(lab)[0], 'SIGKILL');
       onHost('rm -r node_modules');
-      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({ stdout: 'GUEST\n', stderr: '' });
-      await lab.check('up');
+      const started = expect.stringContaining('was started again');
+      expect(await lab.runGuest('dev', 'ls node_modules')).toMatchObject({ stdout: 'GUEST\n', stderr: started });
     });
 
     test('a mount that cannot return makes the node unhealthy', async () => {

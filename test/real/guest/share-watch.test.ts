@@ -8,7 +8,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { installPython } from '../../lab/shares/host-programs.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { followEvents, installTools, watcherPids, watchManifest } from '../../lab/shares/share-watch.ts';
+import { servicePids } from '../../lab/processes/lab-service.ts';
+import { followEvents, installTools, logEvents, watchManifest } from '../../lab/shares/share-watch.ts';
 import { expectSeededEdits, expectBranchSwitch } from '../../lab/shares/share-watch-scenarios.ts';
 import { until } from '../../lab/until.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -134,15 +135,14 @@ withRealQemu(() => {
       await lab.check('up');
     });
 
-    test('up starts a watcher that has died, which delivers the edits that it missed', async () => {
-      const watch = await followEvents(lab, '/src');
-      process.kill(watcherPids(lab)[0], 'SIGKILL');
+    test('up starts a service that has died, whose watcher delivers the edits that it missed', async () => {
+      await lab.guest('meta', `EVENTS=2 setsid ${logEvents} /src >/tmp/events 2>&1 </dev/null &`);
+      await expect.poll(() => lab.guest('meta', 'cat /tmp/events')).toContain('ready');
+      process.kill(servicePids(lab)[0], 'SIGKILL');
       writeFileSync(host('file'), 'missed');
-      const { json } = await lab.runJson('status --check');
-      expect(json.nodes[0]).toMatchObject({ healthy: false, warnings: [expect.stringContaining('paddock up meta')] });
       await lab.check('up');
-      await watch.expectText('/src/file', 'missed');
-      await watch.stop();
+      await expect.poll(() => lab.guest('meta', 'cat /tmp/events')).toContain(Buffer.from('missed').toString('hex'));
+      await lab.guest('meta', `kill $(ps -o pid,args | awk '/log-event[s]/ { print $1 }')`);
     });
 
     test('events return after a lost connection and a reboot from inside', async () => {
@@ -156,10 +156,10 @@ withRealQemu(() => {
       await expectEvent('rebooted');
     });
 
-    test('the watcher exits when its VM is killed', async () => {
+    test('the service exits when its VM is killed', async () => {
       process.kill(lab.vms()[0].pid, 'SIGKILL');
-      await until('the watcher to exit', () => watcherPids(lab).length === 0, 30_000);
-      expect(watcherPids(lab)).toEqual([]);
+      await until('the service to exit', () => servicePids(lab).length === 0, 30_000);
+      expect(servicePids(lab)).toEqual([]);
     });
   });
 });

@@ -17,7 +17,7 @@ all:
       vm_shares: [{ host: /lab/shared, guest: /shared }]
 `;
 const paddock = 'node /lab/.host/dist/paddock.cjs';
-const allPrograms = ['qemu-system', 'relay.cjs', 'switch.cjs', 'virtiofsd'];
+const allPrograms = ['qemu-system', 'service.cjs', 'virtiofsd'];
 const ownScope = /\/paddock-\d+-\w+\.scope$/u;
 
 let lab: Lab;

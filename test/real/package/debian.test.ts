@@ -42,7 +42,7 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   const processes = async () => {
     const script = `for p in /proc/[0-9]*; do
       ! grep -aqs '"id":"login"' $p/cmdline || continue
-      grep -aoE 'qemu-system|switch\\.cjs|relay\\.cjs' $p/cmdline 2>/dev/null | sed -n "1s|\\$| $p|p"
+      grep -aoE 'qemu-system|service\\.cjs' $p/cmdline 2>/dev/null | sed -n "1s|\\$| $p|p"
     done`;
     return (await user.output(['sh'], { stdin: script })).split('\n').filter(Boolean).sort();
   };
@@ -50,7 +50,7 @@ test('a lab keeps running while the package is upgraded, removed and installed a
   const started = await processes();
   const names = started.map((line) => line.split(' ')[0]);
   // The third QEMU is the gateway.
-  expect(names).toEqual(['qemu-system', 'qemu-system', 'qemu-system', 'relay.cjs', 'relay.cjs', 'switch.cjs']);
+  expect(names).toEqual(['qemu-system', 'qemu-system', 'qemu-system', 'service.cjs']);
   const expectControl = async () => {
     expect(await paddock.json('status')).toMatchObject({
       nodes: [{ observed: 'running' }, { observed: 'running' }],

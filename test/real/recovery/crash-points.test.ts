@@ -24,7 +24,7 @@ beforeAll(async () => {
   const mortal = await buildCrashCli();
   const lab = openLab({ manifest: miniManifest(firstManifest), script: mortal.path });
   real = { lab, env: { PATH: process.env['PATH'] ?? '' } };
-  undisturbed = (await onFake(mortal.path)).map(withRelay);
+  undisturbed = await onFake(mortal.path);
   await expectSameAsFake();
 });
 
@@ -70,13 +70,6 @@ async function onFake(script: string): Promise<readonly BaselineRun[]> {
   } finally {
     await fake.close();
   }
-}
-
-/** A real VM has one relay for its SSH port. The fake QEMU lacks the monitor that a relay needs. */
-function withRelay(run: BaselineRun): BaselineRun {
-  const { processes } = run.state;
-  const added = processes.includes('meta') ? ['relay'] : [];
-  return { ...run, state: { ...run.state, processes: [...processes, ...added].sort() } };
 }
 
 function onMini(command: ChainedCommand): ChainedCommand {

@@ -137,9 +137,9 @@ test('a VM with an unresponsive monitor is signaled only on request', async () =
   gone = { pid, startTime: lab.vms()[0]?.startTime ?? null };
   process.kill(pid, 'SIGKILL');
   await until('QEMU to end', () => lab.vms().length === 0);
-  // `stop` would signal a switch that has not yet noticed the exit.
+  // `stop` would signal a service that has not yet noticed the exit.
   const runtimeFiles = () => readdirSync(join(lab.folder, 'run'), { recursive: true, encoding: 'utf8' });
-  await until('the switch to exit', () => !runtimeFiles().some((name) => name.endsWith('switch.ctl')));
+  await until('the service to exit', () => !runtimeFiles().some((name) => name.endsWith('service.ctl')));
 });
 
 test('an exited QEMU is marked lost', async () => {

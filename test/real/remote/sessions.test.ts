@@ -5,9 +5,9 @@ import { remoteCli } from '../../lab/remote/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
-const manifest = (agent) => oneNode.replace('vars: {', `$& vm_forward_agent: ${agent},`);
+const manifest = (agent) => oneNode.replace('vars: {', `$& vm_auto_ports: true, vm_forward_agent: ${agent},`);
 let hosts: RemoteHosts;
-const { check, output, shell, inTerminal } = remoteCli(() => hosts);
+const { check, json, output, shell, inTerminal } = remoteCli(() => hosts);
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
@@ -22,6 +22,19 @@ test("the client's variables reach one node and all nodes", async () => {
     const { stdout } = await shell(`B=b paddock ${command} --dotenv .env -e B -- sh -c 'echo "<$A|$B>"'`);
     expect(stdout).toContain('<a é|b>');
   }
+});
+
+test('a session brings a new port of the node to the client, and the server keeps it afterwards', async () => {
+  const serve = 'echo hello >index.html; setsid busybox httpd -p 3456 >/dev/null 2>&1; cat';
+  const session = hosts.start(['paddock', 'exec', '--', 'sh', '-c', serve], { keepsStdinOpen: true });
+  await expect.poll(session.stderr, { timeout: 60_000 }).toMatch(/port 3456 is at http:\S+:\d+\n/u);
+  const [, port] = /http:\S+:(\d+)/u.exec(session.stderr());
+  const get = `bash -c 'exec 3<>/dev/tcp/127.0.0.1/${port}; printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3; tail -n 1 <&3'`;
+  expect((await shell(get)).stdout).toBe('hello\n');
+  session.child.stdin.end();
+  expect([(await session.finished).exit, (await shell(get)).stdout]).toEqual([0, '']);
+  expect((await json('status')).nodes[0].sessionPorts).toEqual(['127.0.0.1:3456:3456']);
+  expect(await json('port 3456')).toMatchObject({ hostPort: 3456, session: true });
 });
 
 test("the agent is forwarded only while the client's manifest agrees with the server", async () => {

@@ -163,6 +163,7 @@ export class QmpClient {
   #phase: QmpPhase = 'greeting';
   #closeReason: QmpError | null = null;
   #lastId = 0;
+  #onEvent: (event: string) => void = () => undefined;
 
   constructor(socket: Socket) {
     this.#socket = socket;
@@ -206,6 +207,11 @@ export class QmpClient {
   /** Removes and returns the buffered events, oldest first. */
   takeEvents(): readonly QmpEvent[] {
     return this.#events.splice(0);
+  }
+
+  /** Replaces the listener. The events are still buffered. */
+  onEvent(listener: (event: string) => void): void {
+    this.#onEvent = listener;
   }
 
   onClose(listener: () => void): void {
@@ -259,6 +265,7 @@ export class QmpClient {
     if (message.kind === 'event') {
       this.#events.push({ event: message.event, data: message.data });
       if (this.#events.length > maxBufferedEvents) this.#events.shift();
+      this.#onEvent(message.event);
       return;
     }
     if (message.kind === 'greeting') {

@@ -1,20 +1,18 @@
 // The port forwards of a running VM. TCP forwards go through the VM's relay, and QEMU listens for UDP and SSH itself.
 // The relay takes over the SSH port of a VM that has an SSH route, and the UDP ports of a restricted VM with a gateway.
 // A VM that Paddock 0.2 or earlier launched has no monitor for a relay, so QEMU serves all of its forwards.
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { PortForward } from '../../../core/spec/spec.ts';
+import { relaySockets } from '../../../core/spec/vm.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import { standardSshPort } from '../../../core/state/ssh-ports.ts';
-import type { SshRoute, VmTarget, WantedForwards } from '../../../ports/backend.ts';
-import {
-  configureRelay,
-  type RelayConfig,
-  relayedForwards,
-  relayedSshRoute,
-  usesLoginFallback,
-} from '../../relay/supervisor.ts';
-import type { QemuHost } from '../files.ts';
+import type { ForwardProblems, SshRoute, VmTarget, WantedForwards } from '../../../ports/backend.ts';
+import type { RelayConfig, RelayState } from '../../relay/relay.ts';
+import { directoryOf, ensureService, query, releaseVm, serveVm } from '../../service/supervisor.ts';
+import { canUseSocketDirectory, type QemuHost } from '../files.ts';
 import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import {
   forwardRule,
@@ -35,7 +33,7 @@ const retryMs = 250;
 /** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
 export function forwardPorts(
   target: VmTarget,
-  { sshPort, sshRoute, login, ports, onConnectionsEnded }: WantedForwards,
+  { sshPort, sshRoute, login, ports }: WantedForwards,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
@@ -56,7 +54,7 @@ export function forwardPorts(
       const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
       if (!removed.ok) return removed;
     }
-    const config = { forwards: relayed, ssh, login, onConnectionsEnded };
+    const config = { forwards: relayed, ssh, login };
     const served = usesRelay ? await relayPorts(target, config, lock, host) : ok(undefined);
     if (!served.ok) return served;
     for (const missing of without(wanted, direct)) {
@@ -67,10 +65,10 @@ export function forwardPorts(
   });
 }
 
-/** Ends the relay first, because it would add its internal forwards again. */
-export function closeForwards(target: VmTarget, lock: LockCheck, host: QemuHost): Promise<Result<void>> {
+/** Releases the VM first, because its relay would add the internal forwards again. */
+export function closeForwards(target: VmTarget, host: QemuHost): Promise<Result<void>> {
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
-    const ended = await relayPorts(target, { forwards: [] }, lock, host);
+    const ended = await releaseVm(target, host);
     const info = ended.ok ? await runHmpCommand(monitor, 'info usernet') : ended;
     if (!info.ok) return info;
     for (const forward of readForwards(info.value)) {
@@ -81,19 +79,52 @@ export function closeForwards(target: VmTarget, lock: LockCheck, host: QemuHost)
   });
 }
 
-/** Makes the VM's relay serve exactly these forwards. */
-export function relayPorts(
+/** Makes the VM's relay serve exactly these forwards. A VM that has never had any, nor an SSH route, has no relay. */
+export async function relayPorts(
   target: VmTarget,
-  config: RelayConfig,
+  wanted: Pick<RelayConfig, 'forwards' | 'ssh' | 'login'>,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
+  const { forwards, ssh } = wanted;
+  if (forwards.length === 0 && !ssh && (await inspectRelay(target)) === null) return ok(undefined);
+  const started = await ensureService(directoryOf(target), lock, host);
+  if (!started.ok) return started;
+  const config = { ...wanted, ...inventoryAccess(target, wanted, host) };
   return retryWhileBusy(target, async () => {
-    const served = await runIfLockHeld(lock, () => configureRelay(target, config, lock, host));
+    const served = await runIfLockHeld(lock, () => serveVm(target, 'configureRelay', { config }));
     if (!served.ok) return served;
-    const busySsh = config.ssh && !served.value.ssh ? [sshForward(config.ssh.hostPort)] : [];
-    return ok([...busySsh, ...without(config.forwards, served.value.forwards)]);
+    const busySsh = ssh && !served.value.ssh ? [sshForward(ssh.hostPort)] : [];
+    return ok([...busySsh, ...without(forwards, served.value.forwards)]);
   });
+}
+
+/** Empty unless the running VM routes through the gateway, from whose address the logins come. */
+function inventoryAccess(
+  target: VmTarget,
+  { ssh, forwards }: RelayConfig,
+  { processes }: QemuHost,
+): Pick<RelayConfig, 'inventory' | 'datagrams'> {
+  const address = ssh?.fallbackAddresses?.at(-1);
+  const nic = findSwitchNics(target, processes).find(({ network }) => network === inventoryNetwork);
+  if (address === undefined || nic?.gateway === undefined) return {};
+  const [{ emulator }, sockets] = [nic, relaySockets(target.sockets)];
+  const login = { nic: nic.socket, address, socket: sockets.login };
+  const datagrams = { emulator, login: { ...login, socket: sockets.datagrams, protocol: 'udp' } } as const;
+  return { inventory: { emulator, login }, ...(!forwards.every(isTcp) && { datagrams }) };
+}
+
+/** Null if the VM has no relay, or the service does not answer. */
+function inspectRelay(target: VmTarget): Promise<RelayState | null> {
+  return query(directoryOf(target), 'inspectRelay', { uuid: target.uuid });
+}
+
+export async function forwardProblems(target: VmTarget): Promise<ForwardProblems> {
+  const { tunnel } = relaySockets(target.sockets);
+  return {
+    fullGuestPorts: (await inspectRelay(target))?.fullPorts ?? [],
+    ...(!canUseSocketDirectory(tunnel) && { unusableDirectory: dirname(tunnel) }),
+  };
 }
 
 function sshForward(hostPort: number, guestPort = standardSshPort): PortForward {
@@ -102,29 +133,28 @@ function sshForward(hostPort: number, guestPort = standardSshPort): PortForward 
 
 /** Lists the forwards that accept connections, except the one for SSH. Uses the monitor for queries. */
 export async function listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>> {
-  const query = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
-  const listed = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  const ask = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
+  const listed = await withMonitor(target, qmpTimeoutMs, ask, target.sockets.probe);
   if (!listed.ok) return listed;
-  const { direct, usesRelay } = listed.value;
-  return ok([...direct, ...(usesRelay ? await relayedForwards(target) : [])]);
+  return ok([...listed.value.direct, ...((await inspectRelay(target))?.forwards ?? [])]);
 }
 
 export async function servedSshRoute(target: VmTarget, sshPort: number): Promise<SshRoute | 'direct' | 'closed'> {
-  const route = await relayedSshRoute(target);
+  const route = (await inspectRelay(target))?.ssh ?? null;
   if (route !== null) return route;
-  const query = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
-  const listed = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  const ask = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
+  const listed = await withMonitor(target, qmpTimeoutMs, ask, target.sockets.probe);
   return listed.ok && listed.value.ssh.length === 0 ? 'closed' : 'direct';
 }
 
 /** QEMU lists an unanswered connection for 75 s, even if its client has given up. */
 export async function unansweredPorts(target: VmTarget): Promise<readonly number[]> {
-  if (await usesLoginFallback(target)) return [];
-  const query = async (monitor: Monitor): Promise<Result<string>> => {
+  if ((await inspectRelay(target))?.usesFallback === true) return [];
+  const ask = async (monitor: Monitor): Promise<Result<string>> => {
     const state = await queryRunState(monitor);
     return state.ok && state.value === 'running' ? runHmpCommand(monitor, 'info usernet') : ok('');
   };
-  const info = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  const info = await withMonitor(target, qmpTimeoutMs, ask, target.sockets.probe);
   const unanswered = info.ok ? [...info.value.matchAll(/^\s*TCP\[SYN_SENT\](?:\s+\S+){4}\s+(\d+)\s/gmu)] : [];
   return unanswered.map(([, port]) => Number(port));
 }

@@ -1,16 +1,15 @@
-// Launches and stops a VM together with its port relay.
-import { ok, type Result } from '../../../core/errors/result.ts';
+// Launches a VM together with its port relay.
+import type { Result } from '../../../core/errors/result.ts';
 import type { LockCheck } from '../../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../../core/state/process-identity.ts';
-import type { VmConfig, VmTarget } from '../../../ports/backend.ts';
-import { stopRelay } from '../../relay/supervisor.ts';
+import type { VmConfig } from '../../../ports/backend.ts';
+import { releaseVm } from '../../service/supervisor.ts';
 import { vmProcess } from './args.ts';
 import type { QemuHost } from '../files.ts';
 import { forwardPorts, relayPorts } from '../network/forwards.ts';
 import { discardVm, launchVm } from './launch.ts';
 import { readResolverConfig } from '../network/name-servers.ts';
 import { isTcp } from '../monitor/replies.ts';
-import { type StopOptions, type StopResult, stopVm } from './stop.ts';
 
 /** If a forward cannot be opened, the VM is terminated before its guest has run. */
 export async function launchWithRelay(
@@ -31,17 +30,7 @@ export async function launchWithRelay(
   if (relayed.ok) return launched;
   if (await canKill(launched.value)) {
     await discardVm(target, processes);
-    await stopRelay(target, lock, host);
+    await releaseVm(target, host);
   }
   return relayed;
-}
-
-export async function stopWithRelay(
-  target: VmTarget,
-  options: StopOptions,
-  host: QemuHost,
-): Promise<Result<StopResult>> {
-  const stopped = await stopVm(target, options, host);
-  const released = stopped.ok ? await stopRelay(target, options, host) : ok(undefined);
-  return released.ok ? stopped : released;
 }

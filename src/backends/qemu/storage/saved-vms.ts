@@ -28,7 +28,7 @@ import {
 } from '../../../ports/backend.ts';
 import { plugCpus, queryMemory, resumeVm } from '../monitor/control.ts';
 import { errorCodeOrText, type QemuHost, readLogTail, syncPath } from '../files.ts';
-import { stopWithRelay } from '../process/life-cycle.ts';
+import { stopVm } from '../process/stop.ts';
 import {
   cancelMigration,
   type Monitor,
@@ -56,7 +56,7 @@ export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
     memoryBlockers: (target) => withMonitor(target, qmpTimeoutMs, queryBlockers),
     pause: (permit, target, together) => runIfLockHeld(permit, () => pauseVm(target, together)),
     saveVm: (permit, target, request) => runIfLockHeld(permit, () => saveVm(target, request, host)),
-    terminate: ({ stillOwned }, target) => stopWithRelay(target, { stillOwned, force: true }, host),
+    terminate: ({ stillOwned }, target) => stopVm(target, { stillOwned, force: true }, host),
     inspectSavedVm,
     revertDisks: (permit, files) => runIfLockHeld(permit, () => revertDisks(files, host)),
     loadMemory: (permit, target, request) => runIfLockHeld(permit, () => loadMemory(target, request)),

@@ -28,7 +28,21 @@ export function wantedLeadMs(previous: ClockSample | null, sample: ClockSample):
   const lostMs = sample.hostMs - previous.hostMs - ranMs;
   if (Math.abs(lostMs) < minLostMs + previous.errorMs + sample.errorMs) return null;
   const wasSet = Math.abs(sample.guestMs - previous.guestMs - ranMs) > minLostMs;
-  return wasSet ? afterSetup : previous.guestMs - previous.hostMs;
+  // A clock that was set at some time since the last sample may have been set before the loss.
+  return wasSet ? (afterSetup ?? sample.guestMs - sample.hostMs + lostMs) : previous.guestMs - previous.hostMs;
+}
+
+/**
+ * Returns a function that tells whether the host has slept, or its clock was set, since the last call. Calls must follow
+ * each other within `intervalMs`, because on some hosts the monotonic clock also counts the sleep.
+ */
+export function sleepDetector(intervalMs: number): () => boolean {
+  let [wallMs, monotonicMs] = [Date.now(), performance.now()];
+  return () => {
+    const [wallGapMs, gapMs] = [Date.now() - wallMs, performance.now() - monotonicMs];
+    [wallMs, monotonicMs] = [wallMs + wallGapMs, monotonicMs + gapMs];
+    return Math.abs(wallGapMs - gapMs) > minLostMs || gapMs > intervalMs + minLostMs;
+  };
 }
 
 /** Returns the sample for the next check, or null if the session has ended. */

@@ -1,20 +1,22 @@
 // The watcher's SSH session, in which qemu/guest/share-events.sh runs. That script describes the requests and replies.
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
 import { compactScript } from '../../../core/guest/scripts.ts';
 import { escapeBytes } from '../../../core/shares/upkeep.ts';
 import type { KeptShare } from '../../../core/shares/watch.ts';
 import { fastShell } from '../../../core/guest/shell.ts';
-import { sshArgv } from '../../../core/guest/ssh.ts';
-import { labPaths } from '../../../core/state/paths.ts';
+import { type ControlRequest, sshArgv, sshControlArgv } from '../../../core/guest/ssh.ts';
 import type { ForwardLogin } from '../../../ports/backend.ts';
+import { prepareLogin } from '../../service/login.ts';
 import type { BytePath } from './tree.ts';
 
 /** SSH's keepalive finds a dead guest sooner. This limit is for a share that hangs. */
 const replyTimeoutMs = 120_000;
+const controlTimeoutMs = 5_000;
 const maxUnreadBytes = 1024 * 1024;
 /** The programs arrive on stdin, so that a user's `pgrep -f` cannot match their text. */
 const loader = 'IFS= read -r paddock_share_events && eval "$(printf %b "$paddock_share_events")"';
@@ -38,6 +40,13 @@ export interface Request {
 /** The words of the reply to `finish`. A request whose path no program watches has none. */
 export type Outcomes = ReadonlyMap<Request | undefined, string | undefined>;
 
+export interface SessionOptions {
+  readonly login: ForwardLogin;
+  readonly reportsListeners: boolean;
+  /** Receives what the guest reports by itself: the kind, and the rest of the line. */
+  readonly onEvent: (kind: string, text: string) => void;
+}
+
 /** Takes one request at a time. Each result is null if the session has ended. */
 export interface GuestSession {
   greet(): Promise<Greeting | null>;
@@ -48,6 +57,9 @@ export interface GuestSession {
   readMounts(): Promise<string | null>;
   /** Runs a script as root, with the functions that `readGuestPrograms` has read. Returns its output. */
   run(script: string): Promise<string | null>;
+  /** Opens or closes the forwards of `-L` options. It needs no answer from the guest, and may overlap a request. */
+  control(request: ControlRequest, options: readonly string[]): Promise<boolean>;
+  end(): void;
   /** Resolves to the reason. */
   readonly ended: Promise<string>;
 }
@@ -56,55 +68,76 @@ export interface GuestSession {
 export function readGuestPrograms(scriptsDirectory: string): readonly string[] {
   const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
   const functions = ['clock.sh', 'share-upkeep.sh', 'guest-dirs.sh', 'unwatched.sh'].map(read).join('');
-  return [compactScript(read('share-events.sh')), compactScript(functions), read('share-events.py')];
+  const scripts = [read('share-events.sh'), functions, read('report-changes.sh')];
+  return [...scripts.map((script) => compactScript(script)), read('share-events.py')];
 }
 
-export function openGuestSession(login: ForwardLogin, programs: readonly string[]): GuestSession {
-  const files = { loginKey: basename(labPaths.loginKey), knownHosts: basename(labPaths.knownHosts) };
+/** Throws if the directory of the sockets is unusable. */
+export function openGuestSession(options: SessionOptions, programs: readonly string[]): GuestSession {
+  const { socket } = options.login;
+  const { connection, files } = prepareLogin(options.login);
   const command = ['sudo', '-n', ...fastShell(loader)];
-  const argv = sshArgv(login, files, { command, isInternal: true, terminal: false, connectTimeoutSeconds: 15 });
-  const ssh = spawn('ssh', argv, { cwd: login.keysDirectory });
-  const end = (): void => void ssh.kill('SIGKILL');
-  process.once('exit', end);
-  const session = new ProcessSession(ssh, programs);
-  void session.ended.then(() => process.off('exit', end));
-  return session;
+  const argv = sshArgv(connection, files, { command, isInternal: true, terminal: false, connectTimeoutSeconds: 15 });
+  const master = options.reportsListeners ? ['-M', '-S', basename(socket)] : [];
+  return new ProcessSession(spawn('ssh', [...master, ...argv], { cwd: dirname(socket) }), options, programs);
 }
 
 class ProcessSession implements GuestSession {
   readonly ended: Promise<string>;
   readonly #child: ChildProcessWithoutNullStreams;
+  readonly #options: SessionOptions;
   readonly #programs: readonly string[];
   #onReply: (words: readonly string[]) => void = () => undefined;
   #hasEnded = false;
   #unreadBytes = 0;
 
-  constructor(child: ChildProcessWithoutNullStreams, programs: readonly string[]) {
+  constructor(child: ChildProcessWithoutNullStreams, options: SessionOptions, programs: readonly string[]) {
     this.#child = child;
+    this.#options = options;
     this.#programs = programs;
+    process.once('exit', this.end);
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4096)));
     child.stdin.on('error', () => undefined);
     child.on('error', (error) => (stderr = error.message));
     child.stdout.on('data', (chunk: Buffer) => {
       this.#unreadBytes += chunk.length;
-      if (this.#unreadBytes > maxUnreadBytes) child.kill('SIGKILL');
+      if (this.#unreadBytes > maxUnreadBytes) this.end();
     });
     createInterface({ input: child.stdout }).on('line', (line) => {
       const [marker, ...words] = line.split(' ');
       if (marker === 'paddock-reply') this.#onReply(words);
+      if (marker !== 'paddock-event') return;
+      this.#unreadBytes = 0;
+      options.onEvent(words[0] ?? '', ['', ...words.slice(1)].join(' '));
     });
     this.ended = new Promise((resolve) => {
       child.once('close', () => {
         this.#hasEnded = true;
+        process.off('exit', this.end);
         resolve(sanitizeGuestMessage(stderr) || 'the connection was closed');
         this.#onReply([]);
       });
     });
   }
 
+  readonly end = (): void => void this.#child.kill('SIGKILL');
+
+  control(request: ControlRequest, options: readonly string[]): Promise<boolean> {
+    const { socket } = this.#options.login;
+    // A cleaner of temporary files may have deleted the socket, which only a new login creates again.
+    if (!existsSync(socket)) this.end();
+    const argv = [...options, ...sshControlArgv(basename(socket), request)];
+    const ssh = spawn('ssh', argv, { cwd: dirname(socket), stdio: 'ignore', timeout: controlTimeoutMs });
+    return once(ssh, 'exit').then(
+      () => ssh.exitCode === 0,
+      () => false,
+    );
+  }
+
   async greet(): Promise<Greeting | null> {
-    const reply = await this.#ask([...this.#programs.map(escapeText), 'hello']);
+    const { login, reportsListeners } = this.#options;
+    const reply = await this.#ask([...this.#programs.map(escapeText), `hello ${reportsListeners ? login.user : ''}`]);
     if (reply === null) return null;
     const [bootId = '', uptimeSeconds, isWatched, storedMs] = reply;
     const seenUntilMs = Number(storedMs) || Date.now() - Number(uptimeSeconds) * 1000;
@@ -145,7 +178,7 @@ class ProcessSession implements GuestSession {
 
   /** The last line must be the only one that has a reply. */
   async #ask(lines: readonly string[]): Promise<readonly string[] | null> {
-    const timer = setTimeout(() => this.#child.kill('SIGKILL'), replyTimeoutMs);
+    const timer = setTimeout(this.end, replyTimeoutMs);
     const reply = await new Promise<readonly string[]>((resolve) => {
       this.#onReply = resolve;
       if (this.#hasEnded) resolve([]);

@@ -1,6 +1,6 @@
 // What the watcher knows about Linux. Only Linux has virtiofs, so no other host has its directories watched.
 import { readFileSync } from 'node:fs';
-import { attempt } from '../../../core/base/primitives.ts';
+import { attempt, succeeds } from '../../../core/base/primitives.ts';
 
 const defaultQueueLength = 16_384;
 
@@ -26,6 +26,11 @@ function readQueueLength(): number {
   return attempt(() => Number(readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'))) ?? defaultQueueLength;
 }
 
-export function isZombie(pid: number): boolean {
+/** In a container, nothing may reap a detached process, so a zombie counts as gone. */
+export function isRunning(pid: number): boolean {
+  return succeeds(() => process.kill(pid, 0)) && !isZombie(pid);
+}
+
+function isZombie(pid: number): boolean {
   return attempt(() => /\) Z [^)]*$/u.test(readFileSync(`/proc/${pid}/stat`, 'latin1'))) ?? false;
 }

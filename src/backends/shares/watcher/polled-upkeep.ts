@@ -1,11 +1,26 @@
 // Repeats the upkeep of shares in the watcher's session, whenever the host's facts or the guest's mount table change.
+// The guest reports its changes. The host's facts are read often after an event in their directories, and otherwise rarely.
+import { type FSWatcher, watch } from 'node:fs';
+import { attempt } from '../../../core/base/primitives.ts';
 import { type UpkeepProblem, upkeepScript } from '../../../core/shares/upkeep.ts';
 import type { WatcherConfig } from '../../../ports/shares.ts';
+import { identify, statPath } from '../contents.ts';
 import { Upkeep } from '../upkeep.ts';
 import type { GuestSession } from './guest-session.ts';
 
 const pollMs = 250;
+export const idlePollMs = 3_000;
+/** The time after an event for which polls follow each other quickly. */
+const hurryMs = 4_000;
 const retryMs = 3_000;
+/** The guest reports a change of its mount table within this time. */
+const reportDelayMs = 400;
+
+interface Listener {
+  readonly onKernelEvent: () => void;
+  /** `dueAtMs` has moved forward. */
+  readonly onDue: () => void;
+}
 
 export class PolledUpkeep {
   readonly upkeep: Upkeep;
@@ -14,11 +29,19 @@ export class PolledUpkeep {
   readonly #user: string;
   /** The facts and the mount table for which the tasks have last run. Null in a new session. */
   #last: { readonly key: string; readonly atMs: number } | null = null;
+  readonly #listener: Listener;
+  /** By the identity of the directory. */
+  #watches = new Map<string, FSWatcher | null>();
+  #polledAtMs = 0;
+  #hurriesUntilMs = 0;
+  /** Stands for the guest's mount table. Null if that may have changed. */
+  #mounts: Promise<string | null> | null = null;
   #problems: readonly UpkeepProblem[] = [];
   /** By host path, whether the user has been told. */
   readonly #leaks = new Map<string, boolean>();
 
-  constructor(config: WatcherConfig) {
+  constructor(config: WatcherConfig, listener: Listener) {
+    this.#listener = listener;
     this.upkeep = new Upkeep(config);
     this.#user = config.login.user;
   }
@@ -26,18 +49,35 @@ export class PolledUpkeep {
   /** The guest of a new session may come from a snapshot. */
   restart(): void {
     this.#last = null;
+    this.noteChangedMounts();
+  }
+
+  noteChangedMounts(): void {
+    this.#mounts = null;
+    this.hurry();
+  }
+
+  hurry(): void {
+    this.#hurriesUntilMs = performance.now() + hurryMs;
+    if (this.dueAtMs <= this.#polledAtMs + pollMs) return;
+    this.dueAtMs = this.#polledAtMs + pollMs;
+    this.#listener.onDue();
   }
 
   async run(session: GuestSession, occasion: 'command' | 'poll', removedAtMs = 0): Promise<void> {
     const survey = this.upkeep.survey(this.#last === null ? 'start' : occasion, { removedAtMs });
     const { tasks, signature, dueInMs } = survey;
-    this.dueAtMs = performance.now() + Math.min(pollMs, dueInMs);
+    this.#polledAtMs = performance.now();
+    const isHurried = !this.#watch(survey.directories) || this.#polledAtMs < this.#hurriesUntilMs;
+    this.dueAtMs = this.#polledAtMs + Math.min(isHurried ? pollMs : idlePollMs, dueInMs);
     const atMs = Date.now();
     const hasMounts = tasks.some(({ kind }) => kind === 'unmount_others');
-    const key = [signature, hasMounts && (await session.readMounts())].join();
+    // A command must not depend on a report that is still on its way.
+    if (occasion === 'command') this.#mounts = null;
+    const key = [signature, hasMounts && (await (this.#mounts ??= session.readMounts()))].join();
     const hasFailed = this.#problems.some(({ kind }) => kind === 'failed');
     if (key === this.#last?.key) {
-      if (!hasFailed) this.upkeep.confirm(survey, atMs);
+      if (!hasFailed) this.upkeep.confirm(survey, atMs - reportDelayMs);
       // Nothing shows that the guest has deleted a placeholder, or its copy of a conflicting file.
       const isUncertain =
         hasFailed ||
@@ -63,5 +103,25 @@ export class PolledUpkeep {
 
   forgetToldLeaks(): void {
     for (const [path, isTold] of this.#leaks) if (isTold) this.#leaks.delete(path);
+  }
+
+  /** Watches exactly those of the directories that exist. Returns false if the host refuses a watch. */
+  #watch(directories: readonly string[]): boolean {
+    const previous = this.#watches;
+    const onEvent = (): void => {
+      this.#listener.onKernelEvent();
+      this.hurry();
+    };
+    this.#watches = new Map();
+    for (const path of directories) {
+      const stats = statPath(`${path}/.`);
+      const key = stats === null ? null : identify(stats);
+      if (key === null || this.#watches.has(key)) continue;
+      this.#watches.set(key, previous.get(key) ?? attempt(() => watch(path, onEvent).on('error', onEvent)));
+      // The directory may have changed between the survey and its watch.
+      if (!previous.delete(key)) this.#hurriesUntilMs = performance.now() + hurryMs;
+    }
+    for (const unused of previous.values()) unused?.close();
+    return ![...this.#watches.values()].includes(null);
   }
 }

@@ -1,32 +1,37 @@
-// The work of a watcher: it stays logged in to the guest, delivers the host's edits, and repeats the upkeep of the shares.
+// The work of a watcher: it stays logged in to the guest, delivers the host's edits, repeats the upkeep of the shares
+// and follows the guest's listeners. While nothing changes, it sends nothing to the guest.
 import { EventEmitter, once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { Mutex } from 'async-mutex';
+import { parseListeners } from '../../../core/guest/listeners.ts';
 import { cacheLifetimeMs, type KeptShare } from '../../../core/shares/watch.ts';
-import type { ForwardLogin } from '../../../ports/backend.ts';
 import type { WatcherConfig, WatcherReport } from '../../../ports/shares.ts';
 import { isPresent } from '../upkeep.ts';
-import { checkClock, type ClockSample } from './clock.ts';
+import type { AutoPorts, DeclaredForwards } from './auto-ports.ts';
+import { checkClock, type ClockSample, sleepDetector } from './clock.ts';
 import { EditQueue } from './edit-queue.ts';
-import type { GuestSession } from './guest-session.ts';
-import { overflowDetector } from './linux.ts';
+import type { GuestSession, SessionOptions } from './guest-session.ts';
+import { isRunning, overflowDetector } from './linux.ts';
 import { NewDirectories } from './new-directories.ts';
-import { PolledUpkeep } from './polled-upkeep.ts';
+import { idlePollMs, PolledUpkeep } from './polled-upkeep.ts';
 import { timeMarginMs, toText } from './tree.ts';
 
-const clockIntervalMs = 3_000;
+const markIntervalMs = 3_000;
+const holderPollMs = 1_000;
 const retryDelaysMs = { first: 250, last: 4_000 };
 const pendingPollMs = 15;
 const loginTimeoutsMs = { prepare: 5_000, inspect: 15_000 };
 
 export class Watcher {
   readonly #queues: readonly EditQueue[];
-  readonly #openSession: (login: ForwardLogin) => GuestSession;
+  readonly #openSession: (options: SessionOptions) => GuestSession;
   /** `wake` and `edit` end a pause of the main loop. It emits `login` after each attempt. */
   readonly #signals = new EventEmitter().setMaxListeners(0);
   /** The session takes one request at a time. */
   readonly #turns = new Mutex();
   readonly #upkeep: PolledUpkeep;
+  readonly #ports: AutoPorts;
+  readonly #hasSlept = sleepDetector(idlePollMs);
   readonly #newDirectories = new NewDirectories();
   #config: WatcherConfig;
   #problems: Omit<WatcherReport, 'upkeep' | 'unwatched'> = {
@@ -36,19 +41,29 @@ export class Watcher {
     refused: null,
   };
   #guest: { readonly session: GuestSession; readonly bootId: string } | null = null;
+  /** Also while it logs in. */
+  #session: GuestSession | null = null;
   #isHeld = false;
-  #clock: { readonly bootId: string; readonly sample: ClockSample | null; readonly atMs: number } | null = null;
+  #holderCheck: NodeJS.Timeout | undefined;
+  #clock: { readonly bootId: string; readonly sample: ClockSample | null } | null = null;
+  /** The guest may have lost time since its clock was last read. */
+  #isClockInDoubt = true;
+  #markedAtMs = 0;
+  #editedAtMs = 0;
+  /** The time that this session has given the guest for its next greeting. */
+  #storedUntilMs = 0;
   /** The host's time up to which all edits are known to have been reported. */
   #reportedUntilMs = Date.now() - timeMarginMs;
 
-  constructor(config: WatcherConfig, openSession: (login: ForwardLogin) => GuestSession) {
+  constructor(config: WatcherConfig, ports: AutoPorts, openSession: (options: SessionOptions) => GuestSession) {
     this.#config = config;
     this.#openSession = openSession;
-    this.#upkeep = new PolledUpkeep(config);
+    this.#ports = ports;
     const onKernelEvent = overflowDetector(() => {
       this.#note({ hasOverflowed: true });
       this.#rescan();
     });
+    this.#upkeep = new PolledUpkeep(config, { onKernelEvent, onDue: () => this.#signals.emit('edit') });
     const watched = config.shares.filter(({ raisesEvents, isCached }) => raisesEvents || isCached);
     this.#queues = watched.map((share) => this.#openQueue(share, onKernelEvent));
     void this.#run();
@@ -62,19 +77,37 @@ export class Watcher {
     if (this.#problems.exhaustedLimit !== null) this.#rescan();
     this.#note({ exhaustedLimit: null, hasOverflowed: false, refused: null });
     this.#upkeep.forgetToldLeaks();
-    this.release();
+    this.#release();
   }
 
   /** A guest must not be saved while the watcher has one of its files open. */
-  async hold(): Promise<WatcherReport> {
+  async hold(holderPid: number): Promise<WatcherReport> {
     this.#isHeld = true;
+    clearInterval(this.#holderCheck);
+    this.#holderCheck = setInterval(() => {
+      if (!isRunning(holderPid)) this.#release();
+    }, holderPollMs);
     await this.#turns.runExclusive(() => undefined);
-    return this.report();
+    return this.#report();
   }
 
-  release(): void {
-    this.#isHeld = false;
-    this.#signals.emit('wake');
+  declare(forwards: DeclaredForwards): Promise<void> {
+    return this.#ports.declare(forwards);
+  }
+
+  /** A guest that is reset does not close its connections. One that continues has lost the time of its pause. */
+  noteVmEvent(event: 'RESUME' | 'RESET'): void {
+    if (event === 'RESET' && this.#guest !== null) this.#guest.session.end();
+    this.#isClockInDoubt = true;
+    this.#signals.emit('edit');
+  }
+
+  /** Resolves when the host ports are free. */
+  async close(): Promise<void> {
+    this.#isHeld = true;
+    clearInterval(this.#holderCheck);
+    this.#session?.end();
+    await this.#session?.ended;
   }
 
   /** Makes the guest ready for a command that must see all earlier edits. Returns null if the command has to do that itself. */
@@ -94,7 +127,7 @@ export class Watcher {
       while (remainingMs() > 0 && (await this.#deliver(session, urgentUntilMs)));
       await this.#upkeep.run(session, 'command');
     });
-    return isDone ? { ...this.report(), upkeep: this.#upkeep.takeProblems('command') } : null;
+    return isDone ? { ...this.#report(), upkeep: this.#upkeep.takeProblems('command') } : null;
   }
 
   /** Repeats a failed login, so that the report is current. */
@@ -106,21 +139,36 @@ export class Watcher {
     });
     // A share whose server has exited can block the session.
     await Promise.race([checked, sleep(loginTimeoutsMs.prepare)]);
-    return this.report();
+    return this.#report();
   }
 
-  report(): WatcherReport {
+  #release(): void {
+    this.#isClockInDoubt ||= this.#isHeld;
+    this.#isHeld = false;
+    clearInterval(this.#holderCheck);
+    this.#signals.emit('wake');
+    this.#signals.emit('edit');
+  }
+
+  #report(): WatcherReport {
     return { ...this.#problems, upkeep: this.#upkeep.takeProblems('status'), unwatched: this.#newDirectories.missed };
   }
 
   #openQueue(share: KeptShare, onKernelEvent: () => void): EditQueue {
     const queue = new EditQueue(share, {
       onKernelEvent,
-      onEdit: () => this.#signals.emit('edit'),
+      onEdit: () => {
+        this.#editedAtMs = Date.now();
+        this.#upkeep.hurry();
+        this.#signals.emit('edit');
+      },
       onNewDirectory: (path) => {
         this.#newDirectories.add(`${share.samePath ?? share.guest}/${toText(path)}`);
       },
-      onGitDirectory: (path) => this.#upkeep.upkeep.gitDirectoriesOf(share).add(path === '.' ? '' : path),
+      onGitDirectory: (path) => {
+        this.#upkeep.upkeep.gitDirectoriesOf(share).add(path === '.' ? '' : path);
+        this.#upkeep.hurry();
+      },
       onLimit: (exhaustedLimit) => {
         this.#note({ exhaustedLimit });
       },
@@ -131,24 +179,41 @@ export class Watcher {
 
   async #run(): Promise<never> {
     for (let delayMs = retryDelaysMs.first; ; delayMs = Math.min(2 * delayMs, retryDelaysMs.last)) {
-      const servedMs = this.#isHeld ? 0 : await this.#runSession();
+      const servedMs = this.#isHeld ? 0 : await this.#runSession(delayMs === retryDelaysMs.last);
       if (servedMs > retryDelaysMs.last) delayMs = retryDelaysMs.first;
       await this.#rest(delayMs, 'wake');
     }
   }
 
-  /** Returns the time from the login to the end of the session. */
-  async #runSession(): Promise<number> {
-    const session = this.#openSession(this.#config.login);
-    const greeting = await session.greet();
-    const startedMs = performance.now();
-    const ended = session.ended.then((loginProblem) => {
+  /** Returns the time from the login to the end of the session. `hasFailedOften`: a failure is worth telling the sessions. */
+  async #runSession(hasFailedOften: boolean): Promise<number> {
+    const onEnd = (loginProblem: string): void => {
+      const isLasting = hasFailedOften && this.#guest === null && this.#config.autoPorts !== undefined;
+      this.#ports.attach(null, isLasting ? `its ports are not forwarded: ${loginProblem}` : null);
       this.#guest = null;
       this.#note({ loginProblem });
       this.#signals.emit('login');
-    });
+    };
+    let session: GuestSession;
+    try {
+      const { login, autoPorts } = this.#config;
+      session = this.#openSession({
+        login,
+        reportsListeners: autoPorts !== undefined,
+        onEvent: this.#onEvent.bind(this),
+      });
+    } catch (error) {
+      onEnd(String(error));
+      return 0;
+    }
+    this.#session = session;
+    const greeting = await session.greet();
+    const startedMs = performance.now();
+    const ended = session.ended.then(onEnd);
     if (greeting !== null) {
       const guest = { session, bootId: greeting.bootId };
+      [this.#isClockInDoubt, this.#storedUntilMs] = [true, 0];
+      this.#ports.attach(session);
       this.#guest = guest;
       this.#note({ loginProblem: null });
       for (const queue of this.#queues) queue.restart(greeting.seenUntilMs);
@@ -160,15 +225,22 @@ export class Watcher {
     return performance.now() - startedMs;
   }
 
+  #onEvent(kind: string, text: string): void {
+    if (kind === 'listening') this.#ports.follow(parseListeners(text));
+    if (kind === 'no-bash') this.#ports.attach(null, 'its ports are not forwarded, because the guest has no Bash');
+    if (kind === 'mounts') this.#upkeep.noteChangedMounts();
+  }
+
   /** Does the work that is due, or else pauses. */
   async #serve(): Promise<void> {
-    let pauseMs = clockIntervalMs;
+    let pauseMs = idlePollMs;
     await this.#inTurn(async (session) => {
       await this.#checkClock();
       const hasSent = await this.#deliver(session);
       if (performance.now() >= this.#upkeep.dueAtMs) await this.#upkeep.run(session, 'poll', this.#removedAtMs());
       const isIdle = this.#queues.every(({ isEmpty }) => isEmpty);
       if (isIdle) await this.#newDirectories.check(session);
+      if (this.#isClockInDoubt) await this.#checkClock();
       pauseMs = hasSent ? 0 : Math.min(this.#upkeep.dueAtMs - performance.now(), isIdle ? Infinity : pendingPollMs);
     });
     if (pauseMs > 0) await this.#rest(pauseMs, pauseMs > pendingPollMs && !this.#isHeld ? 'edit' : 'wake');
@@ -198,24 +270,27 @@ export class Watcher {
   }
 
   /**
-   * Is due by the wall clock, which also counts the host's sleep. Also tells the guest how far the edits are reported, so
+   * Reads the guest's clock if it may have lost time. After an edit, also tells the guest how far the edits are reported, so
    * that a guest that continues from saved memory can ask for the rest.
    */
   async #checkClock(): Promise<void> {
     if (this.#guest === null) return;
     const { session, bootId } = this.#guest;
     const last = this.#clock?.bootId === bootId ? this.#clock : null;
-    if (last !== null && Math.abs(Date.now() - last.atMs) < clockIntervalMs) return;
+    const isInDoubt = this.#hasSlept() || this.#isClockInDoubt || last === null;
+    if (!isInDoubt && Math.abs(Date.now() - this.#markedAtMs) < markIntervalMs) return;
+    [this.#isClockInDoubt, this.#markedAtMs] = [false, Date.now()];
     const isCurrent = this.#queues.every(({ isEmpty, tree }) => isEmpty && !tree.isScanning && isPresent(tree.share));
     const isPolling = this.#isPolling();
-    const seenUntilMs = isCurrent ? Date.now() - timeMarginMs : null;
     if (isPolling && isCurrent) this.#rescan();
+    if (isCurrent) this.#reportedUntilMs = Date.now() - timeMarginMs;
+    const seenUntilMs = isCurrent && !isPolling ? this.#reportedUntilMs : null;
+    if (!isInDoubt && (seenUntilMs === null || this.#storedUntilMs > this.#editedAtMs)) return;
     const { keptClock } = this.#config;
     const isKept = keptClock !== undefined && (keptClock.bootId ?? bootId) === bootId;
     const previous = last?.sample ?? null;
-    const sample = await checkClock(session, previous, { seenUntilMs: isPolling ? null : seenUntilMs, isKept });
-    this.#reportedUntilMs = seenUntilMs ?? this.#reportedUntilMs;
-    this.#clock = { bootId, sample: sample ?? previous, atMs: Date.now() };
+    this.#clock = { bootId, sample: (await checkClock(session, previous, { seenUntilMs, isKept })) ?? previous };
+    this.#storedUntilMs = seenUntilMs ?? this.#storedUntilMs;
   }
 
   /** Some directories have no watch, or the share was moved away and may be back. */

@@ -1,6 +1,6 @@
 // Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
-import type { NodeName } from '../../../core/base/primitives.ts';
-// Only the first login after `--no-wait` takes the lock.
+// Only the first login after `--no-wait`, or after the end of the lab's service, takes the lock.
+import type { NodeName, Uuid } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { all, fail, type Failure, ok, type Result, usageError } from '../../../core/errors/result.ts';
 import { renderSshConfig, withQualifiedNames, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
@@ -9,12 +9,12 @@ import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { vmRefusals } from '../../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../../core/recovery/evidence.ts';
 import { forwardsAgent, hasAutoPorts, usesLoginShell } from '../../../core/spec/sessions.ts';
-import { namesOf } from '../../../core/spec/spec.ts';
+import { namesOf, type PortForward } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
-import { activeForwards, parseForward } from '../../../core/state/queries.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { GuestTarget } from '../../../ports/guest.ts';
 import type { SshConfigFiles } from '../../../ports/host.ts';
+import type { AutoPortList } from '../../../ports/network.ts';
 import type { Layout, StateStore } from '../../../ports/state.ts';
 import { sendGitSettings } from '../../checkouts/copy.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../../inspect/state.ts';
@@ -22,6 +22,7 @@ import { observeNodes, observePatiently, warnIfMonitorUnavailable } from '../../
 import { sshEndpoint, vmTarget } from '../../runtime/context.ts';
 import { failWithoutLab } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { requireService } from '../../runtime/service-repair.ts';
 
 interface NodeQuery {
   /** Null selects the control node, or the only node. */
@@ -48,6 +49,13 @@ interface FoundVm extends FoundNode {
 /** What a session with a guest needs on the user's machine. The lab itself may be on a server. */
 export interface GuestAccess extends Pick<EnginePorts, 'guest' | 'events' | 'clock' | 'resources' | 'home' | 'layout'> {
   findGuest(query: NodeQuery & { readonly signal: AbortSignal }): Promise<Result<GuestTarget>>;
+  /** Waits a limited time for a change of the node's `vm_auto_ports`. Null if they are not served. */
+  awaitPorts(
+    uuid: Uuid,
+    wait: { readonly knownAtMs: number; readonly signal: AbortSignal },
+  ): Promise<AutoPortList | null>;
+  /** Makes the ports of a remote lab reachable on this machine, and returns them with their local numbers. */
+  mirrorPorts?(node: NodeName, ports: readonly PortForward[]): Promise<readonly PortForward[]>;
   /** A lab that cannot be read has no nodes. */
   overview(): Promise<LabOverview>;
   /** Warns about the ports of the host that the node was refused since this time. Absent for a remote lab. */
@@ -66,6 +74,7 @@ export function localGuestAccess(ports: EnginePorts): GuestAccess {
   return {
     ...ports,
     findGuest: (query) => findGuest(ports, query),
+    awaitPorts: (uuid, wait) => ports.labService.listAutoPorts(uuid, wait),
     async explainRefusals(node, since) {
       const { warnAboutHostPorts } = await import('../../inspect/refusals.ts');
       await warnAboutHostPorts(ports, node, since);
@@ -93,7 +102,7 @@ export async function findGuest(
   if (!found.ok) return found;
   const failures = vmRefusals(found.value, 'login');
   if (failures.length > 0) return fail(...failures);
-  await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
+  await prepareLogins(ports, found.value.state, [found.value.record], query.signal);
   return sessionEndpoint(ports, found.value.lab, found.value.record, query.signal);
 }
 
@@ -115,7 +124,7 @@ async function sessionEndpoint(
   const sessions = applied?.sessions && {
     forwardAgent: forwardsAgent(applied),
     loginShell: usesLoginShell(applied),
-    ...(hasAutoPorts(applied) && { autoPorts: activeForwards(record).map(parseForward) }),
+    ...(hasAutoPorts(applied) && { portsSinceMs: Date.parse(ports.clock.now()) }),
     workdirs: await findWorkdirShares(ports, record, applied),
   };
   return ok({
@@ -191,16 +200,18 @@ export async function findGuests(
     return vmRefusals({ ...lab.value, record, registration, evidence: evidence.get(record.uuid) }, 'login');
   });
   if (failures.length > 0) return fail(...failures);
-  await finishSkippedWork(ports, lab.value.state, records, query.signal);
+  await prepareLogins(ports, lab.value.state, records, query.signal);
   return all(await Promise.all(records.map((record) => sessionEndpoint(ports, lab.value.lab, record, query.signal))));
 }
 
-export async function finishSkippedWork(
+/** Starts the lab's service if it has ended, and does the work that `--no-wait` has skipped. The login shows a failure. */
+export async function prepareLogins(
   ports: EnginePorts,
   state: LabState,
   records: readonly NodeRecord[],
   signal: AbortSignal,
 ): Promise<void> {
+  if (records.length > 0) await requireService(ports, state, { command: 'service', signal, outdated: 'keep' });
   const due = records.filter(hasSkippedWork);
   if (due.length === 0) return;
   const { finishWaking } = await import('../nodes/finish-waking.ts');

@@ -18,7 +18,7 @@ import { registrationStatus } from '../../inspect/state.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { sshEndpoint } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { findNodes, finishSkippedWork } from './access.ts';
+import { findNodes, prepareLogins } from './access.ts';
 import { type Containment, requireContained } from './internet.ts';
 
 export interface TargetQuery {
@@ -76,7 +76,7 @@ export async function findTargets(
       privateInterface: record.guestSetup.outputs.privateInterface ?? undefined,
     };
   });
-  await finishSkippedWork(ports, state, running, signal);
+  await prepareLogins(ports, state, running, signal);
   const withoutFaults = running.filter((record) => vmRefusals({ record }, 'script').length === 0);
   await awaitClocks(Promise.all(withoutFaults.map((record) => catchUpClock(ports, record, { signal }))));
   return ok({

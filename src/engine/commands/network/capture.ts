@@ -11,6 +11,7 @@ import { checkTransport, switchConfig } from '../../inspect/network.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { restoreService } from '../../runtime/service-repair.ts';
 
 interface CaptureRequest extends CaptureFilter {
   readonly signal: AbortSignal;
@@ -48,9 +49,10 @@ export async function capture(ports: EnginePorts, request: CaptureRequest): Prom
     return wasAttached;
   };
   if (!(await attach())) {
-    const replaced = await withLock(ports, { command, signal }, (session) =>
-      ports.labSwitch.connect(session, switchConfig(ports, session.state)),
-    );
+    const replaced = await withLock(ports, { command, signal }, async (session) => {
+      const restored = await restoreService(ports, session);
+      return restored.ok ? ports.labSwitch.connect(session, switchConfig(ports, session.state)) : restored;
+    });
     if (!replaced.ok) return replaced;
     await attach();
   }

@@ -21,6 +21,7 @@ import { checkTransport, switchConfig } from '../../inspect/network.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { requireService, resetLostConnections, restoreService } from '../../runtime/service-repair.ts';
 
 /** Without `network`, the change affects all networks. */
 export type FaultChange = { readonly network?: string | undefined } & (
@@ -57,6 +58,8 @@ export async function changeFaults(
   return withLock(ports, { command: `network ${change.kind}`, signal }, async (session) => {
     const faults = planFaults(ports, session.state, change);
     if (!faults.ok) return markNothingChanged(faults);
+    const restored = await restoreService(ports, session);
+    if (!restored.ok) return restored;
     // Only a change that involves a carrier fails when a VM does not answer.
     const involved = [...(session.state.lab?.networkFaults ?? []), ...faults.value];
     const purpose = involved.some((fault) => 'linkDown' in fault) ? 'carrier' : undefined;
@@ -178,23 +181,35 @@ interface Repair {
 }
 
 export async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
-  const before = await inspectSwitch(ports);
+  const state = await readState(ports);
+  const before = await inspectSwitch(ports, state);
+  const served =
+    state === null ? ok(undefined) : await requireService(ports, state, { ...request, outdated: 'replace' });
+  if (!served.ok) return served;
   const broken = before?.pending ?? [];
   const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];
   if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false && !before?.isStale)
     return ok({ broken, hadNoGateway, remaining: [], lacksHost: false });
-  const connected = await withLock(ports, request, (session) =>
-    ports.labSwitch.connect(session, switchConfig(ports, session.state), 'gateway'),
-  );
+  const connected = await withLock(ports, request, async (session) => {
+    const done = await ports.labSwitch.connect(session, switchConfig(ports, session.state), 'gateway');
+    // A new service has done that already.
+    const affected = before?.state === 'running' ? hadNoGateway.flatMap((name) => session.state.nodes[name] ?? []) : [];
+    if (done.ok) await resetLostConnections(ports, session, affected);
+    return done;
+  });
   if (!connected.ok) return connected;
-  const after = await inspectSwitch(ports);
+  const after = await inspectSwitch(ports, await readState(ports));
   return ok({ broken, hadNoGateway, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
 }
 
-async function inspectSwitch(ports: EnginePorts): Promise<SwitchObservation | null> {
-  const state = await ports.store.read();
-  if (!state.ok || state.value === null) return null;
-  const config = switchConfig(ports, state.value);
+async function readState({ store }: EnginePorts): Promise<LabState | null> {
+  const state = await store.read();
+  return state.ok ? state.value : null;
+}
+
+async function inspectSwitch(ports: EnginePorts, state: LabState | null): Promise<SwitchObservation | null> {
+  if (state === null) return null;
+  const config = switchConfig(ports, state);
   // A command that holds the lock may be about to connect its own nodes.
   return ports.labSwitch.inspect({ ...config, members: config.members.filter(({ isStarting }) => !isStarting) });
 }

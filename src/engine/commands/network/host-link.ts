@@ -5,6 +5,7 @@ import { warning } from '../../../core/warnings/catalog.ts';
 import { inspectNetwork, switchConfig } from '../../inspect/network.ts';
 import { withLock } from '../../runtime/lock.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { restoreService } from '../../runtime/service-repair.ts';
 
 /** In a stopped lab, the link starts with the first node. */
 export function setHostLink(ports: EnginePorts, isConnected: boolean, signal: AbortSignal): Promise<Result<void>> {
@@ -18,7 +19,8 @@ export function setHostLink(ports: EnginePorts, isConnected: boolean, signal: Ab
     });
     if (!committed.ok) return committed;
     const config = switchConfig(ports, session.state);
-    const applied = await ports.labSwitch.connect(session, config, 'host link');
+    const restored = await restoreService(ports, session);
+    const applied = restored.ok ? await ports.labSwitch.connect(session, config, 'host link') : restored;
     if (!applied.ok) return applied;
     if (!isConnected) return ports.labSwitch.stopIfUnused(session, config);
     const host = (await inspectNetwork(ports, session.state))?.host;

@@ -7,7 +7,7 @@ import { chosenPorts, isAutomatic, onChosenPort } from '../../../core/state/host
 import type { NodeRecord } from '../../../core/state/model.ts';
 import { activeForwards, parseForward } from '../../../core/state/queries.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { sessionForwards } from '../../inspect/forwards.ts';
+import { autoForwards } from '../../inspect/forwards.ts';
 import { vmTarget } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { findNode, findNodes } from '../guests/access.ts';
@@ -19,7 +19,7 @@ interface ForwardReport {
   readonly guestAddress: string;
   readonly guestPort: number;
   readonly protocol: Protocol;
-  /** Present if the forward is one of `vm_auto_ports`, and ends with its session. */
+  /** Present if the forward is one of `vm_auto_ports`, and ends with its listener. */
   readonly session?: true;
 }
 
@@ -46,16 +46,21 @@ export interface OpenForward extends PortForward {
   readonly node: NodeName;
 }
 
-/** Lists the forwards that the state records as open. `scope` is null for all nodes. */
+/** Lists the forwards that the state records as open, and those of `vm_auto_ports`. `scope` is null for all nodes. */
 export async function listOpenForwards(
   ports: EnginePorts,
   scope: readonly string[] | null,
 ): Promise<Result<readonly OpenForward[]>> {
   const lab = await findNodes(ports, { scope, command: 'tunnel' });
   if (!lab.ok) return lab;
-  const forwardsOf = (record: NodeRecord): readonly OpenForward[] =>
-    activeForwards(record).map((forward) => ({ ...parseForward(forward), node: record.name }));
-  return ok(lab.value.records.flatMap(forwardsOf));
+  const forwardsOf = async (record: NodeRecord): Promise<readonly OpenForward[]> => {
+    const forwards = [
+      ...activeForwards(record).map(parseForward),
+      ...(await autoForwards(ports, lab.value.lab, record)),
+    ];
+    return forwards.map((forward) => ({ ...forward, node: record.name }));
+  };
+  return ok((await Promise.all(lab.value.records.map(forwardsOf))).flat());
 }
 
 /** Lists a node's forwards by guest port. */
@@ -64,7 +69,7 @@ export async function listForwards(ports: EnginePorts, node: string | null): Pro
   return read.ok ? ok(read.value.list) : read;
 }
 
-/** Of several forwards to the guest port, prefers that of a session, then that to the management address, then that from loopback. */
+/** Of several forwards to the guest port, prefers that of `vm_auto_ports`, then that to the management address, then that from loopback. */
 export async function findPort(
   ports: EnginePorts,
   node: string | null,
@@ -97,9 +102,9 @@ async function readForwards(ports: EnginePorts, node: string | null) {
   if (!running && current.length > 0)
     ports.events.emit({ kind: 'warning', node: name, warning: warning('forwards_not_open', { node: name }) });
   const declared = current.toSorted(compareByGuestPort).map(forwardReport);
-  const ofSessions = running ? await sessionForwards(ports, lab, name) : [];
-  // The forward of a session is known to reach its listener.
-  const forwards = [...ofSessions.map((each) => ({ ...forwardReport(each), session: true as const })), ...declared];
+  const automatic = running ? await autoForwards(ports, lab, record) : [];
+  // A forward of `vm_auto_ports` is known to reach its listener.
+  const forwards = [...automatic.map((each) => ({ ...forwardReport(each), session: true as const })), ...declared];
   const list = { node: name, running, forwards: forwards.sort((a, b) => a.guestPort - b.guestPort) };
   return ok({ list, stopped: notRunning(state, record, registration) });
 }

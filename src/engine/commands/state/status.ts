@@ -32,7 +32,7 @@ import type { VmInfo } from '../../../ports/backend.ts';
 import { findWork } from '../../checkouts/work.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import type { GuestProbeOptions } from '../../inspect/guests.ts';
-import { forwardCondition, forwardWarnings, sessionForwards } from '../../inspect/forwards.ts';
+import { autoForwards, forwardCondition, forwardWarnings } from '../../inspect/forwards.ts';
 import { layerWarnings } from '../../inspect/layers.ts';
 import { checkHealth } from '../../inspect/health.ts';
 import { inspectNetwork } from '../../inspect/network.ts';
@@ -215,7 +215,7 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
   const faults = vmFaults(instance, evidence);
   const isPausedByFault = observedState(evidence) === 'paused' && faults.some(({ kind }) => kind === 'pause');
   const discrepancy = isPausedByFault ? null : describeDiscrepancy(record, evidence, details);
-  const ofSessions = evidence.kind === 'running' ? await sessionForwards(ports, state?.lab, record.name) : [];
+  const automatic = evidence.kind === 'running' ? await autoForwards(ports, state?.lab, instance) : [];
   const polled = polledShares(record, ports.resources);
   const checkouts = await findWork({ ports, record });
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
@@ -233,8 +233,8 @@ async function nodeStatus(ports: EnginePorts, state: LabState | null, node: Obse
     image: spec.image,
     ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.labSettings.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
-    ...(ofSessions.length > 0 && {
-      sessionPorts: ofSessions.map(({ guestAddress: _, ...each }) => formatForward(each)),
+    ...(automatic.length > 0 && {
+      sessionPorts: automatic.map(({ guestAddress: _, ...each }) => formatForward(each)),
     }),
     shares: spec.shares,
     ...(checkouts.length > 0 && { checkouts }),
@@ -297,9 +297,15 @@ async function nodeWarnings(
       ? []
       : [...destructionWarnings(record), ...recreateWarnings(state, record.name)]),
     ...(evidence.kind === 'running' ? await shareWarnings(ports, instance) : []),
-    ...(evidence.kind === 'running' && state?.operation === null ? await forwardWarnings(ports, instance) : []),
+    ...(evidence.kind === 'running' && state?.operation === null ? await closedForwards(ports, instance) : []),
     ...(evidence.kind === 'running' ? await forwardCondition(ports, instance) : []),
   ];
+}
+
+/** The relay of another release cannot be asked, and is assumed to work. */
+async function closedForwards(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
+  const warnings = await forwardWarnings(ports, record);
+  return warnings.length > 0 && (await ports.labService.inspect()).state === 'outdated' ? [] : warnings;
 }
 
 /** Unfinished work needs no warning while the command that started it is still running. */

@@ -1,4 +1,4 @@
-// Runs the built watcher on real directories. Its ssh leads to a stand-in for the guest.
+// Runs the built service with a watcher on real directories. Its ssh and its monitor lead to stand-ins.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -19,9 +19,10 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { poll, sendRequest } from '../../../../src/backends/control-socket.ts';
+import { poll } from '../../../../src/backends/control-socket.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { checkout } from '../../../lab/checkout.ts';
+import { callService } from '../../../lab/processes/lab-service.ts';
 import { until } from '../../../lab/until.ts';
 import { needs } from '../../../setup/needs.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
@@ -64,7 +65,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
   const scripts = (name: string) => guest.lines.filter((line) => line.startsWith('run ') && line.includes(name));
   const paths = (verb: string) =>
     guest.lines.filter((line) => line.startsWith(`${verb} `)).map((line) => line.split(' ').at(-1));
-  const sockets = new Set<{ destroy(): void }>();
+  const sockets = new Set<{ destroy(): void; write(text: string): void }>();
   const server = createServer((socket) => {
     sockets.add(socket.on('error', () => undefined));
     const reply = (text = '') => socket.write(`paddock-reply ${text}\n`);
@@ -82,21 +83,28 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
       if (verb === 'finish') reply(outcomes.splice(0).join(' '));
     });
   }).listen(join(folder, 'guest'));
+  const monitors = new Set<{ write(text: string): void }>();
+  const monitor = createServer((socket) => {
+    monitors.add(socket.on('error', () => undefined));
+    socket.write('{"QMP":{"version":{},"capabilities":[]}}\n');
+    socket.on('data', (request) => socket.write(`{"return":{},"id":"${JSON.parse(String(request)).id}"}\n`));
+  }).listen(join(folder, 'monitor'));
   const control = join(folder, 'control');
-  const [program, ...args] = [...under, process.execPath, join(checkout, 'dist', 'watcher.cjs')];
+  const [program, ...args] = [...under, process.execPath, join(checkout, 'dist', 'service.cjs')];
   const env = { PATH: `${folder}:${process.env['PATH']}`, HOME: folder };
-  const child = spawn(program, [...args, '--paddock-watcher', control], { env, stdio: 'ignore' });
+  const child = spawn(program, [...args, '--paddock-service', control], { env, stdio: 'ignore' });
   const exited = once(child, 'exit');
   onTestFinished(async () => {
     child.kill('SIGKILL');
     await exited;
     server.close();
+    monitor.close();
     rmSync(folder, { recursive: true });
   });
-  const ask = (kind: string, fields = {}) => sendRequest(control, { kind, ...fields }, 60_000);
+  const vm = { uuid: randomUUID(), monitor: join(folder, 'monitor'), log: join(folder, 'log') };
+  const ask = (method: string, fields = {}) => callService(control, 'askWatcher', { ...vm, method, ...fields });
   const config = {
-    vmPid: process.pid,
-    login: { uuid: randomUUID(), user: 'dba', port: 1, keysDirectory: folder },
+    login: { uuid: vm.uuid, user: 'dba', port: 1, keysDirectory: folder, socket: join(folder, 'run/lab/ssh') },
     shares: [
       {
         ...{ host: join(folder, 'src'), guest: '/src', readonly: false, guestDirs: [], covered: [], tag: 'share' },
@@ -106,7 +114,8 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     ],
     gitEnvironment: { HOME: folder },
   };
-  const start = (more = {}) => ask('configure', { config: { ...config, ...more } });
+  const script = join(checkout, 'dist', 'watcher.cjs');
+  const start = (more = {}) => callService(control, 'startWatcher', { vm, script, config: { ...config, ...more } });
   /** The watcher has handled all earlier edits once it has handled a later one. */
   async function settle() {
     const count = paths('raise').filter((path) => path === 'marker').length;
@@ -114,7 +123,7 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     await until('the marker', () => paths('raise').filter((path) => path === 'marker').length > count, 60_000);
     await ask('prepare');
   }
-  await poll(start, 60_000);
+  await poll(async () => (await start()) === null, 60_000);
   // The watcher vouches for a time only after its first scan.
   const hasScanned = () => guest.lines.some((line) => /^time \d/u.test(line));
   await poll(async () => hasScanned() || (await ask('inspect')).exhaustedLimit, 60_000);
@@ -122,7 +131,9 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
   const disconnect = () => {
     for (const socket of sockets) socket.destroy();
   };
-  return { host, write, guest, paths, scripts, raised, ask, start, settle, disconnect, child, control };
+  const report = (event: string) => sockets.forEach((socket) => socket.write(`paddock-event ${event}\n`));
+  const emit = (event: string) => monitors.forEach((socket) => socket.write(`{"event":"${event}"}\n`));
+  return { host, write, guest, paths, scripts, raised, ask, start, settle, disconnect, child, report, emit };
 }
 
 beforeAll(() => buildCommand());
@@ -330,10 +341,26 @@ releaseTest('reports an exhausted limit, and polls meanwhile', needs('user names
   await expect.poll(watcher.raised, { timeout: 60_000 }).toEqual(expect.arrayContaining(files));
 });
 
-releaseTest('refuses the settings of another VM', async () => {
-  const watcher = await openWatcher();
-  expect(await watcher.start({ vmPid: 1 })).toBeNull();
-  expect(existsSync(watcher.control)).toBe(true);
+releaseTest('sends nothing while nothing changes, and makes up for a pause of the VM or of the host', async () => {
+  const { guest, child, emit, settle } = await openWatcher({ files: ['.git/HEAD'], share: { guestDirs: ['deps'] } });
+  await settle();
+  const isQuiet = async () => {
+    const count = guest.lines.length;
+    await sleep(7_000);
+    return guest.lines.length === count;
+  };
+  expect((await isQuiet()) || (await isQuiet())).toBe(true);
+  const sleepHost = async () => {
+    child.kill('SIGSTOP');
+    await sleep(4_000);
+    child.kill('SIGCONT');
+  };
+  for (const wake of [() => emit('RESUME'), sleepHost]) {
+    guest.lagMs += 60_000;
+    guest.pausedMs += 60_000;
+    await wake();
+    await expect.poll(() => guest.lagMs, { timeout: 60_000 }).toBeLessThan(1_000);
+  }
 });
 
 test('a command learns what the upkeep could not do, and must do it itself during a hold', async () => {
@@ -342,15 +369,16 @@ test('a command learns what the upkeep could not do, and must do it itself durin
   Object.assign(guest, { mounts: 1, taskOutput: 'failed' });
   expect(await ask('prepare')).toMatchObject({ upkeep: [{ kind: 'failed', path: '/src/deps' }] });
   await ask('hold', { pid: process.pid });
-  expect(await ask('prepare')).toEqual({});
+  expect(await ask('prepare')).toBeNull();
 });
 
 releaseTest(
   "a change of the guest's mount table alone repeats the upkeep, and a mount point returns with its parents",
   async () => {
-    const { host, guest, scripts } = await openWatcher({ share: { guestDirs: ['api/deps'] } });
+    const { host, guest, scripts, report } = await openWatcher({ share: { guestDirs: ['api/deps'] } });
     guest.lines.length = 0;
     guest.mounts = 1;
+    report('mounts');
     await until('the upkeep', () => scripts('mount_guest_dir dba /src/api/deps').length > 0, 60_000);
     rmSync(host('api'), { recursive: true });
     await expect.poll(() => existsSync(host('api/deps')), { timeout: 60_000 }).toBe(true);
@@ -371,9 +399,8 @@ releaseTest('a checkout that was moved away is not created again, and has events
 });
 
 releaseTest('a worktree that the host adds gets its placeholder without a command', async () => {
-  const { host, write, guest, start } = await openWatcher({ files: ['.git/HEAD', '.git/objects/x', '../fix/.git'] });
+  const { host, write, guest } = await openWatcher({ files: ['.git/HEAD', '.git/objects/x', '../fix/.git'] });
   write('.git/worktrees/fix/gitdir', `${host('../fix/.git')}\n`);
-  await start();
   await expect
     .poll(() => guest.lines.join('\n'), { timeout: 60_000 })
     .toContain(`create_placeholder dba ${host('../fix/.git')}`);

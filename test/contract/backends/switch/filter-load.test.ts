@@ -6,13 +6,13 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { sendRequest } from '../../../../src/backends/control-socket.ts';
 import { withPrefix } from '../../../../src/backends/switch/gateway-frames.ts';
 import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
 import { ipFrame, queryFrame } from '../../../fakes/ip-frames.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { checkout } from '../../../lab/checkout.ts';
+import { callService } from '../../../lab/processes/lab-service.ts';
 
 /** Gives each name its own address. A slow lookup blocks its thread forever, on a pipe without a writer. */
 const resolver = `let count = 0;
@@ -34,8 +34,8 @@ test('noise, 200,000 names and blocked lookups neither pass, stop other traffic 
     '--max-old-space-size=24',
     '-r',
     preload,
-    join(checkout, 'dist/switch.cjs'),
-    '--paddock-switch',
+    join(checkout, 'dist/service.cjs'),
+    '--paddock-service',
     control,
   ];
   const child = spawn(process.execPath, argv, { cwd: directory, stdio: 'inherit' });
@@ -57,7 +57,9 @@ test('noise, 200,000 names and blocked lookups neither pass, stop other traffic 
     for (const server of servers) server.close();
   });
   const connections = Promise.all(servers.map(async (server) => (await once(server, 'connection'))[0]));
-  await eventually(async () => expect(await sendRequest(control, { ports }, 60_000)).not.toBeNull());
+  await eventually(async () =>
+    expect(await callService(control, 'configureSwitch', { ports, hosts: {} })).toBeDefined(),
+  );
   const [node, peer, gateway] = await connections;
   node.resume();
   const toPeer = Buffer.alloc(60, 2).fill(4, 0, 6);
@@ -71,7 +73,7 @@ test('noise, 200,000 names and blocked lookups neither pass, stop other traffic 
     const labels = Array.from({ length: 200 }, (_, index) => String(start + index).padEnd(63, 'x'));
     await send(labels.flatMap((label) => [queryFrame(`${label}.cdn.test`), queryFrame(`${label}.corp.test`)]));
   }
-  await sendRequest(control, {}, 60_000);
+  await callService(control, 'inspect');
   expect(readRefusalLog(log)).toHaveLength(1000);
   expect(readRefusalLog(log).reduce((sum, { count }) => sum + count, 0)).toBe(100_000);
 

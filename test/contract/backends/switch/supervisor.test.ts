@@ -1,9 +1,8 @@
 import { spawn } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { sendRequest } from '../../../../src/backends/control-socket.ts';
-import { protocolNumber } from '../../../../src/backends/switch/protocol.ts';
+import { protocolNumber } from '../../../../src/backends/service/protocol.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -23,7 +22,7 @@ test('a lab has one working switch from its first node to its last', async () =>
   const status = async () => JSON.parse(await run('status', '--json')).network.switch;
   const switches = () =>
     createProcesses()
-      .findByArguments(['--paddock-switch'])
+      .findByArguments(['--paddock-service'])
       .filter(({ argv }) => argv.at(-1).startsWith(`${lab.folder}/`));
   const expectHealthy = async (nodes = ['meta', 'node-1']) => {
     expect(switches()).toHaveLength(1);
@@ -64,29 +63,38 @@ test('a lab has one working switch from its first node to its last', async () =>
   expect(readdirSync(`${lab.folder}/run/paddock`)).toEqual([]);
 });
 
-test.each([protocolNumber - 1, protocolNumber + 1])('up replaces a working switch of protocol %i', async (level) => {
-  // A gateway would end with the switch that this test kills.
+const answersAsOther = `require('node:net')
+  .createServer((client) => client.end('{"protocol":${protocolNumber + 1}}\\n'))
+  .listen(process.argv[3]);`;
+
+test.each([
+  ['--paddock-service', 'service.ctl'],
+  ['--paddock-switch', 'switch.ctl'],
+  ['--paddock-relay', 'vm.qmp.c'],
+  ['--paddock-watcher', 'vm.qmp.w'],
+])('status accepts the process %s of another release, and up replaces it', async (flag, name) => {
+  // A gateway would end with the service that this test kills.
   const manifest = plainNodes(1).replace('local-mini', 'local-empty, vm_default_route: management');
   const { lab, env, close } = await openFakeLab(manifest);
   onTestFinished(close);
   const status = async () => (await lab.json('status', { env })).network.switch;
   await lab.check('up', { env });
   const { pid } = await status();
-  const [bundle, flag, socket] = createProcesses().inspect(pid).argv.slice(-3);
-  const { ports } = await sendRequest(socket, {}, 60_000);
+  const own = createProcesses().inspect(pid).argv.at(-1);
   process.kill(pid, 'SIGKILL');
-  rmSync(socket);
+  rmSync(own);
 
-  const script = join(temporaryDirectory('paddock-switch-'), 'switch.cjs');
-  writeFileSync(script, readFileSync(bundle, 'utf8').replace(/(?<=\.hosts,\s*level:\s*)[\w$]+/u, String(level)));
+  const [script, socket] = [join(temporaryDirectory('paddock-other-'), 'other.cjs'), join(own, '..', name)];
+  writeFileSync(script, answersAsOther);
   const other = spawn(process.execPath, [script, flag, socket], { stdio: 'ignore' });
   onTestFinished(() => void other.kill());
-  await expect.poll(() => sendRequest(socket, { ports }, 60_000)).toMatchObject({ level, ports });
+  await expect.poll(() => existsSync(socket)).toBe(true);
   expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [] });
 
-  expect((await lab.json('up', { env })).nodes).toMatchObject([{ warnings: [] }]);
-  expect((await status()).pid).not.toBe(other.pid);
-  expect(await sendRequest(socket, {}, 60_000)).toMatchObject({ level: protocolNumber, ports });
+  const { json, stderr } = await lab.runJson('up', { env });
+  expect([json.nodes, stderr]).toMatchObject([[{ warnings: [] }], expect.stringContaining('started again')]);
+  await expect.poll(() => other.signalCode).toBe('SIGKILL');
+  expect(await status()).toEqual({ state: 'running', pid: expect.any(Number), pending: [] });
 });
 
 test('status recognizes the abort of a gateway in its log', async () => {
@@ -94,7 +102,7 @@ test('status recognizes the abort of a gateway in its log', async () => {
   onTestFinished(close);
   await lab.check('up', { env });
   const { pid, gateway } = (await lab.json('status', { env })).network.switch;
-  const log = createProcesses().inspect(pid).argv.at(-1).replace('switch.ctl', 'gateway.log');
+  const log = createProcesses().inspect(pid).argv.at(-1).replace('service.ctl', 'gateway.log');
   writeFileSync(log, "qemu: ../net/net.c:2120: net_fill_rstate: Assertion `size == 0' failed.\n");
   process.kill(gateway.pid, 'SIGKILL');
   await expect.poll(() => lab.output('status', { env }), { timeout: 60_000 }).toMatch(/the gateway .*QEMU 10\.0\.17/u);

@@ -79,7 +79,7 @@ const cases = {
 
 /** These send no command, or only a constant of a few words. */
 const exempt =
-  'keepOldConnection queryOldConnection disconnect pinHostKeys requireTools readScript loginKey controlKey listSessionForwards';
+  'keepOldConnection queryOldConnection disconnect pinHostKeys requireTools readScript loginKey controlKey';
 
 /** Every program ends at once with status 0, apart from scp, whose failure leads to further commands. */
 function recordingGuest(isPooled) {

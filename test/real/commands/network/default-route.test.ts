@@ -68,6 +68,16 @@ withRealQemu(() => {
     await expectGateway(box);
   });
 
+  test.each(['gateway', 'service'])('a reader gets a reset after the %s was killed and replaced', async (name) => {
+    const reader = 'exec 3<>/dev/tcp/192.0.2.9/8080; echo connected; cat <&3';
+    await box(`setsid bash -c '${reader}' >/tmp/reader 2>&1 </dev/null &`);
+    await expect.poll(() => box('cat /tmp/reader'), { timeout: 60_000 }).toBe('connected\n');
+    const { pid, gateway: link } = (await lab.json('status')).network.switch;
+    process.kill(name === 'gateway' ? link.pid : pid, 'SIGKILL');
+    await lab.check('up');
+    await expect.poll(() => box('cat /tmp/reader'), { timeout: 30_000 }).toContain('Connection reset');
+  });
+
   test("40 addresses download at once, which is more than QEMU's ARP table holds", async () => {
     const output = await box(`bash -c '
       for n in $(seq 101 140); do

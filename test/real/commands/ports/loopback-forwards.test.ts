@@ -5,6 +5,7 @@ import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
+import { servicePids } from '../../../lab/processes/lab-service.ts';
 
 const manifest = (ports) => oneNode.replace('nodename: meta', `$&, vm_ports: ${JSON.stringify(ports)}`);
 const forwards = ['auto:localhost:3000', 'auto:localhost:3001', 'auto:localhost:3002'];
@@ -65,9 +66,8 @@ withRealQemu(() => {
     await expectBothServers();
   });
 
-  test('a killed relay leaves no login, and up replaces it', async () => {
-    const relay = processesWith('--paddock-relay').find(({ argv }) => argv.some((word) => word.startsWith(lab.folder)));
-    process.kill(relay.identity.pid, 'SIGKILL');
+  test('a killed service leaves no login, and up replaces it', async () => {
+    process.kill(servicePids(lab)[0], 'SIGKILL');
     await expect.poll(logins).toEqual([]);
     await lab.check('up');
     await expectBothServers();

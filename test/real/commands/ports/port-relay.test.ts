@@ -5,11 +5,11 @@ import { connect, type Socket } from 'node:net';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { withRealQemu } from '../../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../../lab/open-lab.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
+import { servicePids } from '../../../lab/processes/lab-service.ts';
 
 const mib = 2 ** 20;
 /** The services of tcp-server.pl. */
@@ -57,12 +57,7 @@ async function expectBursts() {
     expect(await Promise.all(lines.map((line) => exchange(open('burst'), line)))).toEqual(lines);
 }
 
-function relays() {
-  return createProcesses()
-    .findByArguments(['--paddock-relay'])
-    .filter(({ argv }) => argv.some((word) => word.startsWith(`${lab.folder}/`)))
-    .map(({ identity }) => identity.pid);
-}
+const relays = () => servicePids(lab);
 
 function signalRelay(signal: NodeJS.Signals) {
   expect(relays()).toHaveLength(1);
@@ -121,17 +116,23 @@ withRealQemu(() => {
     expect(await upSteps(services)).toEqual(['forward_ports']);
   });
 
-  test.each(['SIGKILL', 'SIGSTOP'] as const)('up replaces a relay that got %s, and keeps the VM', async (signal) => {
-    const vms = lab.vms();
-    signalRelay(signal);
-    expect(await upSteps(services)).toEqual(['forward_ports']);
-    expect(await exchange(open('count'), 'abc')).toBe('3 10.0.2.2');
-    expect(relays()).toHaveLength(1);
-    expect(lab.vms()).toEqual(vms);
-    expect(await upSteps(services)).toEqual([]);
-  });
+  test.each(['SIGKILL', 'SIGSTOP'] as const)(
+    'exec replaces a service that got %s, and keeps the VM',
+    async (signal) => {
+      const vms = lab.vms();
+      signalRelay(signal);
+      expect(await lab.runGuest('meta', 'true')).toMatchObject({
+        exit: 0,
+        stderr: expect.stringContaining('started again'),
+      });
+      expect(await exchange(open('count'), 'abc')).toBe('3 10.0.2.2');
+      expect(relays()).toHaveLength(1);
+      expect(lab.vms()).toEqual(vms);
+      expect(await upSteps(services)).toEqual([]);
+    },
+  );
 
-  test('the relay ends with its VM, however the VM ends', async () => {
+  test('the service ends with its VM, however the VM ends', async () => {
     await lab.check('suspend');
     expect(relays()).toEqual([]);
     await lab.check('resume');

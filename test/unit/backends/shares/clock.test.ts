@@ -16,7 +16,13 @@ test.each([
   ["the host's sleep", sample(0, 0, 75), sample(day, 3_000, 3_075 - day), 75],
   ['a pause after date -s', sample(0, 0, -day), sample(13_000, 3_000, -day - 10_000), -day],
   ['a pause after which setup has set the clock', sample(0, 0, -day), sample(13_000, 3_000, -700), 75],
-  ['a pause after which the user has set the clock', sample(0, 0, 75), sample(13_000, 3_000, day), null],
+  [
+    'a pause before or after which the user has set the clock',
+    sample(0, 0, 75),
+    sample(13_000, 3_000, day),
+    day + 10_000,
+  ],
+  ["the host's sleep after a small step", sample(0, 0, 75), sample(day, 3_000, 5_075 - day), 2_075],
   ['a slow reply', sample(0, 0, 75), sample(4_000, 3_000, -925, 1_000), null],
 ])('the lead after %s', (_name, previous, current, expected) => {
   expect(wantedLeadMs(previous, current)).toBe(expected);

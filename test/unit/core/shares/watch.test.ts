@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { declaredShare, hasWatcher, polledShares, watchNotices } from '../../../../src/core/shares/watch.ts';
+import { declaredShare, hasWatchedShares, polledShares, watchNotices } from '../../../../src/core/shares/watch.ts';
 
 const shares = [
   { host: '/h/app', guest: '/src', readonly: false, watch: true, guestDirs: ['node_modules'] },
@@ -25,7 +25,7 @@ test.each([
   [{ cache: true }, true],
   [{ guestDirs: ['tmp'] }, true],
 ])('a share with %j needs a watcher: %s', (fields, expected) => {
-  expect(hasWatcher({ shares: [{ host: '/h', guest: '/src', readonly: false, ...fields }] })).toBe(expected);
+  expect(hasWatchedShares({ shares: [{ host: '/h', guest: '/src', readonly: false, ...fields }] })).toBe(expected);
 });
 
 test.each([

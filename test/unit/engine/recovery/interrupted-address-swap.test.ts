@@ -9,8 +9,8 @@ const lab = (a, b) => `all:
 `;
 
 /** The kill points around the launch of the two new VMs. */
-const first = 68;
-const last = 88;
+const first = 74;
+const last = 96;
 
 test('an interrupted address swap never leaves two VMs at one address', async () => {
   const before = modelCli();

@@ -1,11 +1,12 @@
-// vm_auto_ports: the listeners of a session answer on the host, and no others do.
+// vm_auto_ports: the listeners of the login user's programs answer on the host, and no others do.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { inTerminal } from '../../../lab/in-terminal.ts';
 import { openLab } from '../../../lab/open-lab.ts';
+import { servicePids } from '../../../lab/processes/lab-service.ts';
 import { oneNode } from '../../../lab/two-nodes.ts';
 
 /** Below the ports that Paddock and the kernel choose. */
@@ -59,8 +60,8 @@ afterAll(() => lab.close());
 
 test.each(['exec', 'ssh'])('a port of %s answers on localhost alone while it listens', async (command) => {
   const port = newPort();
-  const round = `${serve(`127.0.0.1:${port}`)} & read _; kill $!; read _`;
-  const session = start(`${round}; ${round}`, command);
+  const server = serve(`127.0.0.1:${port}`);
+  const session = start(`${server} & read _; kill $!; read _; exec ${server}`, command);
   await answers(port);
   expect(await get(port, '[::1]')).toBe('hello\n');
   expect(boundTo(port)).toEqual(['0100007F', `${'0'.repeat(24)}01000000`]);
@@ -72,58 +73,91 @@ test.each(['exec', 'ssh'])('a port of %s answers on localhost alone while it lis
   session.next();
   await answers(port);
   await session.end();
-  expect(boundTo(port)).toEqual([]);
+  await closes(port);
   expect(addresses(session.stderr())).toEqual([`http://localhost:${port}`]);
   expect(session.stdout()).toBe('');
 });
 
-test("sudo, a child without the environment and a daemon count, and another session's server does not", async () => {
-  const [foreign, ...own] = Array.from({ length: 5 }, newPort);
-  await lab.guest('meta', `busybox httpd -p ${foreign} >/dev/null 2>&1`);
-  const session = start(`sudo ${serve(own[0])} & env -i /bin/${serve(`[::1]:${own[1]}`)} &
-    busybox httpd -p 10.10.10.10:${own[2]} >/dev/null 2>&1; exec env -i /bin/${serve(`0.0.0.0:${own[3]}`)}`);
+const detach = (command: string) => lab.guest('meta', `setsid ${command} >/dev/null 2>&1 </dev/null &`);
+const endServers = async () => {
+  await lab.guest('meta', `sudo kill $(ps -o pid,args | awk '/http[d] -/ { print $1 }')`);
+  await expect.poll(sessionPorts, patiently).toEqual([]);
+};
+
+test('sudo and detached programs count, and a system daemon does not', async () => {
+  const [system, ...own] = Array.from({ length: 5 }, newPort);
+  const daemon = `::respawn:busybox httpd -f -p ${system} -h $HOME`;
+  await lab.guest('meta', `echo "${daemon}" | sudo tee -a /etc/inittab; sudo kill -HUP 1`);
+  await detach(`sudo ${serve(own[0])}`);
+  await detach(`env -i /bin/${serve(`[::1]:${own[1]}`)}`);
+  await detach(serve(`10.10.10.10:${own[2]}`));
+  await lab.guest('meta', `sudo busybox httpd -p ${own[3]} >/dev/null 2>&1`);
   for (const port of own) await answers(port);
-  expect(boundTo(foreign)).toEqual([]);
-  await session.end();
-  expect(own.flatMap(boundTo)).toEqual([]);
+  expect(await lab.guest('meta', `wget -qO- http://127.0.0.1:${system}/`)).toBe('hello\n');
+  expect(boundTo(system)).toEqual([]);
+  await lab.guest('meta', 'sudo sed -i "/http[d]/d" /etc/inittab; sudo kill -HUP 1');
+  await endServers();
 });
 
-test.each(['127.0.0.1', '::1'])('a port that the host has on %s moves, and keeps its new address', async (host) => {
+test('a port answers again after the end of the service, a suspend and a restore, and a clone gets its own', async () => {
+  const port = newPort();
+  await detach(serve(port));
+  await answers(port);
+  process.kill(servicePids(lab)[0], 'SIGKILL');
+  await closes(port);
+  expect((await lab.runGuest('meta', 'true')).stderr).toContain('started again');
+  await answers(port);
+  await lab.check('suspend');
+  expect(boundTo(port)).toEqual([]);
+  for (const command of ['resume', 'snapshot save serving', 'snapshot restore serving --yes', 'clone twin']) {
+    await lab.check(command);
+    await answers(port);
+  }
+  const twin = lab.named('twin');
+  await expect.poll(async () => (await twin.run(`port ${port}`)).exit, patiently).toBe(0);
+  const moved = Number(await twin.output(`port ${port}`));
+  expect([moved === port, await get(moved)]).toEqual([false, 'hello\n']);
+  await twin.check('purge --yes');
+  await endServers();
+});
+
+test.each(['127.0.0.1', '::1'])('a port that the host has on %s moves, and takes its number back', async (host) => {
   const port = newPort();
   const holder = await occupy(host, port);
-  const printed = async (count: number) => {
-    const session = start(serve(port));
-    await expect.poll(() => addresses(session.stderr()), patiently).toHaveLength(count);
-    for (const url of addresses(session.stderr())) expect(await get(Number(new URL(url).port))).toBe('hello\n');
-    const listed = Number(await lab.output(`port ${port}`));
-    await session.end();
-    return { urls: addresses(session.stderr()), listed };
+  const printed = async () => {
+    const session = start(`exec ${serve(port)}`);
+    await expect.poll(() => addresses(session.stderr()), patiently).toHaveLength(1);
+    return session;
   };
-  const first = await printed(1);
-  expect(first.listed).not.toBe(port);
-  expect(first.urls).toEqual([`http://shop.localhost:${first.listed}`]);
-  expect(await printed(1)).toEqual(first);
+  const first = await printed();
+  const moved = Number(await lab.output(`port ${port}`));
+  expect([addresses(first.stderr()), await get(moved)]).toEqual([[`http://shop.localhost:${moved}`], 'hello\n']);
+  await first.end();
+  await closes(moved);
+  const second = await printed();
   holder.close();
-  expect(await printed(2)).toEqual({ ...first, urls: [...first.urls, `http://localhost:${port}`] });
+  await answers(port);
+  const urls = [`http://shop.localhost:${moved}`, `http://localhost:${port}`];
+  await expect.poll(() => addresses(second.stderr())).toEqual(urls);
+  expect([await get(moved), Number(await lab.output(`port ${port}`))]).toEqual(['hello\n', port]);
+});
+
+test('a new entry of vm_ports gets the host port of an automatic one', async () => {
+  const [port, other] = [newPort(), newPort()];
+  await detach(serve(port));
+  await answers(port);
+  writeFileSync(lab.manifest, manifest.replace('vm_ports: [', `$&"${port}:${other}", `));
+  await lab.check('up');
+  await expect.poll(sessionPorts, patiently).toEqual([expect.stringMatching(`^127.0.0.1:[23]\\d{4}:${port}$`)]);
+  writeFileSync(lab.manifest, manifest);
+  await lab.check('up');
+  await endServers();
 });
 
 test('a port of vm_ports gets no second forward', async () => {
   const session = start(serve(`127.0.0.1:${declared}`));
   await expect.poll(() => addresses(session.stderr()), patiently).toEqual([`http://localhost:${declared}`]);
   expect(await sessionPorts()).toEqual([]);
-});
-
-test('nothing remains after SIGKILL', async () => {
-  const port = newPort();
-  const session = lab.start(['exec', 'meta', '--', 'sh', '-c', `echo $PADDOCK_SESSION >id; ${serve(port)}`]);
-  await answers(port);
-  // The command that counts may have a search of its own.
-  const searches = () => lab.guest('meta', 'ps -o args | grep -c "^bash -s $(cat id)" || :');
-  expect(Number(await searches())).toBeGreaterThan(0);
-  process.kill(-session.child.pid, 'SIGKILL');
-  await closes(port);
-  expect(await sessionPorts()).toEqual([]);
-  await expect.poll(searches, patiently).toBe('0\n');
 });
 
 test('the last answer of a server arrives whole', async () => {
@@ -135,7 +169,7 @@ test('the last answer of a server arrives whole', async () => {
   expect(Buffer.concat(await client.toArray()).toString()).toBe(execFileSync('seq', ['20000'], { encoding: 'utf8' }));
 });
 
-test('an interactive shell forwards the ports of its commands, and exits while a client is connected', async () => {
+test('an interactive shell prints new addresses, and exits while a client is connected', async () => {
   const port = newPort();
   const terminal = inTerminal(lab, 'paddock ssh meta');
   await terminal.shows(/\$ /u);
@@ -146,19 +180,19 @@ test('an interactive shell forwards the ports of its commands, and exits while a
   await once(client, 'connect');
   terminal.type('exit 3\r');
   expect(await terminal.ended).toBe(3);
-  expect(boundTo(port)).toEqual([]);
   client.destroy();
+  await lab.runGuest('meta', `kill $(ps -o pid,args | awk '/http[d] -/ { print $1 }')`);
 });
 
-test('without the variable no port is forwarded, and a purge leaves no record', async () => {
+test('up closes the ports when the variable is removed, and opens them when it is back', async () => {
+  const port = newPort();
+  await detach(serve(port));
+  await answers(port);
   writeFileSync(lab.manifest, manifest.replace('vm_auto_ports: true, ', ''));
   await lab.check('up');
-  const port = newPort();
-  const session = start(`${serve(port)} & sleep 3; echo listening; wait`);
-  await expect.poll(session.stdout, patiently).toBe('listening\n');
   expect(boundTo(port)).toEqual([]);
-  await session.end();
-  expect(existsSync(`${lab.home}/paddock-ports`)).toBe(true);
-  await lab.check('purge --yes');
-  expect(existsSync(`${lab.home}/paddock-ports`)).toBe(false);
+  await expect.poll(() => lab.guest('meta', 'ps -o args | grep -c "report[.]sh" || :')).toMatch(/^0/u);
+  writeFileSync(lab.manifest, manifest);
+  await lab.check('up');
+  await answers(port);
 });

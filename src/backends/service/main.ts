@@ -1,0 +1,68 @@
+// The entry point of dist/service.cjs, which holds a lab's switch, and the relay and the watcher of each of its VMs. It
+// stores nothing, gets its configuration over its socket, and exits when it has no VMs.
+import { existsSync, lstatSync } from 'node:fs';
+import { createServer, type Server, type Socket } from 'node:net';
+import { dirname } from 'node:path';
+import { attempt } from '../../core/base/primitives.ts';
+import { encodeMessage, readMessage } from '../control-socket.ts';
+import { type Message, protocolNumber, serviceFlag } from './protocol.ts';
+import { Service } from './calls.ts';
+
+const tickMs = 500;
+/** Counting ticks instead of time keeps a suspended host from looking idle. */
+const maxIdleTicks = 4;
+/** The first request comes from a command that may be busy launching VMs. */
+const maxStartupTicks = 20;
+const requestTimeoutMs = 60_000;
+
+function serve(path: string): void {
+  const service = new Service();
+  let remainingTicks = maxStartupTicks;
+  const exit = (): never => {
+    server.close();
+    process.exit(0);
+  };
+  const answer = async (client: Socket): Promise<void> => {
+    const { protocol, name, value } = ((await readMessage(client, requestTimeoutMs)) ?? {}) as Partial<Message>;
+    // The command may have more for a service that it has found.
+    remainingTicks = Math.max(remainingTicks, maxIdleTicks);
+    const reply: Omit<Message, 'protocol'> = await Promise.resolve()
+      .then((): unknown => (protocol === protocolNumber && name ? service[name](value as never, client) : undefined))
+      .then(
+        (result) => ({ value: result }),
+        (error: unknown) => ({ error: error instanceof Error ? error.message : String(error) }),
+      );
+    if (name === 'capture' && reply.value === null) return;
+    client.end(encodeMessage({ protocol: protocolNumber, ...reply }));
+    if (name === 'exitIfUnused' && reply.value === true) exit();
+  };
+  const listen = (): Server =>
+    createServer((client) => void answer(client))
+      .on('error', (error) => process.stderr.write(`${error.message}\n`))
+      .listen(path);
+  let server = listen();
+  setInterval(() => {
+    remainingTicks = service.hasVms ? maxIdleTicks : remainingTicks - 1;
+    if (remainingTicks === 0) exit();
+    service.saveLogs();
+    // After a cleanup of /tmp, only this process still has connections to the VMs, so it must stay reachable.
+    if (!isPrivateDirectory(dirname(path))) return;
+    if (!existsSync(path)) {
+      server.close();
+      server = listen();
+    }
+    service.reconnect();
+  }, tickMs);
+}
+
+/** Another user could recreate a deleted runtime directory. */
+function isPrivateDirectory(path: string): boolean {
+  const stats = attempt(() => lstatSync(path));
+  return stats?.isDirectory() === true && stats.uid === process.getuid?.();
+}
+
+const [flag, socket] = process.argv.slice(2);
+if (flag !== serviceFlag || socket === undefined) throw new Error(`expected ${serviceFlag} SOCKET`);
+// Each lookup occupies a thread, and by default two slow lookups would delay all others.
+process.env['UV_THREADPOOL_SIZE'] = '32';
+serve(socket);

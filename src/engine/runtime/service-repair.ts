@@ -1,0 +1,124 @@
+// Starts the lab's service again if it has ended, and gives it everything that the running nodes had. The state has all of that.
+import { ok, type Result } from '../../core/errors/result.ts';
+import { listConnectionsCommand, parseConnections } from '../../core/guest/listeners.ts';
+import { findMonitorProblem } from '../../core/recovery/evidence.ts';
+import { hasWatcher } from '../../core/shares/watch.ts';
+import { isFiltered } from '../../core/spec/nics.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { isParked, recordedPower } from '../../core/state/power.ts';
+import { warning } from '../../core/warnings/catalog.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
+import { forwardWarnings, recordedForwards } from '../inspect/forwards.ts';
+import { switchConfig } from '../inspect/network.ts';
+import { startWatchers } from '../shares/watchers.ts';
+import { guestTarget, macOf, vmTarget } from './context.ts';
+import { type LockRequest, withLock } from './lock.ts';
+import type { EnginePorts } from './ports.ts';
+import type { StateSession } from './state-session.ts';
+
+const listingTimeoutMs = 10_000;
+
+/**
+ * For a command that does not hold the lock, and takes it only if the service needs a repair. With `keep`, the processes of
+ * another release stay, because they may carry the user's sessions.
+ */
+export async function requireService(
+  ports: EnginePorts,
+  state: LabState,
+  { outdated, ...request }: LockRequest & { readonly outdated: 'keep' | 'replace' },
+): Promise<Result<void>> {
+  const lapse = await findLapse(ports, state);
+  // An open operation starts what its own nodes need.
+  const isLeft =
+    lapse === 'incomplete' ? state.operation?.status === 'open' : lapse === 'outdated' && outdated === 'keep';
+  if (lapse === null || isLeft) return ok(undefined);
+  return withLock(ports, request, (session) => restoreService(ports, session));
+}
+
+/** Does nothing if the service is complete. A node that cannot be served only gets a warning, so that it can still be stopped. */
+export async function restoreService(
+  ports: EnginePorts,
+  session: StateSession,
+  state = session.state,
+): Promise<Result<void>> {
+  if ((await findLapse(ports, state)) === null) return ok(undefined);
+  const started = await ports.labService.start(session);
+  if (!started.ok) return started;
+  if (started.value) ports.events.emit({ kind: 'warning', node: null, warning: warning('relay_replaced', {}) });
+  // `withSwitchRepair` reports a switch that does not work.
+  await ports.labSwitch.connect(session, switchConfig(ports, session.state));
+  const records = await reachableNodes(ports, runningNodes(ports, state));
+  await Promise.all(records.map((record) => restoreForwards(ports, session, record)));
+  await startWatchers(ports, state, session);
+  if (started.value) await resetLostConnections(ports, session, records);
+  return ok(undefined);
+}
+
+async function restoreForwards(ports: EnginePorts, session: StateSession, record: NodeRecord): Promise<void> {
+  const wanted = recordedForwards(ports, session.state, record);
+  if (wanted === null || (await forwardWarnings(ports, record)).length === 0) return;
+  await ports.hypervisor.forwardPorts(session, vmTarget(ports.layout, record), wanted);
+  for (const each of await forwardWarnings(ports, record))
+    ports.events.emit({ kind: 'warning', node: record.name, warning: each });
+}
+
+/** A new gateway does not know the guests' connections, and a program that only reads would wait for its own timeout. */
+export async function resetLostConnections(
+  ports: EnginePorts,
+  session: StateSession,
+  records: readonly NodeRecord[],
+): Promise<void> {
+  const reset = async (record: NodeRecord): Promise<void> => {
+    const target = guestTarget(record, 'login');
+    if (!target.ok || !isFiltered(record.spec, record.labSettings.runtime)) return;
+    const question = { command: listConnectionsCommand, isInternal: true, timeoutMs: listingTimeoutMs } as const;
+    const connections = parseConnections((await askGuest(ports, target.value, question)).stdout);
+    const mac = macOf({ ports, session }, record, 'private');
+    await ports.labSwitch.probe({ vm: vmTarget(ports.layout, record), mac, connections });
+  };
+  await Promise.all(records.map(reset));
+}
+
+/** Null if the running nodes have all that they need from the service, or if nothing can reach them. */
+async function findLapse(ports: EnginePorts, state: LabState): Promise<'ended' | 'outdated' | 'incomplete' | null> {
+  const running = runningNodes(ports, state);
+  if (running.length === 0) return null;
+  const service = await ports.labService.inspect();
+  const served = service.state === 'running' ? service : null;
+  const lacksPart = async (record: NodeRecord): Promise<boolean> => {
+    const usesSwitch = record.labSettings.runtime.network !== 'bridge';
+    if (served === null && usesSwitch) return true;
+    if (hasWatcher(state, record) && served?.watched.includes(record.uuid) !== true) return true;
+    return served?.relayed.includes(record.uuid) !== true && (await forwardWarnings(ports, record)).length > 0;
+  };
+  const lacking = await Promise.all(running.map(lacksPart));
+  if (
+    (
+      await reachableNodes(
+        ports,
+        running.filter((_, index) => lacking[index]),
+      )
+    ).length === 0
+  )
+    return null;
+  if (service.state === 'running') return 'incomplete';
+  return service.state === 'outdated' ? 'outdated' : 'ended';
+}
+
+function runningNodes({ processes }: EnginePorts, { nodes }: LabState): readonly NodeRecord[] {
+  return Object.values(nodes).filter(
+    (record) =>
+      recordedPower(record) === 'running' &&
+      !isParked(record) &&
+      record.process !== null &&
+      processes.checkLiveness(record.process) === 'alive',
+  );
+}
+
+/** No service can serve a VM whose monitors are gone, as after the lab directory was moved. */
+async function reachableNodes(ports: EnginePorts, records: readonly NodeRecord[]): Promise<readonly NodeRecord[]> {
+  const evidence = await Promise.all(records.map((record) => ports.hypervisor.observe(vmTarget(ports.layout, record))));
+  return records.filter(
+    (_, index) => evidence[index] !== undefined && findMonitorProblem(evidence[index])?.isGone !== true,
+  );
+}
