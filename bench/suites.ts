@@ -13,10 +13,10 @@ import { networkSuites } from './groups/network.ts';
 import { privateCheckoutSuites } from './groups/private-checkout.ts';
 import { provisionSuites } from './groups/provision.ts';
 import { restoreScaleSuites } from './groups/restore-scale.ts';
-import { sessionPortSuites } from './groups/session-ports.ts';
 import { shareSuites } from './groups/share.ts';
 import { shareGitSuites } from './groups/share-git.ts';
 import { shareWatchSuites } from './groups/share-watch.ts';
+import { startSuites } from './groups/start.ts';
 import { startupSuites } from './groups/startup.ts';
 import { upSuites } from './groups/up.ts';
 import { type Options, parseOptions } from './options.ts';
@@ -39,7 +39,7 @@ const withGuests = [
   changesSuites,
   cacheSuites,
   developSuites,
-  sessionPortSuites,
+  startSuites,
   upFromSuites,
   privateCheckoutSuites,
   bootSuites,

@@ -55,7 +55,7 @@ function debian13(): Measurement {
       { name: 'idle', series: 'up idle', isDetail: true },
     ]),
     open: (subject) => async () => {
-      const lab = await openStandIn(subject, 'debian', 'bios');
+      const lab = withFastClock(await openStandIn(subject, 'debian', 'bios'));
       await timeBoot(subject, lab, 'up', 'debian13');
       await run(lab, ['stop', '--force']);
       if (subject.build.isCurrent) subject.record('byHand', (await bootByHand(lab, lab.state().nodes[node])).totalMs);
@@ -71,7 +71,7 @@ function ubuntu(): Measurement {
       { name: 'idle', series: 'up idle', isDetail: true },
     ]),
     open: (subject) => async () => {
-      const lab = await openStandIn(subject, 'ubuntu', 'uefi');
+      const lab = withFastClock(await openStandIn(subject, 'ubuntu', 'uefi'));
       await timeBoot(subject, lab, 'up', 'ubuntu');
       await lab.close();
     },
@@ -82,10 +82,10 @@ function bootMeasurement(group: string, rows: readonly Row[]): Omit<Measurement,
   return { groups: ['boot', group], rounds: 1, rows, skipReason: rootSkipReason };
 }
 
-async function openStandIn(subject: Subject, variant: StockVariant, firmware: 'bios' | 'uefi'): Promise<Lab> {
+export async function openStandIn(subject: Subject, variant: StockVariant, firmware: 'bios' | 'uefi'): Promise<Lab> {
   const lab = await openDebianLab(subject, manifest('local-stock'));
   await run(lab, ['image', 'import', stockImage(variant), '--name', 'stock', '--boot', firmware]);
-  return withFastClock(lab);
+  return lab;
 }
 
 async function timeBoot(subject: Subject, lab: Lab, command: 'up' | 'start', guest: string): Promise<void> {

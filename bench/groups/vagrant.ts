@@ -15,7 +15,7 @@ const paddockTrue = ['exec', 'meta', '--', 'true'];
 const vagrantSsh = (command: string) => ['ssh', '--no-tty', '-c', command];
 
 export function vagrantMeasurements({ guestRounds }: Options): Measurement[] {
-  return [shortCommands(guestRounds), restores(guestRounds)];
+  return [shortCommands(guestRounds), starts(guestRounds), restores(guestRounds)];
 }
 
 export function repeatedBoots({ guestRounds }: Options): Measurement {
@@ -58,6 +58,27 @@ function shortCommands(rounds: number): Measurement {
           await subject.time(`paddock.${name}`, () => run(lab, paddockArgs));
           if (vagrant) await subject.time(`vagrant.${name}`, () => run(vagrant, vagrantArgs));
         }
+      };
+    },
+  };
+}
+
+function starts(rounds: number): Measurement {
+  return {
+    ...common,
+    rounds,
+    rows: [row('stop', 'stop'), { ...row('start of a stopped node', 'start'), target: targets.startAgainstVagrant }],
+    async open(subject) {
+      const { lab, vagrant } = await subject.once(bothTools);
+      const finishBoot = 'systemctl is-system-running --wait || :';
+      return async () => {
+        await subject.time('paddock.stop', () => run(lab, ['stop']));
+        await subject.time('paddock.start', () => run(lab, ['start']));
+        await lab.guest('meta', finishBoot);
+        if (!vagrant) return;
+        await subject.time('vagrant.stop', () => run(vagrant, ['halt']));
+        await subject.time('vagrant.start', () => run(vagrant, ['up']));
+        await run(vagrant, vagrantSsh(finishBoot));
       };
     },
   };
