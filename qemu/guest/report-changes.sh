@@ -4,6 +4,7 @@
 # Usage: mounts | listeners USER
 # Global BELONGS: by pid, whether a process is one of the login user's programs.
 # Global OWNER: the login user's ID.
+# Global REPLY: the result of list_sockets.
 LC_ALL=C
 TRACING=/sys/kernel/tracing
 INSTANCE=$TRACING/instances/paddock
@@ -32,6 +33,7 @@ report_listeners() {
     for look in first second; do
       [ "$look" = second ] || [ ! -e /proc/self/fd/3 ] || : >"$INSTANCE/trace"
       list_sockets
+      sockets=$REPLY
       if [ "$sockets" != "$seen" ]; then
         line=$(select_own "$sockets")
         [ "$line" = "$reported" ] || echo "paddock-event listening$line"
@@ -53,7 +55,7 @@ report_listeners() {
 
 # Gives a trace buffer of its own a line whenever a socket starts or stops listening. State 10 is LISTEN, and 7 is CLOSE.
 trace_listeners() {
-  local event=$INSTANCE/events/sock/inet_sock_set_state
+  local event="$INSTANCE/events/sock/inet_sock_set_state"
   [ -d "$TRACING/instances" ] || mount -t tracefs tracefs "$TRACING" || return
   [ -d "$INSTANCE" ] || mkdir "$INSTANCE" || return
   echo 16 >"$INSTANCE/buffer_size_kb"
@@ -61,10 +63,10 @@ trace_listeners() {
   echo 'newstate == 10 || (oldstate == 10 && newstate == 7)' >"$event/filter" && echo 1 >"$event/enable"
 }
 
-# Sets $sockets to the words INODE=ADDRESS:PORT. The kernel lists the listeners first, in state 0A.
+# Sets $REPLY to the words INODE=ADDRESS:PORT. The kernel lists the listeners first, in state 0A.
 list_sockets() {
   local file lines line fields
-  sockets=''
+  REPLY=''
   for file in /proc/net/tcp /proc/net/tcp6; do
     lines=()
     mapfile -s 1 -n 500 lines <"$file"
@@ -72,7 +74,7 @@ list_sockets() {
       # shellcheck disable=SC2206  # the line has no pattern
       fields=($line)
       [ "${fields[3]}" = 0A ] || break
-      sockets+=" ${fields[9]}=${fields[1]}"
+      REPLY+=" ${fields[9]}=${fields[1]}"
     done
   done
 }

@@ -8,15 +8,19 @@ const restored = { disks: ['saved'], memory: ['saved', 'saved'] };
 const kills = { stride: 5, minPoints: 10 };
 
 test('a killed restore never lets different moments run together', async () => {
-  const reasons = new Set();
   for await (const { cli, point } of killedClis(await savedLab(), 'snapshot restore base --yes', kills)) {
-    reasons.add((await cli.run('start')).answer.reason);
+    await cli.run('start');
     const { disks, memory } = contents(cli);
     if (memory.length > 0) expect(new Set([...disks, ...memory.filter(Boolean)]).size, point).toBe(1);
     await succeed(cli, 'snapshot restore base --yes');
     expect(contents(cli), point).toEqual(restored);
   }
-  expect(reasons).toContain('snapshot_restore_unfinished');
+});
+
+test('start refuses a restore that was killed between its disks', async () => {
+  const cli = await savedLab();
+  await cli.killedAt('snapshot restore base --yes', 'after hypervisor.revertDisks');
+  expect((await cli.run('start')).answer.reason).toBe('snapshot_restore_unfinished');
 });
 
 test.each([

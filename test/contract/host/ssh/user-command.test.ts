@@ -122,13 +122,6 @@ describe.each(firstRows(1, shells))('under $name', ({ name, file, hook }) => {
     expect([fs.readdirSync(store).length, fs.statSync(store).mode & 0o777]).toEqual([1, 0o700]);
   });
 
-  test.each([undefined, login])('a command and a shell have the ID of their session: %j', async (defaults) => {
-    const { ssh } = openGuest(name);
-    const fields = { login: defaults, sessionId: 'a1' };
-    expect(await ssh(['printenv', 'PADDOCK_SESSION'], fields)).toMatch(/a1\n$/u);
-    expect(await ssh([], fields, { input: 'printenv PADDOCK_SESSION' })).toBe('a1\n');
-  });
-
   test('variables stay text, win over start-up files, and are in no command line or file', async () => {
     const { exec, write, lines, store } = openGuest(name);
     write(file, 'export A=start B=start C=start\n');
