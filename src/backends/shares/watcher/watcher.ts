@@ -207,13 +207,14 @@ export class Watcher {
       return 0;
     }
     this.#session = session;
+    // The first listeners can arrive together with the greeting.
+    this.#ports.attach(session);
     const greeting = await session.greet();
     const startedMs = performance.now();
     const ended = session.ended.then(onEnd);
     if (greeting !== null) {
       const guest = { session, bootId: greeting.bootId };
       [this.#isClockInDoubt, this.#storedUntilMs] = [true, 0];
-      this.#ports.attach(session);
       this.#guest = guest;
       this.#note({ loginProblem: null });
       for (const queue of this.#queues) queue.restart(greeting.seenUntilMs);

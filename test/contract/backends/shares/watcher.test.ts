@@ -28,6 +28,8 @@ import { needs } from '../../../setup/needs.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
 const bridge = `#!${process.execPath}
+if (process.argv.includes('-O')) process.exit();
+if (process.argv.includes('-M')) require('node:fs').writeFileSync('ssh', '');
 const socket = require('node:net').connect(__dirname + '/guest').on('close', () => process.exit());
 process.stdin.pipe(socket).pipe(process.stdout);`;
 /** Whole seconds, which every way of setting a time keeps exactly. */
@@ -57,6 +59,8 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     pausedMs: 0,
     seenUntilMs: 0,
     mounts: 0,
+    /** Follows the greeting in the same write. */
+    firstEvent: '',
     outcome: 'done',
     /** The output of each task of the upkeep. */
     taskOutput: '',
@@ -73,7 +77,8 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     createInterface({ input: socket }).on('line', (line) => {
       const [verb, first, second, , path] = line.split(' ');
       guest.lines.push(verb === 'run' ? line.replaceAll("'", '') : line);
-      if (verb === 'hello') reply(`boot-1 1.0 ${guest.seenUntilMs > 0 ? 'yes' : 'no'} ${guest.seenUntilMs}`);
+      if (verb === 'hello')
+        reply(`boot-1 1.0 ${guest.seenUntilMs > 0 ? 'yes' : 'no'} ${guest.seenUntilMs}${guest.firstEvent}`);
       if (verb === 'time') reply(`${Date.now() - guest.lagMs} ${(performance.now() - guest.pausedMs) / 1000}`);
       if (verb === 'run' && first === 'step_clock') guest.lagMs -= Number(second);
       if (verb === 'run') reply(`${guest.taskOutput};`.repeat(line.split("' failed'").length - 1));
@@ -132,8 +137,9 @@ async function openWatcher({ files = [], prepare, share, under = [] }: Setup = {
     for (const socket of sockets) socket.destroy();
   };
   const report = (event: string) => sockets.forEach((socket) => socket.write(`paddock-event ${event}\n`));
+  const ports = async () => (await callService(control, 'listAutoPorts', { ...vm, knownAtMs: null }))?.ports;
   const emit = (event: string) => monitors.forEach((socket) => socket.write(`{"event":"${event}"}\n`));
-  return { host, write, guest, paths, scripts, raised, ask, start, settle, disconnect, child, report, emit };
+  return { host, write, guest, paths, scripts, raised, ask, start, settle, disconnect, child, report, emit, ports };
 }
 
 beforeAll(() => buildCommand());
@@ -361,6 +367,16 @@ releaseTest('sends nothing while nothing changes, and makes up for a pause of th
     await wake();
     await expect.poll(() => guest.lagMs, { timeout: 60_000 }).toBeLessThan(1_000);
   }
+});
+
+releaseTest('forwards a listener that the guest reports with its greeting, until the session ends', async () => {
+  const { guest, start, ports, disconnect } = await openWatcher();
+  guest.firstEvent = '\npaddock-event listening 0100007F:2AF9';
+  await start({ autoPorts: { node: 'dev' } });
+  await expect.poll(ports, { timeout: 60_000 }).toMatchObject([{ guestAddress: '127.0.0.1', guestPort: 11_001 }]);
+  guest.firstEvent = '';
+  disconnect();
+  await expect.poll(ports, { timeout: 60_000 }).toEqual([]);
 });
 
 test('a command learns what the upkeep could not do, and must do it itself during a hold', async () => {
