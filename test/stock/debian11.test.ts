@@ -3,6 +3,7 @@
 import { appendFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
+import { expectSkippedCloudInit } from '../lab/guest/cloud-init.ts';
 import { openStockLab } from '../lab/images/stock-lab.ts';
 import { createShare, expectKeptStorage, storageVars, useStorage } from './storage.ts';
 
@@ -39,5 +40,6 @@ describe('a guest like Debian 11', { timeout: 90 * 60_000 }, () => {
     // Only the management NIC has a DHCP client.
     expect.soft(await shell('pgrep -cx dhclient')).toBe('1');
     await expectKeptStorage(lab, 'old');
+    await expectSkippedCloudInit(shell);
   });
 });

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { rootShell } from '../lab/commands.ts';
+import { expectSkippedCloudInit } from '../lab/guest/cloud-init.ts';
 import { openStockLab } from '../lab/images/stock-lab.ts';
 import { startServer } from '../lab/network/company-network.ts';
 import { withOutsideResolver } from '../lab/network/outside.ts';
@@ -43,5 +44,6 @@ describe('a guest like Fedora, with NetworkManager and resolved', { timeout: 60 
     expect.soft(await box(listServers)).toBe('10.0.2.3');
     await lab.check('restart', { under });
     expect.soft(await box(resolveNames), 'a later boot').toMatch(bothNames);
+    await expectSkippedCloudInit(box);
   });
 });
