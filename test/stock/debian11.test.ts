@@ -40,6 +40,10 @@ describe('a guest like Debian 11', { timeout: 90 * 60_000 }, () => {
     // Only the management NIC has a DHCP client.
     expect.soft(await shell('pgrep -cx dhclient')).toBe('1');
     await expectKeptStorage(lab, 'old');
-    await expectSkippedCloudInit(shell);
+
+    // The larger root disk has made cloud-init run in the last boot.
+    await expectSkippedCloudInit(shell, () => lab.check('restart'));
+    expect.soft(await addresses()).toBe('eth1 10.10.10.10/24\neth2 192.168.1.1/28\neth3 192.168.2.1/28');
+    await expectKeptStorage(lab, 'old');
   });
 });

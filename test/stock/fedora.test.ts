@@ -42,8 +42,7 @@ describe('a guest like Fedora, with NetworkManager and resolved', { timeout: 60 
     writeFileSync(lab.manifest, manifest());
     await lab.check('up');
     expect.soft(await box(listServers)).toBe('10.0.2.3');
-    await lab.check('restart', { under });
+    await expectSkippedCloudInit(box, () => lab.check('restart', { under }));
     expect.soft(await box(resolveNames), 'a later boot').toMatch(bothNames);
-    await expectSkippedCloudInit(box);
   });
 });

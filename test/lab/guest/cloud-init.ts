@@ -1,7 +1,15 @@
 import { expect } from 'vitest';
 
-/** cloud-init has not run in this boot, and a script that waits for it continues. */
-export async function expectSkippedCloudInit(asRoot: (script: string) => Promise<string>) {
+/** The boot of `restart` skips cloud-init, and a script that waits for it gets the result of the run before. */
+export async function expectSkippedCloudInit(
+  asRoot: (script: string) => Promise<string>,
+  restart: () => Promise<unknown>,
+) {
+  const status = () =>
+    asRoot('timeout 600 cloud-init status --wait >/dev/null || echo "exit $?"; cloud-init status || :');
+  const before = await status();
+  expect(before).toContain('status: done');
+  await restart();
   expect(await asRoot('systemctl is-active cloud-init-local || :')).toBe('inactive');
-  expect(await asRoot('timeout 300 cloud-init status --wait')).toContain('status: done');
+  expect(await status()).toBe(before);
 }
