@@ -48,6 +48,13 @@ async function confirm(line, meanwhile = async () => {}) {
   return projects.onTerminal('shop', line, () => meanwhile().then(() => expected));
 }
 
+test.each(['prepare_checkout', 'unpack', 'place_checkout'])('up outlasts a restart of sshd before %s', async (call) => {
+  rig.host.refusedCheckoutCall = call;
+  const before = copies();
+  await up();
+  expect([rig.host.refusedCheckoutCall, copies()]).toEqual([undefined, before + 1]);
+});
+
 const deletions = ['destroy', 'recreate a', 'purge', 'disk import a / ../disk.qcow2'];
 
 test.each(firstRows(2, deletions))('%s deletes only the work that its question has listed', async (line) => {

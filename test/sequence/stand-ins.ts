@@ -165,6 +165,11 @@ function standInGuest(real, host, io) {
     pinHostKeys: (entries) => model.pinHostKeys(entries).then(() => real.pinHostKeys(entries)),
     awaitReady: (...args) => callGuest('awaitReady', ...args),
     async capture(target, request) {
+      if (host.refusedCheckoutCall && checkoutCall(request)?.[0] === host.refusedCheckoutCall) {
+        host.refusedCheckoutCall = undefined;
+        request.onConnectionFailure?.('no_login');
+        return ok(255);
+      }
       if (checkoutCall(request) !== null) return callGuest('capture', target, request);
       // Each task of the upkeep of shares succeeds, and prints only its separator.
       const tasks = String(request.stdin).match(/printf ';'$/gmu);

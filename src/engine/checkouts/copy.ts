@@ -20,6 +20,8 @@ export interface GuestSession {
   readonly signal?: AbortSignal;
   /** The default is short, because `status` and sessions must not hang on a stuck guest. */
   readonly timeoutMs?: number;
+  /** Waits until the guest accepts logins again. With it, a command whose login has failed is repeated once. */
+  readonly awaitLogin?: () => Promise<Result<unknown>>;
 }
 
 /** Fails if a new node with one of these specs could not get its checkouts. */
@@ -35,9 +37,16 @@ export async function requireCopyable(ports: EnginePorts, specs: readonly NodeSp
   return all(await Promise.all(checks));
 }
 
-/** Copies the checkouts that the guest lacks. A copy appears at its path only when it is whole. */
-export async function copyCheckouts(context: NodeContext, recordUpdate: RecordUpdate): Promise<Result<unknown>> {
-  const session = { ...context, record: getNodeRecord(context), timeoutMs: copyTimeoutMs };
+/**
+ * Copies the checkouts that the guest lacks. A copy appears at its path only when it is whole. In a first boot, cloud-init
+ * may still restart the SSH server.
+ */
+export async function copyCheckouts(
+  context: NodeContext,
+  recordUpdate: RecordUpdate,
+  awaitLogin: () => Promise<Result<unknown>>,
+): Promise<Result<unknown>> {
+  const session = { ...context, record: getNodeRecord(context), timeoutMs: copyTimeoutMs, awaitLogin };
   const { ports, record, timeoutMs } = session;
   const { name: node, labSettings } = record;
   for (const checkout of knownCheckouts(record.spec)) {
@@ -100,7 +109,14 @@ export async function runInGuest(session: GuestSession, question: Question): Pro
   const { ports, record, signal, timeoutMs = defaultTimeoutMs } = session;
   const target = guestTarget(record, 'login');
   if (!target.ok) return target;
-  const answer = await askGuest(ports, target.value, { ...question, isInternal: true, signal, timeoutMs });
+  const login = { hasFailed: false };
+  const onConnectionFailure: Question['onConnectionFailure'] = (kind) => {
+    login.hasFailed = kind === 'no_login';
+  };
+  const ask = () =>
+    askGuest(ports, target.value, { ...question, isInternal: true, signal, timeoutMs, onConnectionFailure });
+  const first = await ask();
+  const answer = login.hasFailed && (await session.awaitLogin?.())?.ok === true ? await ask() : first;
   if (answer.status === 0) return ok(answer.stdout);
   if (signal?.aborted === true) return fail(failure('interrupted', { command: 'ssh' }));
   const problem = sanitizeGuestMessage(answer.stderr.split('\n', 1).join()) || 'the guest did not answer';

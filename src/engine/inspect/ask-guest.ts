@@ -6,7 +6,8 @@ import type { EnginePorts } from '../runtime/ports.ts';
 const maxOutputLength = 4 * 2 ** 20;
 const maxTailLength = 4096;
 
-export interface Question extends Pick<CaptureRequest, 'command' | 'isInternal' | 'stdin' | 'stdinStream'> {
+export interface Question
+  extends Pick<CaptureRequest, 'command' | 'isInternal' | 'stdin' | 'stdinStream' | 'onConnectionFailure'> {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
 }

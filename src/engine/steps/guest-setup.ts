@@ -55,7 +55,7 @@ import { waitForGuestWithWatchdog } from './guest-session.ts';
 import { finishRekey, loadOwnKeys, encodeKey } from './rekey.ts';
 
 /** The node has already booted, so this only allows for a slow login on a busy host. */
-const peerLoginTimeoutMs = 30_000;
+const laterLoginTimeoutMs = 30_000;
 /** These failures abort the step. Any other script failure is a warning. */
 const fatalReasons: ReadonlySet<Failure['reason']> = new Set(['interrupted', 'guest_identity', 'fenced']);
 
@@ -106,7 +106,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
   if (!rekeyed.ok) return rekeyed;
   if (isReseedDue(record)) await wakeShares(context.ports, record);
-  const copied = await copyCheckouts(context, recordUpdate);
+  const copied = await copyCheckouts(context, recordUpdate, () => awaitLogin(context, record, target.value));
   if (!copied.ok) return copied;
   await prepareShares(context.ports, record, { occasion: 'setup', signal: context.signal });
   // The script reseeds first. If it did not run to its end, the reseed stays due.
@@ -459,11 +459,7 @@ async function sendPeerUpdate(
   const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   const target = pinned.ok ? guestTarget(record) : pinned;
   if (!target.ok) return target;
-  const timeoutMs = target.value.bootTimeoutMs ?? peerLoginTimeoutMs;
-  const wait = { record, target: target.value, timeoutMs, signal: context.signal };
-  const checked = await checkOrAwaitLogin(context.ports, wait, () => {
-    context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
-  });
+  const checked = await awaitLogin(context, record, target.value);
   if (!checked.ok) return checked;
   const observed = checked.value;
   const { state } = context.session;
@@ -480,6 +476,14 @@ async function sendPeerUpdate(
   return ok({
     outputs: setupOutputs(desired, done, record.guestSetup.outputs),
     change: recordSent(context, update, result.value),
+  });
+}
+
+/** For a guest that has booted already. */
+function awaitLogin(context: NodeContext, record: NodeRecord, target: GuestTarget): Promise<Result<GuestInfo>> {
+  const timeoutMs = target.bootTimeoutMs ?? laterLoginTimeoutMs;
+  return checkOrAwaitLogin(context.ports, { record, target, timeoutMs, signal: context.signal }, () => {
+    context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
   });
 }
 
