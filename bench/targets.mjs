@@ -19,6 +19,7 @@ export const targets = {
   firstAnswer: { goal: 500 },
   devExec: { goal: 1.25 },
   devIdle: { goal: 2 },
+  largeLab: { goal: 0.33 },
   restoreAgainstVagrant: { goal: 0.35 },
   noWaitAgainstVagrant: { goal: 0.35 },
   restoreScale: { goal: 8 },
