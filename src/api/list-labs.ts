@@ -1,4 +1,5 @@
 // Summarizes every lab of the user. Takes no lock.
+import pLimit from 'p-limit';
 import { describeFailures } from '../core/errors/catalog.ts';
 import { type Failed, ok, type Result } from '../core/errors/result.ts';
 import { labRegistry } from './compose.ts';
@@ -11,6 +12,9 @@ import { locateLab } from './remote/locate.ts';
 import { isInPlace, readLabs } from './selection/records.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
+type ListedLab = Lab & Pick<SelectedLab, 'identity'>;
+
+const maxParallelLabs = 16;
 
 /** Field names are public JSON keys. */
 export interface LabSummary extends Lab, Summary {
@@ -29,26 +33,28 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
   const labs = await readLabs(environment.env, [environment.cwd]);
   if (!labs.ok) return labs;
   const { selected } = environment;
-  const summaries: LabSummary[] = [];
   const shared: Shared = { unreachable: new Map(), vmSearch: {} };
-  for (const { name, home, project, identity = null } of [
-    ...labs.value.all,
-    ...(selected?.name === null ? [selected] : []),
-  ]) {
-    if (name === null && (await labRegistry.contents(home)) === 'nothing') continue;
+  const [limit, oneAtATime] = [pLimit(maxParallelLabs), pLimit(1)];
+  const describe = async ({ name, home, project, identity = null }: ListedLab): Promise<LabSummary[]> => {
+    if (name === null && (await labRegistry.contents(home)) === 'nothing') return [];
     const lab = { name, home, project };
     const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
     const remote = located.ok ? located.value.remote : undefined;
-    const summary = located.ok ? await summarize({ ...environment, selected: located.value }, shared) : located;
-    summaries.push({
-      ...lab,
-      ...(remote !== undefined && { server: remote.server }),
-      selected: selected?.name === name,
-      projectMissing: project !== null && !isInPlace({ project, identity }),
-      ...(summary.ok ? summary.value : await unknownSummary(home, summary)),
-    });
-  }
-  return ok(summaries);
+    const read = async () => (located.ok ? summarize({ ...environment, selected: located.value }, shared) : located);
+    // A login to a server may ask a question.
+    const summary = await (remote === undefined ? read() : oneAtATime(read));
+    return [
+      {
+        ...lab,
+        ...(remote !== undefined && { server: remote.server }),
+        selected: selected?.name === name,
+        projectMissing: project !== null && !isInPlace({ project, identity }),
+        ...(summary.ok ? summary.value : await unknownSummary(home, summary)),
+      },
+    ];
+  };
+  const listed = [...labs.value.all, ...(selected?.name === null ? [selected] : [])];
+  return ok((await limit.map(listed, describe)).flat());
 }
 
 /** A server that does not answer is tried only once. */

@@ -200,8 +200,8 @@ export interface Processes {
   descriptorUsage(pid: number): DescriptorUsage | null;
   /** The process that keeps an IPv4 address and port from being bound. Null if this user cannot see it. */
   findPortHolder(address: string, port: number, protocol: Protocol): PortHolder | null;
-  /** Checks for a lock without opening the file. Where locks are not listed, a writer counts as holding a lock. */
-  checkFileLock(path: string): ImageLock;
+  /** Returns a check that opens no file. Where locks are not listed, a writer counts as holding a lock. */
+  readFileLocks(): (path: string) => ImageLock;
 }
 
 export interface DescriptorUsage {

@@ -30,7 +30,7 @@ export function createFakeProcesses(selfPid = 1000): FakeProcesses {
     findByArguments: () => [],
     openFiles: () => null,
     descriptorUsage: () => null,
-    checkFileLock: () => 'unknown',
+    readFileLocks: () => () => 'unknown',
     findPortHolder: () => null,
   };
 }

@@ -141,7 +141,7 @@ function modelProcesses(host: ModelHost, pid: number): EnginePorts['processes'] 
     findByArguments: () => [],
     openFiles: () => null,
     descriptorUsage: () => null,
-    checkFileLock: () => 'unknown',
+    readFileLocks: () => () => 'unknown',
     findPortHolder: (_address, port) => {
       const vm = [...host.vms.values()].find(({ ports }) => ports.includes(port));
       return vm === undefined ? null : { pid: vm.identity.pid, name: 'qemu' };

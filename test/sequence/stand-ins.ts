@@ -59,7 +59,7 @@ function withVms(real, host) {
     inspect: (pid) => (find(pid) ? { kind: 'present', identity: find(pid).identity, argv: [] } : real.inspect(pid)),
     checkLiveness: (identity) => (find(identity.pid) ? 'alive' : real.checkLiveness(identity)),
     findByArguments: () => [],
-    checkFileLock: () => 'free',
+    readFileLocks: () => () => 'free',
   };
 }
 

@@ -23,7 +23,7 @@ import {
   staleMappingWarnings,
 } from '../shares/inspect.ts';
 
-const maxParallelProbes = 4;
+const maxParallelProbes = 32;
 const maxProbeAttempts = 3;
 const retryDelayMs = 1_000;
 /** A QEMU that is merely slow, or that serves many clients, can miss the short timeout of every probe. */

@@ -55,7 +55,7 @@ function createProcesses(): Processes {
     descriptorUsage: () => null,
     findPortHolder,
     // macOS does not list locks, and lsof omits other users' processes, so a lock can never be ruled out.
-    checkFileLock: (path) => (listFiles(['--', path]).some((file) => file.isWritable) ? 'held' : 'unknown'),
+    readFileLocks: () => (path) => (listFiles(['--', path]).some((file) => file.isWritable) ? 'held' : 'unknown'),
   };
 }
 

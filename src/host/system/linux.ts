@@ -11,10 +11,13 @@ import type { DescriptorUsage, OpenFile, Processes, ProcessObservation } from '.
 import { checkLiveness, type PidScope, probeWithSignal } from './process-identity.ts';
 import type { SystemAdapter } from './system-adapter.ts';
 
+let sharedProcesses: Processes | undefined;
+
 export const linux: SystemAdapter = {
   socketPathLimit: 107,
   allowsOverlappingListeners: false,
-  createProcesses,
+  // Labs that have the same object can share a reading of the process table.
+  createProcesses: () => (sharedProcesses ??= createProcesses()),
   availableMemoryBytes,
   cpuFeatureDigest: () => digestCpuFeatures(readText('/proc/cpuinfo') ?? ''),
   canPing,
@@ -66,7 +69,7 @@ export function createProcesses(sources: ProcessSources = defaultSources): Proce
     openFiles: (pid) => openFiles(`${sources.proc}/${pid}/fd`),
     descriptorUsage: (pid) => descriptorUsage(`${sources.proc}/${pid}`),
     findPortHolder: (address, port, protocol) => findPortHolder(sources.proc, address, port, protocol),
-    checkFileLock: (path) => checkFileLock(sources.proc, path),
+    readFileLocks: () => checkFileLock.bind(null, readText(`${sources.proc}/locks`)),
   };
 }
 
@@ -219,8 +222,7 @@ function addressesOverlap(hexAddress: string, address: string): boolean {
 const reliableFileSystems = new Set([0xef53, 0x58465342, 0x01021994]);
 
 /** `3: OFDLCK ADVISORY  READ -1 fe:00:2154681 201 201`: device in hex, inode in decimal; see proc_locks(5). */
-function checkFileLock(proc: string, path: string): ImageLock {
-  const locks = readText(`${proc}/locks`);
+function checkFileLock(locks: string | null, path: string): ImageLock {
   if (locks === null) return 'unknown';
   try {
     const { dev, ino } = statSync(path, { bigint: true });

@@ -22,7 +22,7 @@ withRealQemu(() => {
     onTestFinished(cleanUp);
     const file = target.rootDisk;
     const tools = { ...host, qemuImg: 'qemu-img' };
-    const withoutLsof = { ...tools, processes: { ...host.processes, checkFileLock: () => 'unknown' as const } };
+    const withoutLsof = { ...tools, processes: { ...host.processes, readFileLocks: () => () => 'unknown' as const } };
     const restore = { file, snapshot: 'online', sizeBytes: 2 ** 31 };
     const running = { ...target, process: must(await launch()) };
     expect(await checkImageLock(file, { ...tools, qemuImg: null })).toBe('held');

@@ -21,6 +21,7 @@ import { findTool } from '../host/capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
 import { findHalt } from './halt.ts';
 import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
+import { shareReading } from './shared-reading.ts';
 import { type Monitor, queryRunState, refused, withMonitor } from '../monitor/monitor.ts';
 import { queryIdentity, type QmpClient } from '../monitor/qmp.ts';
 import {
@@ -36,12 +37,18 @@ import {
 const qmpTimeoutMs = 3_000;
 const toolTimeoutMs = 4_000;
 
+const findVms = (processes: Processes): readonly PresentProcess[] => processes.findByArguments(['-uuid']);
+const findVmsTogether = shareReading(findVms);
+const readLocksTogether = shareReading((processes) => processes.readFileLocks());
+
 /** Collects evidence about a VM. The disk lock is checked only if neither a monitor nor a process is found. */
 export async function observeVm(target: VmTarget, host: QemuHost): Promise<Evidence> {
   const answer = await queryIdentity(target.sockets.probe, target, host.monitorTimeoutMs ?? qmpTimeoutMs);
   const recorded = inspectRecordedProcess(target, host.processes);
   const isVerified = recorded.kind === 'here' && recorded.seen === 'ours';
-  const search: UuidSearch = isVerified ? { kind: 'none' } : searchByUuid(target, host.processes);
+  const search: UuidSearch = isVerified
+    ? { kind: 'none' }
+    : searchByUuid(target, await findVmsTogether(host.processes), host.processes);
   const observations: Observations = {
     qmp: answer.qmp,
     qmpDetail: answer.detail,
@@ -92,11 +99,10 @@ export function inspectRecordedProcess(
 }
 
 /** Searches the process table for a QEMU with the VM's UUID, preferring one that uses this lab's root disk. */
-function searchByUuid({ uuid, rootDisk }: VmTarget, processes: Processes): UuidSearch {
+function searchByUuid({ uuid, rootDisk }: VmTarget, vms: readonly PresentProcess[], processes: Processes): UuidSearch {
   // If Paddock cannot even read its own entry, an empty result proves nothing.
   if (processes.self().startTime === null) return { kind: 'unreadable' };
-  const found = processes
-    .findByArguments(['-uuid', uuid])
+  const found = vms
     .filter(({ identity, argv }) => isVmProcess({ executable: identity.executable, argv }, uuid))
     .map((vm) => ({ pid: vm.identity.pid, ...findOwningLab(vm, rootDisk, processes) }));
   const ours = found.find(({ kind }) => kind === 'ours');
@@ -186,7 +192,7 @@ export async function checkImageLock(
   } catch {
     return 'unknown';
   }
-  const lockState = tools.processes.checkFileLock(file);
+  const lockState = (await readLocksTogether(tools.processes))(file);
   if (lockState !== 'unknown' || tools.qemuImg === null) return lockState;
   return probeLockWithQemuImg(lockedImage(file, tools), tools.qemuImg, tools.programs);
 }
@@ -234,7 +240,7 @@ export function findReplacedDisks(
 function findVmPid(target: VmTarget, processes: Processes): number | null {
   const recorded = inspectRecordedProcess(target, processes);
   if (recorded.kind === 'here' && recorded.seen === 'ours') return recorded.pid;
-  const search = searchByUuid(target, processes);
+  const search = searchByUuid(target, findVms(processes), processes);
   return search.kind === 'found' ? search.pid : null;
 }
 

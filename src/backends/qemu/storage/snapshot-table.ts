@@ -1,7 +1,7 @@
 // Reads the snapshot table of a qcow2 image.
-import type { Result } from '../../../core/errors/result.ts';
+import { ok, type Result } from '../../../core/errors/result.ts';
 import { l2TableOffsets, qcow2HeaderBytes } from './qcow2.ts';
-import { type Qcow2Tables, withQcow2Tables } from './volumes.ts';
+import { detectFormat, type Qcow2Tables, readerOf, withImageFile, withQcow2Tables } from './volumes.ts';
 
 /** The fixed part of an entry. Extra data, the ID and the name follow it. */
 const entryBytes = 40;
@@ -22,6 +22,17 @@ export function compareWithSnapshot(file: string, name: string): Promise<Result<
     if (entry.readBigUInt64BE(diskSizeOffset) !== header.readBigUInt64BE(headerOffsets.sizeBytes)) return 'changed';
     const saved = await read(Number(entry.readBigUInt64BE(0)), Math.min(entry.readUInt32BE(8) * 8, entries.length));
     return l2TableOffsets(saved).join() === l2TableOffsets(entries).join() ? 'unchanged' : 'changed';
+  });
+}
+
+/** A file that has lost its header has no snapshots. */
+export async function hasSnapshot(file: string, name: string): Promise<Result<boolean>> {
+  const format = await detectFormat(file);
+  if (!format.ok) return format;
+  if (format.value === 'raw') return ok(false);
+  return withImageFile(file, async (handle) => {
+    const read = readerOf(handle);
+    return ok((await findEntry(Buffer.from(await read(0, qcow2HeaderBytes)), name, read)) !== null);
   });
 }
 

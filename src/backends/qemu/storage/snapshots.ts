@@ -12,6 +12,7 @@ import { errorCodeOrText, type QemuHost, syncPath, withoutBacking } from '../fil
 import { withMonitor } from '../monitor/monitor.ts';
 import { observeVm } from '../process/observe.ts';
 import { readSavedDisk } from './saved-disk.ts';
+import { hasSnapshot } from './snapshot-table.ts';
 import { growImage, inspectImage, queryLiveImage, runQemuImg } from './volumes.ts';
 
 const qmpTimeoutMs = 60_000;
@@ -24,7 +25,7 @@ const abandonedAfterMs = 10 * 60_000;
 
 /** Takes a snapshot atomically. Fails with `snapshot_exists` if the name is in use. */
 export async function takeSnapshot(disk: SnapshotRequest, host: QemuHost): Promise<Result<void>> {
-  const exists = await hasSnapshot(disk, host);
+  const exists = await hasSnapshot(disk.file, disk.snapshot);
   if (!exists.ok) return exists;
   // qemu-img would accept a duplicate name.
   if (exists.value) return fail(failure('snapshot_exists', { file: disk.file, snapshot: disk.snapshot }));
@@ -33,7 +34,7 @@ export async function takeSnapshot(disk: SnapshotRequest, host: QemuHost): Promi
 
 /** Deletes a snapshot if it exists. */
 export async function deleteSnapshot(disk: SnapshotRequest, host: QemuHost): Promise<Result<void>> {
-  const exists = await hasSnapshot(disk, host);
+  const exists = await hasSnapshot(disk.file, disk.snapshot);
   if (!exists.ok) return exists;
   if (!exists.value) return ok(undefined);
   return changeSnapshot(disk, 'blockdev-snapshot-delete-internal-sync', '-d', host);
@@ -44,7 +45,7 @@ export async function deleteOfflineSnapshot(
   disk: Omit<SnapshotRequest, 'target'>,
   host: QemuHost,
 ): Promise<Result<void>> {
-  const exists = await hasSnapshot(disk, host);
+  const exists = await hasSnapshot(disk.file, disk.snapshot);
   if (!exists.ok) return exists;
   return exists.value ? changeOffline(disk, '-d', host) : ok(undefined);
 }
@@ -66,14 +67,6 @@ export async function restoreSnapshot(
 /** Reverts an offline image to the contents and size of a snapshot. */
 export function applySnapshot(disk: Omit<SnapshotRequest, 'target'>, host: QemuHost): Promise<Result<void>> {
   return changeOffline(disk, '-a', host);
-}
-
-async function hasSnapshot(
-  { file, snapshot }: Omit<SnapshotRequest, 'target'>,
-  host: QemuHost,
-): Promise<Result<boolean>> {
-  const image = await inspectImage(file, host);
-  return image.ok ? ok(image.value.snapshots.some(({ name }) => name === snapshot)) : image;
 }
 
 /** Uses the QMP `command` if the VM is running, and `qemu-img snapshot` with `flag` if it is stopped. */

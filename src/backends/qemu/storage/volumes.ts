@@ -323,10 +323,7 @@ export interface Qcow2Tables {
 
 export function withQcow2Tables<T>(file: string, inspect: (tables: Qcow2Tables) => Promise<T>): Promise<Result<T>> {
   return withImageFile(file, async (handle) => {
-    const read = async (position: number, length: number): Promise<Uint8Array> => {
-      const { buffer, bytesRead } = await handle.read(new Uint8Array(length), 0, length, position);
-      return buffer.subarray(0, bytesRead);
-    };
+    const read = readerOf(handle);
     const table = locateL1Table(await read(0, qcow2HeaderBytes));
     if (table === null) return fail(failure('image_unreadable', { file, problem: 'it has no valid qcow2 header' }));
     const entries = await read(table.offset, table.bytes);
@@ -334,7 +331,17 @@ export function withQcow2Tables<T>(file: string, inspect: (tables: Qcow2Tables) 
   });
 }
 
-async function withImageFile<T>(file: string, use: (handle: FileHandle) => Promise<Result<T>>): Promise<Result<T>> {
+export function readerOf(handle: FileHandle): Qcow2Tables['read'] {
+  return async (position, length) => {
+    const { buffer, bytesRead } = await handle.read(new Uint8Array(length), 0, length, position);
+    return buffer.subarray(0, bytesRead);
+  };
+}
+
+export async function withImageFile<T>(
+  file: string,
+  use: (handle: FileHandle) => Promise<Result<T>>,
+): Promise<Result<T>> {
   try {
     // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
     const handle = await open(file, constants.O_RDONLY | constants.O_NONBLOCK);

@@ -175,7 +175,7 @@ describe.each([
     onTestFinished(() => {
       closeSync(fd);
     });
-    expect(createProcesses().checkFileLock(import.meta.filename)).not.toBe('held');
+    expect(createProcesses().readFileLocks()(import.meta.filename)).not.toBe('held');
   });
 
   it('reports available memory in bytes', () => {
