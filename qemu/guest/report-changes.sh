@@ -26,7 +26,7 @@ report_mounts() {
 # After each wait, it looks twice: the kernel's event precedes the change. A server may also hand its socket to another
 # process, as Podman does, so the owners are searched once more after a rest.
 report_listeners() {
-  local rest=() sockets seen='' line reported='' look
+  local rest=() sockets seen='' line reported=nothing look
   OWNER=$(id -u "$1") || return
   trace_listeners && exec 3<"$INSTANCE/trace_pipe"
   while :; do

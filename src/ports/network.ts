@@ -57,6 +57,8 @@ export interface AutoPortList {
   readonly ports: readonly AutoPort[];
   /** Why a listener is not forwarded. */
   readonly problem: string | null;
+  /** The watcher's first login has not yet brought the guest's listeners, and has not failed. */
+  readonly isPending?: boolean;
 }
 
 export interface AutoPort extends PortForward {

@@ -56,7 +56,7 @@ export const tunnelCommand: Command = {
 function forwardsText({ node, forwards }: ResultOf<'forwards'>): string {
   const lines = forwards.map(({ hostAddress, hostPort, guestAddress, guestPort, protocol, session }) => {
     const prefix = guestAddress === managementAddress || session ? '' : `${guestAddress}:`;
-    return `${prefix}${guestPort}/${protocol} -> ${hostAddress}:${hostPort ?? 'auto'}${session ? ' (session)' : ''}`;
+    return `${prefix}${guestPort}/${protocol} -> ${hostAddress}:${hostPort ?? 'auto'}${session ? ' (automatic)' : ''}`;
   });
   return lines.length === 0 ? `node ${node} has no port forwards` : lines.join('\n');
 }

@@ -29,7 +29,7 @@ export const vmWarningTexts = {
   forward_full: (f: { port: number }) =>
     `the forward to localhost:${f.port} has reached its limit of connections, so further clients wait. Check that the server in the guest responds`,
   relay_replaced: () =>
-    "the lab's service had ended, did not answer or was of another release, and was started again. Open connections through the lab's forwards and gateway have ended",
+    "the lab's service had ended, did not answer or was of another release, and was started again. Open shells, and connections through the lab's forwards and gateway, have ended",
   server_on_loopback: (f: OnNode & { port: number; entry: string }, run: CommandFormatter) =>
     `the server on port ${f.port} listens only on localhost, which its forward does not reach. Write "${f.entry}" for that port in vm_ports, and run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>

@@ -3,7 +3,7 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { type Result, ok, type Failed } from '../../core/errors/result.ts';
 import { deletedPaths } from '../../core/plan/destroy.ts';
-import type { Operation, LabState } from '../../core/state/model.ts';
+import type { Operation, LabState, NodeRecord } from '../../core/state/model.ts';
 import {
   type Additions,
   newOperation,
@@ -21,7 +21,7 @@ import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
 import { updateGateway, warnAboutBypass } from './server-addresses.ts';
 import { restoreService } from './service-repair.ts';
-import { holdWatchers, startWatchers, stopUnusedWatchers } from '../shares/watchers.ts';
+import { awaitAutoPorts, holdWatchers, startWatchers, stopUnusedWatchers } from '../shares/watchers.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -106,6 +106,7 @@ export async function executeOperation(
   plan.onEnd?.(runs);
   const after = plan.onClose?.(session.state, runs) ?? session.state;
   await Promise.all([startWatchers(ports, after, session), stopUnusedWatchers(ports, before, after)]);
+  await awaitAutoPorts(ports, after, continuedNodes(before, session.state, phases), signal);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   if (header.command !== 'purge') warnAboutLostSnapshots(ports, before, session.state);
   warnAboutBypass(ports, before, session.state);
@@ -115,6 +116,17 @@ export async function executeOperation(
 /** Guests that start together continue from memory. */
 function bootsGuests(phase: Phase): boolean {
   return phase.together !== true && stepsOf(phase).some(({ action }) => action.kind === 'start_vm');
+}
+
+/** The guests that have continued from memory, with their programs, and have been set up. */
+function continuedNodes(before: LabState, { nodes, operation }: LabState, phases: readonly Phase[]): NodeRecord[] {
+  const loads = phases.filter(({ together }) => together === true).flatMap(stepsOf);
+  const hasMemory = (name: NodeName): boolean =>
+    before.nodes[name]?.suspended !== undefined ||
+    loads.some(({ action }) => action.kind === 'start_vm' && action.node === name);
+  return (operation?.steps ?? [])
+    .filter(({ action, state }) => action.kind === 'set_up_guest' && state === 'complete' && hasMemory(action.node))
+    .flatMap(({ action }) => nodes[action.node] ?? []);
 }
 
 async function open(

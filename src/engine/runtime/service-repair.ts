@@ -10,7 +10,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import { askGuest } from '../inspect/ask-guest.ts';
 import { forwardWarnings, recordedForwards } from '../inspect/forwards.ts';
 import { switchConfig } from '../inspect/network.ts';
-import { startWatchers } from '../shares/watchers.ts';
+import { awaitAutoPorts, startWatchers } from '../shares/watchers.ts';
 import { guestTarget, macOf, vmTarget } from './context.ts';
 import { type LockRequest, withLock } from './lock.ts';
 import type { EnginePorts } from './ports.ts';
@@ -50,7 +50,8 @@ export async function restoreService(
   const records = await reachableNodes(ports, runningNodes(ports, state));
   await Promise.all(records.map((record) => restoreForwards(ports, session, record)));
   await startWatchers(ports, state, session);
-  if (started.value) await resetLostConnections(ports, session, records);
+  if (started.value)
+    await Promise.all([resetLostConnections(ports, session, records), awaitAutoPorts(ports, state, records)]);
   return ok(undefined);
 }
 

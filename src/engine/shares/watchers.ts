@@ -13,6 +13,8 @@ import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { upkeepConfig } from './upkeep.ts';
 
+const portsTimeoutMs = 20_000;
+
 /** These steps save or end a guest's memory, or continue a guest whose clock the user may want to keep. */
 const stepsNeedingHold: ReadonlySet<ActionKind> = new Set([
   'start_vm',
@@ -53,6 +55,22 @@ export async function startWatchers(ports: EnginePorts, state: LabState, lock?: 
       ports.events.emit({ kind: 'warning', node, warning: stopped });
     }),
   );
+}
+
+/** Gives new watchers a limited time to forward the ports that their guests have open already. */
+export async function awaitAutoPorts(
+  { labService }: EnginePorts,
+  { lab }: LabState,
+  records: readonly NodeRecord[],
+  interrupt?: AbortSignal,
+): Promise<void> {
+  const signal = AbortSignal.any([AbortSignal.timeout(portsTimeoutMs), ...(interrupt ? [interrupt] : [])]);
+  const wait = async ({ uuid }: NodeRecord): Promise<void> => {
+    let list = await labService.listAutoPorts(uuid);
+    while (list?.isPending === true && !signal.aborted)
+      list = await labService.listAutoPorts(uuid, { knownAtMs: list.changedAtMs, signal });
+  };
+  await Promise.all(records.filter(({ name }) => hasAutoPorts(lab?.applied[name])).map(wait));
 }
 
 /** Ends the watchers of the running nodes that have lost `vm_auto_ports`, and need none for their shares. */

@@ -44,6 +44,7 @@ export class AutoPorts {
   #open: readonly Forward[] = [];
   #list: AutoPortList = { changedAtMs: 0, ports: [], problem: null };
   #guestProblem: string | null = null;
+  #isPending = true;
 
   constructor({ autoPorts, login }: WatcherConfig, publish: (list: AutoPortList) => void) {
     this.#name = `${login.keysDirectory} ${autoPorts?.node ?? ''}`;
@@ -53,6 +54,7 @@ export class AutoPorts {
   /** The forwards of the previous session have ended with it. */
   attach(session: GuestSession | null, problem: string | null = null): void {
     this.#listeners = [];
+    this.#isPending &&= session !== null;
     void this.#update(() => {
       [this.#session, this.#open, this.#guestProblem] = [session, [], problem];
     });
@@ -60,6 +62,7 @@ export class AutoPorts {
 
   follow(listeners: readonly Listener[]): void {
     this.#listeners = listeners.toSorted((a, b) => a.port - b.port);
+    this.#isPending = false;
     if (this.#inTurn.pendingCount === 0) void this.#update();
   }
 
@@ -74,6 +77,7 @@ export class AutoPorts {
     return this.#inTurn(async () => {
       first?.();
       const { wanted, declared } = this.#select();
+      const isPending = this.#isPending;
       const isKept = ({ port }: Forward): boolean =>
         wanted.get(port.guestPort) === port.guestAddress && !this.#declared.taken.includes(port.hostPort);
       for (const forward of this.#open) if (!isKept(forward)) await this.#session?.control('cancel', forward.options);
@@ -85,7 +89,7 @@ export class AutoPorts {
           problems.push(`port ${guestPort} is not forwarded, because no host port could be opened`);
       }
       const ports = [...this.#open.map(({ port }) => port), ...declared];
-      const list = { ...this.#list, ports, problem: this.#guestProblem ?? problems[0] ?? null };
+      const list = { ...this.#list, ports, isPending, problem: this.#guestProblem ?? problems[0] ?? null };
       if (isDeepStrictEqual(list, this.#list)) return;
       this.#list = { ...list, changedAtMs: Math.max(Date.now(), list.changedAtMs + 1) };
       this.#publish(this.#list);

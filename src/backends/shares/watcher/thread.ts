@@ -25,7 +25,7 @@ export class WatcherThread {
   readonly #config: WatcherConfig;
   readonly #changes = new EventEmitter().setMaxListeners(0);
   /** A copy, so that a busy thread delays no query. */
-  #list: AutoPortList = { changedAtMs: 0, ports: [], problem: null };
+  #list: AutoPortList = { changedAtMs: 0, ports: [], problem: null, isPending: true };
   #error = '';
 
   constructor(script: string, config: WatcherConfig, log: (problem: string) => void) {

@@ -106,15 +106,14 @@ test('a port answers again after the end of the service, a suspend and a restore
   process.kill(servicePids(lab)[0], 'SIGKILL');
   await closes(port);
   expect((await lab.runGuest('meta', 'true')).stderr).toContain('started again');
-  await answers(port);
+  expect(await get(port)).toBe('hello\n');
   await lab.check('suspend');
   expect(boundTo(port)).toEqual([]);
   for (const command of ['resume', 'snapshot save serving', 'snapshot restore serving --yes', 'clone twin']) {
     await lab.check(command);
-    await answers(port);
+    expect(await get(port), command).toBe('hello\n');
   }
   const twin = lab.named('twin');
-  await expect.poll(async () => (await twin.run(`port ${port}`)).exit, patiently).toBe(0);
   const moved = Number(await twin.output(`port ${port}`));
   expect([moved === port, await get(moved)]).toEqual([false, 'hello\n']);
   await twin.check('purge --yes');
