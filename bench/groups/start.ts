@@ -99,6 +99,7 @@ function repeatedExec(rounds: number): Measurement {
 function idleNode(): Measurement {
   return {
     ...common,
+    groups: [...common.groups, 'idle'],
     rounds: 3,
     rows: [
       {
