@@ -18,7 +18,7 @@ const idleSeconds = 15;
 
 export function shareWatchSuites({ guestRounds }: Options): Suite[] {
   const watch: Measurement = {
-    groups: ['share'],
+    groups: ['share', 'share-watch'],
     rounds: guestRounds,
     aloneReason: 'earlier releases have no watch',
     rows: [
