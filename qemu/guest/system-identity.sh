@@ -6,7 +6,8 @@ ECDSA_KEY=/etc/ssh/ssh_host_ecdsa_key
 
 install_identity() {
   has_systemd || return 0
-  install_identity_units && install_cloud_init_conditions && save_host_name_records && create_ecdsa_key
+  install_identity_units && install_cloud_init_conditions && install_shutdown_order &&
+    save_host_name_records && create_ecdsa_key
 }
 
 install_identity_units() {
@@ -53,6 +54,20 @@ install_cloud_init_conditions() {
   done
   if [ -e "$SEED_SIZE_RECORD" ] || ! seed_find_device paddock_root; then return 0; fi
   read -r sectors <"/sys/block/${REPLY##*/}/size" && install_file "$SEED_SIZE_RECORD" 644 "$sectors$NL"
+}
+
+# Without cloud-init's order, the network stops first, and timesyncd then waits 5 s for a name server. Where cloud-init
+# does not start the network this early, the same order could form a cycle with a firewall.
+install_shutdown_order() {
+  local units=/lib/systemd/system
+  grep -qs '^Before=sysinit.target' $units/cloud-init.service $units/cloud-init-network.service || return 0
+  install_unit paddock-order.target cloud-init.target "[Unit]
+Description=Stop the time service before the network
+DefaultDependencies=no
+After=systemd-networkd.service
+Before=systemd-timesyncd.service shutdown.target
+Conflicts=shutdown.target
+"
 }
 
 # cloud-init compares /etc/hostname with these files to tell whether the user has set the name.

@@ -35,7 +35,7 @@ const noise: readonly (readonly [Section, patterns: string, condition?: Differen
   ['files', '/etc/paddock/git'],
   // An upgrade of Paddock rewrites its boot scripts.
   ['files', '/etc/paddock/*.sh /sbin/mount.paddock /usr/sbin/mount.paddock'],
-  ['files', '/etc/systemd/system/cloud-*.service.d/paddock.conf'],
+  ['files', '/etc/systemd/system/cloud-*.service.d/paddock.conf /etc/systemd/system/**/paddock-order.target'],
   // Each new node gets its own identity, and its peers learn the keys.
   ['files', '/etc/ssh/ssh_host_* /etc/dropbear/*_key /etc/machine-id /var/lib/dbus/machine-id', 'recreated'],
   ['files', '**/.ssh/paddock_*'],

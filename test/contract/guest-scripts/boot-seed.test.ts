@@ -116,6 +116,14 @@ describe('after its first boot, a guest', needs('Linux', process.platform === 'l
       expect([existsSync(flag), read('run/cloud-init/result.json')]).toEqual([true, 'data/result.json']);
     });
 
+    test('keeps the order of a shutdown only where cloud-init has that order', () => {
+      const link = 'etc/systemd/system/cloud-init.target.wants/paddock-order.target';
+      expect(exists(link)).toBe(false);
+      write('lib/systemd/system/cloud-init.service', '[Unit]\nBefore=sysinit.target\n');
+      sh(join(root, 'install'));
+      expect(read(link)).toContain('After=systemd-networkd.service\nBefore=systemd-timesyncd.service');
+    });
+
     test.each([
       ['user data', () => attachSeed({ 'user-data': 'Content-Type: multipart/mixed\n' })],
       ['a per-boot script', () => write('var/lib/cloud/scripts/per-boot/mine', '')],
